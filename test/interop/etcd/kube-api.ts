@@ -10,7 +10,7 @@ import { spawnTied } from '../../support/processes.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
 
-const PROGRAM = join(TOOLS, 'kube-apiserver-v1.37.3');
+const PROGRAM = join(TOOLS, 'kubernetes/bin/kube-apiserver');
 const TOKEN = 'operator';
 
 /** What tests read of an object, of a list of them, and of a refusal. */
