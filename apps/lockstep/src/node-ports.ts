@@ -1,4 +1,5 @@
 import { randomFillSync } from 'node:crypto';
+import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
 
 /** The clock of this process: CLOCK_MONOTONIC for durations, the wall clock as data. */
@@ -16,24 +17,25 @@ const POOL_BYTES = 4096;
 const pool = Buffer.alloc(POOL_BYTES);
 let drawn = POOL_BYTES;
 
-/** The next bytes of the pool; nobody else ever sees them. */
-function draw(count: number): Buffer {
+/** Where the next bytes of the pool are; nobody else ever sees them. */
+function draw(count: number): number {
   if (drawn + count > POOL_BYTES) {
     randomFillSync(pool);
     drawn = 0;
   }
   drawn += count;
-  return pool.subarray(drawn - count, drawn);
+  return drawn - count;
 }
 
 export const nodeRandom: Random = {
-  u32: () => draw(4).readUInt32LE(0),
+  u32: () => pool.readUInt32LE(draw(4)),
   fill(bytes) {
     if (bytes.length > POOL_BYTES) {
       randomFillSync(bytes);
       return;
     }
-    const secret = draw(bytes.length);
+    const at = draw(bytes.length);
+    const secret = pool.subarray(at, at + bytes.length);
     bytes.set(secret);
     secret.fill(0);
   },

@@ -86,7 +86,7 @@ export class Door {
   /** Open streams, which end only when somebody ends them. */
   readonly streams = new Set<{ end(error?: RpcError): void }>();
   readonly metrics: EtcdMetrics;
-  readonly #writer = new BinaryWriter(4096);
+  readonly #writer = new BinaryWriter(16_384);
   #leaderlessSinceMs: number | undefined;
   #record: MemberRecord | undefined;
   /** Why the command being written must not be proposed. */
@@ -173,8 +173,8 @@ export class Door {
    * nobody knows who asks. */
   submit(writer: BinaryWriter, waiter: CommandWaiter, refused: Done<never>): void {
     const size = writer.length;
-    // Held until it is applied: soon enough to be cut from the pool. Empties the writer.
-    const command = writer.pooledCopy();
+    // Held until it is applied: not long enough to need a copy. Empties the writer.
+    const command = writer.cut();
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
     else this.replica.submit(command, waiter);

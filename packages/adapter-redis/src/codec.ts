@@ -1,4 +1,4 @@
-import { type ByteString, LIMITS } from '@lockstep/model';
+import { type BinaryWriter, type ByteString, LIMITS, readByteString } from '@lockstep/model';
 import { splitInline } from './inline.ts';
 
 /** One parsed request: arguments as ranges of the buffer they arrived in, nothing copied. Valid
@@ -11,12 +11,14 @@ export class Request {
 
   /** Copies argument `i`. */
   argument(i: number): ByteString {
-    return this.buffer.toString('latin1', this.ranges[2 * i]!, this.ranges[2 * i + 1]!);
+    return readByteString(this.buffer, this.ranges[2 * i]!, this.ranges[2 * i + 1]!);
   }
 
-  /** A view of argument `i`. */
-  view(i: number): Uint8Array {
-    return this.buffer.subarray(this.ranges[2 * i]!, this.ranges[2 * i + 1]!);
+  /** Appends the number of arguments, then each with its length. */
+  writeTo(writer: BinaryWriter): void {
+    const { buffer, count, ranges } = this;
+    writer.varint(count);
+    for (let i = 0; i < count; i++) writer.range(buffer, ranges[2 * i]!, ranges[2 * i + 1]!);
   }
 
   argv(): ByteString[] {

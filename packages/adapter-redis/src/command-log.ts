@@ -6,7 +6,8 @@ export interface SlowCommand {
   readonly id: number;
   readonly wallMs: number;
   readonly tookMs: number;
-  readonly argv: readonly ByteString[];
+  /** Made when asked for: of a busy member's slow commands next to none is ever looked at. */
+  readonly argv: () => readonly ByteString[];
   readonly address: ByteString;
   readonly clientName: ByteString;
 }
@@ -55,6 +56,15 @@ export function excerpt(text: ByteString): ByteString {
   if (rest <= 0) return text;
   const start = toByteString(fromByteString(text.slice(0, ARGUMENT_BYTES_MAX)));
   return `${start}... (${rest} more bytes)`;
+}
+
+/** The first words of a command, the beginning of each. */
+export function excerpts(argv: readonly ByteString[]): readonly ByteString[] {
+  const shown = argv.slice(0, argv.length > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : ARGUMENTS_MAX);
+  const cut = shown.map(excerpt);
+  const left = argv.length - shown.length;
+  if (left > 0) cut.push(`... (${left} more arguments)`);
+  return cut;
 }
 
 /**
@@ -119,14 +129,9 @@ export class CommandLog {
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 
-  addSlow(command: Omit<SlowCommand, 'id'>): void {
-    const { argv } = command;
-    const shown = argv.slice(0, argv.length > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : ARGUMENTS_MAX);
-    const cut = shown.map(excerpt);
-    const left = argv.length - shown.length;
-    if (left > 0) cut.push(`... (${left} more arguments)`);
+  addSlow({ wallMs, tookMs, argv, address, clientName }: Omit<SlowCommand, 'id'>): void {
     if (this.#slow.length >= 2 * this.#slowMax) this.#slow = this.slow.reverse();
-    this.#slow.push({ ...command, argv: cut, id: this.#lastId++ });
+    this.#slow.push({ id: this.#lastId++, wallMs, tookMs, argv, address, clientName });
   }
 
   addSpike(wallMs: number, tookMs: number): void {

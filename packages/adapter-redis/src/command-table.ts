@@ -67,6 +67,12 @@ const groups: readonly (readonly CommandSpec[])[] = [
 /** Every command of this door by lower-case name, COMMAND itself included. */
 export const commandTable: ReadonlyMap<string, CommandSpec> = buildTable();
 
+/** Also in upper case: to fold a name costs more than to find it. */
+export const commandsAsTyped: ReadonlyMap<string, CommandSpec> = new Map([
+  ...commandTable,
+  ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
+]);
+
 function buildTable(): ReadonlyMap<string, CommandSpec> {
   const table = new Map<string, CommandSpec>();
   for (const spec of groups.flat()) table.set(spec.name, spec);
@@ -83,7 +89,7 @@ export function resolveCommand(
   argv: readonly ByteString[],
   featureLevel: number,
 ): CommandSpec | ErrorReply {
-  return resolveIn(commandTable, argv, featureLevel);
+  return resolveIn(commandsAsTyped, argv, featureLevel);
 }
 
 function resolveIn(

@@ -16,7 +16,7 @@ import { DeniedLog } from './acl/denied-log.ts';
 import { userKeyspace } from './acl/user-table.ts';
 import type { CommandSpec } from './command.ts';
 import { CommandLog } from './command-log.ts';
-import { commandTable } from './command-table.ts';
+import { commandsAsTyped } from './command-table.ts';
 import type { Door, DoorStatistics } from './door-session.ts';
 import { databaseOf } from './keyspaces.ts';
 import { tellFlushed, tellLock } from './lock-channel.ts';
@@ -58,7 +58,7 @@ const WARNING = 3;
 export class RedisDoorCore implements EventSink {
   readonly door: Door;
   readonly scheduler: Scheduler;
-  readonly encoder = new BinaryWriter(4096);
+  readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
   /** Commands found by their name alone, in the two spellings clients use. */
   readonly simple: ReadonlyMap<string, CommandSpec> = simpleCommands();
@@ -197,7 +197,7 @@ export class RedisDoorCore implements EventSink {
         lockHistory.changed(db, event, transaction, replica.state);
         if (this.#pubsub.hearsOfLocks) tellLock(this.#pubsub, db, event, replica.state);
         if (!lockNews.isEmpty) lockNews.changed(db, event, transaction, replica.state);
-        this.#watches.changed(db, event.key);
+        if (!this.#watches.isEmpty) this.#watches.changed(db, event.key);
         if (!this.#tracking.isEmpty) this.#tracking.changed(event.key);
         return;
       }
@@ -329,13 +329,11 @@ function lastClears({ events }: AppliedTransaction): ReadonlyMap<unknown, StateE
 }
 
 function simpleCommands(): ReadonlyMap<string, CommandSpec> {
-  const simple = new Map<string, CommandSpec>();
-  for (const [name, spec] of commandTable) {
-    if (spec.subcommands !== undefined || spec.wraps !== undefined) continue;
-    simple.set(name, spec);
-    simple.set(name.toUpperCase(), spec);
-  }
-  return simple;
+  return new Map(
+    [...commandsAsTyped].filter(
+      ([, spec]) => spec.subcommands === undefined && spec.wraps === undefined,
+    ),
+  );
 }
 
 function randomHex(random: Random, count: number): ByteString {

@@ -24,6 +24,8 @@ export interface LockEvent {
 const BYTES_MAX = 8 * 1024 * 1024;
 const BYTES_KEPT = BYTES_MAX - 256 * 1024;
 const EVENTS_MAX = 32;
+/** A lock keeps its place for so many events of all: a Map is slow to find what it often moves. */
+const PLACE_EVENTS = 4096;
 /** An event beside the text of its owner, a lock beside its name. */
 const EVENT_BYTES = 160;
 const LOCK_BYTES = 200;
@@ -47,6 +49,8 @@ interface Remembered {
   bytes: number;
   /** Number of the last of them. */
   at: number;
+  /** Number of the one that gave it its place among the others. */
+  placedAt: number;
 }
 
 /** The last FLUSHDB of a database, behind the event of that number. */
@@ -60,7 +64,7 @@ interface Flush {
  * member knows the same since it started, and no lock costs a write more.
  */
 export class LockHistory {
-  /** By database and key, the one that changed hands last at the end. */
+  /** By database and key, those that changed hands last at the end. */
   readonly #locks = new Map<string, Remembered>();
   /** By database. A lock gets its own event of it when it is asked for or changes again: a flush
    * costs the same however many there are. */
@@ -133,14 +137,17 @@ export class LockHistory {
       const bytes = LOCK_BYTES + name.length + sizeOf(event);
       this.#bytes += bytes;
       // Most have one event for long: a literal of one is far smaller than a list that grew.
-      this.#locks.set(name, { events: [event], bytes, at });
+      this.#locks.set(name, { events: [event], bytes, at, placedAt: at });
     } else {
       const before = lock.bytes;
       addEvent(lock, event);
       lock.at = at;
       this.#bytes += lock.bytes - before;
-      this.#locks.delete(name);
-      this.#locks.set(name, lock);
+      if (at - lock.placedAt > PLACE_EVENTS) {
+        lock.placedAt = at;
+        this.#locks.delete(name);
+        this.#locks.set(name, lock);
+      }
     }
     if (this.#bytes > BYTES_MAX) this.#forget();
   }

@@ -128,9 +128,8 @@ export function encodeRequest(
   const procedure = readOnly ? ProcedureNumber.read : ProcedureNumber.command;
   writeCommandHead(writer, procedure, VERSION, principal);
   writeClient(writer.u8(db), client);
-  writer.varint(request.count);
-  for (let i = 0; i < request.count; i++) writer.bytes(request.view(i));
-  return writer.copy();
+  request.writeTo(writer);
+  return writer.cut();
 }
 
 /** The same from words, for commands that the door makes or changes itself. */
@@ -142,7 +141,7 @@ export function encodeWords(
   writeCommandHead(writer, ProcedureNumber.command, VERSION, principal);
   writeClient(writer.u8(db), client);
   writeArgv(writer, argv);
-  return writer.copy();
+  return writer.cut();
 }
 
 export function encodeTransaction(
@@ -161,7 +160,7 @@ export function encodeTransaction(
   for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
   writer.varint(args.commands.length);
   for (const { db, argv } of args.commands) writeArgv(writer.u8(db), argv);
-  return writer.copy();
+  return writer.cut();
 }
 
 /** Ends the lease of a connection with its SESSION locks. */

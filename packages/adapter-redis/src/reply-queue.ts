@@ -100,8 +100,9 @@ export class ReplyQueue {
         this.#output.write(head.reply, this.#owner.protocol);
       }
     }
-    for (const message of this.#deferred.splice(0)) {
-      this.#output.write(message, this.#owner.protocol);
+    if (this.#deferred.length > 0) {
+      for (const message of this.#deferred) this.#output.write(message, this.#owner.protocol);
+      this.#deferred = [];
     }
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }

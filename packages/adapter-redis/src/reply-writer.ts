@@ -1,4 +1,4 @@
-import { type ByteString, InvariantError } from '@lockstep/model';
+import { type ByteString, InvariantError, writeByteString } from '@lockstep/model';
 import { pairsOf, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
@@ -28,7 +28,7 @@ export class ReplyWriter {
     const bytes = this.#buffer.subarray(this.#taken, this.#at);
     if (this.#buffer.length - this.#at < ROOM_BYTES_MIN) {
       const size = Math.max(CHUNK_BYTES_MIN, Math.min(CHUNK_BYTES_MAX, 2 * bytes.length));
-      this.#buffer = Buffer.allocUnsafeSlow(size);
+      this.#buffer = Buffer.allocUnsafe(size);
       this.#at = 0;
     }
     this.#taken = this.#at;
@@ -133,30 +133,26 @@ export class ReplyWriter {
   #bulk(mark: string, text: ByteString): void {
     this.#line(mark, String(text.length));
     this.#reserve(text.length + 2);
-    this.#at += this.#buffer.write(text, this.#at, text.length, 'latin1');
+    this.#at = writeByteString(this.#buffer, this.#at, text);
     this.#at = this.#buffer.writeUInt16LE(CRLF, this.#at);
   }
 
   #line(mark: string, text: ByteString): void {
     this.#reserve(text.length + 3);
     this.#buffer[this.#at++] = mark.charCodeAt(0);
-    if (text.length < 12) {
-      for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
-    } else {
-      this.#at += this.#buffer.write(text, this.#at, text.length, 'latin1');
-    }
+    this.#at = writeByteString(this.#buffer, this.#at, text);
     this.#at = this.#buffer.writeUInt16LE(CRLF, this.#at);
   }
 
   #text(text: string): void {
     this.#reserve(text.length);
-    for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
+    this.#at = writeByteString(this.#buffer, this.#at, text);
   }
 
   #reserve(count: number): void {
     if (this.#at + count <= this.#buffer.length) return;
     const kept = this.#at - this.#taken;
-    const buffer = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES_MIN, 2 * (kept + count)));
+    const buffer = Buffer.allocUnsafe(Math.max(CHUNK_BYTES_MIN, 2 * (kept + count)));
     this.#buffer.copy(buffer, 0, this.#taken, this.#at);
     this.#buffer = buffer;
     this.#taken = 0;

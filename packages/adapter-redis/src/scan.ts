@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 
 const HASH_BITS = 48;
+const HASHES = 2 ** HASH_BITS;
 const BUCKET_KEYS_MAX = 64;
 /** Bounds the directory (a million slots) against keys chosen to share leading bits. */
 const DEPTH_MAX = 20;
@@ -110,7 +111,7 @@ export class ScanIndex implements KeyspaceIndex {
   }
 
   #slot(hash: number): number {
-    return Math.floor(hash / 2 ** (HASH_BITS - this.#depth));
+    return Math.floor((hash / HASHES) * this.#directory.length);
   }
 
   /** First slot behind those that share the bucket at `slot`. */

@@ -1,9 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import { SLOW_DIRECTIVES } from './slow-commands.ts';
 
 /** Whole numbers that a member keeps for itself, with what they are at first. */
 export const NUMBERS: ReadonlyMap<string, string> = new Map([
-  ...SLOW_DIRECTIVES,
+  ['latency-monitor-threshold', '0'],
+  ['slowlog-log-slower-than', '10000'],
+  ['slowlog-max-len', '128'],
   ['list-compress-depth', '0'],
   ['tracking-table-max-keys', '1000000'],
 ]);

@@ -3,8 +3,9 @@ import type { BarrierWaiter, CommandWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandSpec } from './command.ts';
 import type { HeldCommand } from './door-session.ts';
-import { commandWords } from './procedures.ts';
 import type { Reply } from './reply.ts';
+
+export type Sent = readonly ByteString[] | Uint8Array;
 
 export interface SlotBase {
   readonly spec: CommandSpec;
@@ -44,8 +45,8 @@ export class Slot implements SlotBase {
     this.startedMs = startedMs;
   }
 
-  /** What the client sent, as far as it is still known. */
-  get words(): readonly ByteString[] {
+  /** What the client sent, as far as it is still known: its words, or its command of the log. */
+  get sent(): Sent {
     return [this.spec.name];
   }
 }
@@ -83,9 +84,8 @@ export class LoggedSlot extends Slot implements CommandWaiter {
     this.held = held;
   }
 
-  override get words(): readonly ByteString[] {
-    if (this.held !== undefined || this.command === undefined) return super.words;
-    return commandWords(this.command);
+  override get sent(): Sent {
+    return this.held !== undefined || this.command === undefined ? super.sent : this.command;
   }
 
   applied(outcome: CommandOutcome): void {
@@ -108,7 +108,7 @@ export class ReadSlot extends Slot {
     this.db = db;
   }
 
-  override get words(): readonly ByteString[] {
+  override get sent(): Sent {
     return this.argv;
   }
 }

@@ -1,14 +1,23 @@
 import type { ByteString } from '@lockstep/model';
 import { hasFlag } from './command.ts';
+import { excerpts } from './command-log.ts';
 import type { Door } from './door-session.ts';
-import type { Slot } from './slot.ts';
+import { commandWords } from './procedures.ts';
+import type { Sent, Slot } from './slot.ts';
 
-/** Directives of SLOWLOG and LATENCY with what they are at first. */
-export const SLOW_DIRECTIVES: ReadonlyMap<string, string> = new Map([
-  ['latency-monitor-threshold', '0'],
-  ['slowlog-log-slower-than', '10000'],
-  ['slowlog-max-len', '128'],
-]);
+/** A larger command is not kept whole. */
+const KEPT_BYTES_MAX = 1024;
+
+const shown = (sent: Sent): readonly ByteString[] =>
+  excerpts(sent instanceof Uint8Array ? commandWords(sent) : sent);
+/** Apart, so that the function holds on to nothing else. */
+const given = (words: readonly ByteString[]) => () => words;
+
+function wordsLater({ sent, sizeBytes }: Slot): () => readonly ByteString[] {
+  // Empty words have no size, but a place each.
+  const isLarge = Math.max(sizeBytes, sent.length) > KEPT_BYTES_MAX;
+  return isLarge ? given(shown(sent)) : () => shown(sent);
+}
 
 /** Notes what an answered command took, and keeps it if that was long. */
 export function recordAnswer(
@@ -24,7 +33,7 @@ export function recordAnswer(
   const { log, clock } = door;
   if (tookMs >= log.slowMs) {
     const { address, name: clientName } = client;
-    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: slot.words, address, clientName });
+    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(slot), address, clientName });
   }
   if (tookMs >= log.spikeMs) log.addSpike(clock.wallMs(), tookMs);
 }

@@ -1,4 +1,4 @@
-import { type ByteString, toByteString } from '@lockstep/model';
+import { type ByteString, readByteString, writeByteString } from '@lockstep/model';
 
 /** A request record that ends early or declares an impossible length: answered with -5. */
 export class JuteError extends Error {
@@ -51,17 +51,21 @@ export class JuteReader {
   }
 
   buffer(): Uint8Array | null {
-    const length = this.int();
-    if (length === -1) return null;
-    if (length < 0) throw new JuteError(`length ${length}`);
-    const at = this.#advance(length);
-    return this.#buffer.subarray(at, at + length);
+    const at = this.#field();
+    return at === -1 ? null : this.#buffer.subarray(at, this.#at);
   }
 
   /** A string as its UTF-8 bytes: paths are compared and stored as they came. */
   string(): ByteString | null {
-    const bytes = this.buffer();
-    return bytes === null ? null : toByteString(bytes);
+    const at = this.#field();
+    return at === -1 ? null : readByteString(this.#buffer, at, this.#at);
+  }
+
+  /** Passes over a length and so many bytes; gives where they begin, -1 for null. */
+  #field(): number {
+    const length = this.int();
+    if (length < -1) throw new JuteError(`length ${length}`);
+    return length === -1 ? -1 : this.#advance(length);
   }
 
   /** Number of elements of a vector; -1 for null. Each element takes a byte at least. */
@@ -183,7 +187,7 @@ export class FrameWriter {
     if (value === null) return this.int(-1);
     this.int(value.length);
     const at = this.#reserve(value.length);
-    this.#buffer.write(value, at, value.length, 'latin1');
+    writeByteString(this.#buffer, at, value);
     return this;
   }
 

@@ -1,6 +1,6 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { ClusterOption, Transaction } from '@lockstep/state-machine';
-import { baseName, childPath, parentPath } from './paths.ts';
+import { childPath, parentPath } from './paths.ts';
 import { childrenIndex, findNode, type NodeValue } from './tree.ts';
 
 /** Whether hard limits refuse what would exceed them; soft ones are for monitoring only. */
@@ -71,8 +71,9 @@ export class Quotas {
   count(path: ByteString, more: Usage): void {
     if (more.count === 0 && more.bytes === 0) return;
     const place = this.#isCounting ? this.#placeOf(path) : undefined;
+    if (place === undefined) return;
     const stats = `${place}/${STATS}`;
-    if (place === undefined || this.#drafts.find(stats) === undefined) return;
+    if (this.#drafts.find(stats) === undefined) return;
     const used = this.#numbers(stats);
     const count = (used.get('count') ?? 0) + more.count;
     this.#write(stats, { count, bytes: (used.get('bytes') ?? 0) + more.bytes });
@@ -80,7 +81,7 @@ export class Quotas {
 
   /** The node of a new quota's usage starts with what is there. */
   created(path: ByteString): void {
-    if (!this.#isCounting || baseName(path) !== STATS) return;
+    if (!this.#isCounting || !path.endsWith(STATS)) return;
     const root = parentPath(path).slice(QUOTA_PATH.length);
     if (path !== `${QUOTA_PATH}${root}/${STATS}` || root === '') return;
     this.#write(path, this.#usageOf(root));

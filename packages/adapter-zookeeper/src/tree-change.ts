@@ -256,7 +256,7 @@ export class TreeChange implements Drafts {
   #write(path: ByteString, { node, reborn, data }: Draft): void {
     const tx = this.tx;
     const key = nodeKey(path);
-    const former = reborn ? findRecord(tx, path) : undefined;
+    const former = reborn ? findRecord(tx, key) : undefined;
     if (former !== undefined) {
       tx.delete(ZOOKEEPER_KEYSPACE, key);
       if (former.data === undefined) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));

@@ -241,12 +241,12 @@ export function isSystemPath(path: ByteString): boolean {
 
 /** The node at a path, undefined when there is none. */
 export function findNode(reader: StateReader, path: ByteString): NodeValue | undefined {
-  return findRecord(reader, path) ?? SYSTEM_NODES.get(path);
+  return findRecord(reader, nodeKey(path)) ?? SYSTEM_NODES.get(path);
 }
 
-/** As `findNode`, but undefined for a node that every store has while nothing changed it. */
-export function findRecord(reader: StateReader, path: ByteString): NodeValue | undefined {
-  return reader.get(ZOOKEEPER_KEYSPACE, nodeKey(path))?.value as NodeValue | undefined;
+/** The stat record at a key; none for a node that every store has while nothing changed it. */
+export function findRecord(reader: StateReader, key: ByteString): NodeValue | undefined {
+  return reader.get(ZOOKEEPER_KEYSPACE, key)?.value as NodeValue | undefined;
 }
 
 /** The data of a node, from its stat record or from one of its own. */

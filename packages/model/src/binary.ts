@@ -1,4 +1,7 @@
-import type { ByteString } from './bytes.ts';
+import { type ByteString, readByteString, writeByteString } from './bytes.ts';
+
+/** Up to so many bytes a loop copies faster than a view of them is made. */
+const LOOP_BYTES_MAX = 64;
 
 /**
  * Sequential writer of our own binary formats (entry, command, image record). Little-endian;
@@ -6,27 +9,36 @@ import type { ByteString } from './bytes.ts';
  * and the writer starts afresh, so that a slice once taken is never written again.
  */
 export class BinaryWriter {
+  readonly #sizeBytes: number;
   #buffer: Buffer;
-  #length = 0;
+  /** What lies before it was cut off and belongs to others. */
+  #start = 0;
+  #end = 0;
 
   constructor(sizeBytes = 256) {
+    this.#sizeBytes = sizeBytes;
     this.#buffer = Buffer.allocUnsafeSlow(sizeBytes);
   }
 
   get length(): number {
-    return this.#length;
+    return this.#end - this.#start;
   }
 
+  /** May replace the buffer: call it before that is looked at. */
   #reserve(count: number): number {
-    const at = this.#length;
-    const needed = at + count;
-    if (needed > this.#buffer.length) {
-      const bigger = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2, 256));
-      this.#buffer.copy(bigger, 0, 0, at);
-      this.#buffer = bigger;
-    }
-    this.#length = needed;
+    if (this.#end + count > this.#buffer.length) this.#grow(count);
+    const at = this.#end;
+    this.#end = at + count;
     return at;
+  }
+
+  #grow(count: number): void {
+    const { length } = this;
+    const next = Buffer.allocUnsafeSlow(Math.max(2 * length + count, this.#sizeBytes, 256));
+    this.#buffer.copy(next, 0, this.#start, this.#end);
+    this.#buffer = next;
+    this.#start = 0;
+    this.#end = length;
   }
 
   u8(value: number): this {
@@ -36,12 +48,14 @@ export class BinaryWriter {
   }
 
   u16(value: number): this {
-    this.#buffer.writeUInt16LE(value, this.#reserve(2));
+    const at = this.#reserve(2);
+    this.#buffer.writeUInt16LE(value, at);
     return this;
   }
 
   u32(value: number): this {
-    this.#buffer.writeUInt32LE(value, this.#reserve(4));
+    const at = this.#reserve(4);
+    this.#buffer.writeUInt32LE(value, at);
     return this;
   }
 
@@ -70,7 +84,8 @@ export class BinaryWriter {
   varint(value: number): this {
     let rest = value;
     while (rest >= 128) {
-      this.u8((rest % 128) + 128);
+      // The lowest bits are right beyond 32 of them, too; `%` of such a number is a call.
+      this.u8(rest | 128);
       rest = Math.floor(rest / 128);
     }
     return this.u8(rest);
@@ -88,52 +103,57 @@ export class BinaryWriter {
     return this.varint(bytes.length).raw(bytes);
   }
 
+  /** As `bytes`, of those from `start` up to `end`. */
+  range(bytes: Uint8Array, start: number, end: number): this {
+    const count = end - start;
+    if (count > LOOP_BYTES_MAX) return this.bytes(bytes.subarray(start, end));
+    const at = this.varint(count).#reserve(count);
+    const buffer = this.#buffer;
+    for (let i = 0; i < count; i++) buffer[at + i] = bytes[start + i]!;
+    return this;
+  }
+
   /** Length-prefixed byte string. */
   byteString(text: ByteString): this {
     this.varint(text.length);
     const at = this.#reserve(text.length);
-    this.#buffer.write(text, at, text.length, 'latin1');
+    writeByteString(this.#buffer, at, text);
     return this;
-  }
-
-  /** Overwrites four bytes written before, for a length or checksum known only at the end. */
-  patchU32(at: number, value: number): void {
-    this.#buffer.writeUInt32LE(value, at);
   }
 
   /** The bytes written so far; the caller owns them, the writer starts with a new buffer. */
   take(): Uint8Array {
-    const taken = this.#buffer.subarray(0, this.#length);
+    const taken = this.view();
     // The next buffer is made when it is needed: most writers are used once.
     this.#buffer = NO_BUFFER;
-    this.#length = 0;
+    this.#start = 0;
+    this.#end = 0;
     return taken;
   }
 
   /** The bytes written so far, good until the next write; the writer is emptied. */
   view(): Uint8Array {
-    const written = this.#buffer.subarray(0, this.#length);
-    this.#length = 0;
+    const written = this.#buffer.subarray(this.#start, this.#end);
+    this.#end = this.#start;
     return written;
   }
 
   /** An exact copy of the bytes written so far; the writer is emptied and keeps its buffer. */
   copy(): Uint8Array {
-    const copy = Buffer.allocUnsafeSlow(this.#length);
-    this.#buffer.copy(copy, 0, 0, this.#length);
-    this.#length = 0;
+    const copy = Buffer.allocUnsafeSlow(this.length);
+    copy.set(this.view());
     return copy;
   }
 
   /**
-   * As `copy`, but cut from Node's shared pool: a quarter of the price at 256 bytes, and a copy
-   * that stays pins up to 8 KiB. For bytes that are handed on and soon let go.
+   * The bytes written so far, not copied: the caller owns them, and the writer goes on behind them.
+   * They pin a buffer of the writer's first size, or of twice their own: for what is soon let go.
    */
-  pooledCopy(): Uint8Array {
-    const copy = Buffer.allocUnsafe(this.#length);
-    this.#buffer.copy(copy, 0, 0, this.#length);
-    this.#length = 0;
-    return copy;
+  cut(): Uint8Array {
+    if (this.#buffer.length > this.#sizeBytes) return this.take();
+    const written = this.#buffer.subarray(this.#start, this.#end);
+    this.#start = this.#end;
+    return written;
   }
 }
 
@@ -239,7 +259,7 @@ export class BinaryReader {
     const count = this.varint();
     const at = this.#advance(count);
     // Straight from the input: a view in between would cost more than the string.
-    return this.#buffer.toString('latin1', at, at + count);
+    return readByteString(this.#buffer, at, at + count);
   }
 
   /** Everything that is left, as a view. */

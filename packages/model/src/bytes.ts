@@ -17,9 +17,33 @@ export function byteStringFrom(bytes: Uint8Array, start: number): ByteString {
   return asBuffer(bytes).toString('latin1', start);
 }
 
+/** Up to so many bytes a loop is faster than a call into native code: thrice for three bytes. */
+const SHORT_BYTES = 12;
+const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
+
+/** The bytes from `start` up to `end`, all within the buffer, as a byte string. Copies. */
+export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
+  if (end - start > SHORT_BYTES) return buffer.toString('latin1', start, end);
+  const codes = codesByLength[end - start]!;
+  for (let i = 0; i < codes.length; i++) codes[i] = buffer[start + i]!;
+  return String.fromCharCode(...codes);
+}
+
+/** Puts a byte string into a buffer that has room for it; gives where it ends. */
+export function writeByteString(buffer: Buffer, at: number, text: ByteString): number {
+  const { length } = text;
+  if (length > 2 * SHORT_BYTES) buffer.write(text, at, length, 'latin1');
+  else for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i);
+  return at + length;
+}
+
 /** A byte string to bytes. Copies; the caller owns the result. */
 export function fromByteString(text: ByteString): Uint8Array {
-  return Buffer.from(text, 'latin1');
+  const bytes = Buffer.allocUnsafe(text.length);
+  writeByteString(bytes, 0, text);
+  return bytes;
 }
 
 /** UTF-8 text (a literal, an error message) to bytes. */

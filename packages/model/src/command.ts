@@ -39,7 +39,7 @@ export function hasSession(flags: number): boolean {
 
 /**
  * Writes the head of a command; the procedure's own encoder appends the arguments to the same
- * writer. What `writer.copy()` then returns is what stands in the log and on the wire.
+ * writer. What `writer.cut()` then returns is what stands in the log and on the wire.
  */
 export function writeCommandHead(
   writer: BinaryWriter,

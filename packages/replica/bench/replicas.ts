@@ -54,7 +54,7 @@ let applied = 0;
 function command(i: number): Uint8Array {
   writeCommandHead(writer, put.id, put.version);
   writer.byteString(toByteString(utf8Bytes(`key-${i % 10_000}`))).raw(value);
-  return writer.pooledCopy();
+  return writer.cut();
 }
 
 const waiter = {

@@ -102,7 +102,7 @@ export class ImageWriter {
 
   /** Ends a row begun, given its key's lanes: bytes with their check, lanes left in the hasher. */
   seal(key: { readonly a: number; readonly b: number }): Uint8Array {
-    const bytes = this.#writer.pooledCopy();
+    const bytes = this.#writer.cut();
     const { a } = this.hasher.resume(key.a, key.b).finish(bytes, CHECK_BYTES);
     bytes[0] = a;
     bytes[1] = a >>> 8;

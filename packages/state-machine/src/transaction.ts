@@ -256,7 +256,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.#stepCount = 0;
     if (this.#rows.length > 0) this.#rows = [];
     if (this.#atCommit.length > 0) this.#atCommit = [];
-    this.kinds.length = 0;
+    if (this.kinds.length > 0) this.kinds.length = 0;
   }
 
   // ---- records ------------------------------------------------------------------------------

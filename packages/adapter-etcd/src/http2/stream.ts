@@ -119,7 +119,7 @@ export class Http2Stream {
     if (this.isOver) return;
     this.isOver = true;
     for (const { bytes } of this.#queue) this.#carrier.output.unsentBytes -= bytes.length;
-    this.#queue.length = 0;
+    if (this.#queue.length > 0) this.#queue.length = 0;
     this.#carrier.forget(this);
   }
 

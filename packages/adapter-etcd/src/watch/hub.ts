@@ -108,6 +108,7 @@ export class WatchHub implements EventSink {
       this.#exact.get(event.key)?.forEach(offer);
       this.#ranges.find(event.key, offer);
     }
+    if (touched.length === 0) return;
     // Flushing may add or remove subscribers, which the searches above must not see.
     for (const subscriber of touched) subscriber.flush(transaction.revision);
     touched.length = 0;

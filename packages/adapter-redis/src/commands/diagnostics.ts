@@ -25,7 +25,7 @@ function slowlogGet({ door }: DoorSession, argv: readonly ByteString[]): Reply {
     id,
     Math.floor(wallMs / 1000),
     Math.round(tookMs * 1000),
-    words,
+    words(),
     address,
     clientName,
   ]);

@@ -129,7 +129,7 @@ export const CHANGE_PROCEDURES = [...Object.values(PROCEDURES), multi, reap];
 
 // ---- commands -----------------------------------------------------------------------------
 
-const scratch = new BinaryWriter(4096);
+const scratch = new BinaryWriter(16_384);
 
 /** `identities` as `encodeIdentities` made them. The caller owns the result. */
 export function changeCommand(
@@ -140,7 +140,7 @@ export function changeCommand(
   const { id, version } = PROCEDURES[operation.kind];
   writeCommandHead(scratch, id, version, 0, session).bytes(identities);
   encodeOperation(scratch, operation);
-  return scratch.copy();
+  return scratch.cut();
 }
 
 export function multiCommand(
@@ -151,9 +151,9 @@ export function multiCommand(
   writeCommandHead(scratch, multi.id, multi.version, 0, session).bytes(identities);
   scratch.varint(operations.length);
   for (const operation of operations) encodeOperation(scratch, operation);
-  return scratch.copy();
+  return scratch.cut();
 }
 
 export function reapCommand(path: ByteString): Uint8Array {
-  return writeCommandHead(scratch, reap.id, reap.version).byteString(path).copy();
+  return writeCommandHead(scratch, reap.id, reap.version).byteString(path).cut();
 }

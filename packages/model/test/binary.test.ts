@@ -1,0 +1,40 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { BinaryReader, BinaryWriter } from '../src/binary.ts';
+
+describe('the binary writer', () => {
+  it.each(['u8', 'u16', 'u32', 'u64be', 'f64', 'varint'] as const)(
+    'grows in the middle of a %s',
+    (kind) => {
+      for (let before = 0; before <= 8; before++) {
+        const bytes = new BinaryWriter(8).raw(new Uint8Array(before))[kind](200).take();
+        expect(new BinaryReader(bytes, before)[kind]()).toBe(200);
+      }
+    },
+  );
+
+  it('never writes again what it has handed over, and all of it reads back', () => {
+    const piece = fc.record({
+      number: fc.maxSafeNat(),
+      bytes: fc.oneof(fc.uint8Array({ maxLength: 30 }), fc.uint8Array({ size: 'large' })),
+      end: fc.constantFrom('cut', 'copy', 'take'),
+    });
+    const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1');
+    fc.assert(
+      fc.property(fc.array(piece), (pieces) => {
+        const writer = new BinaryWriter(256);
+        const written = pieces.map(({ number, bytes, end }) => {
+          writer.varint(number).byteString(textOf(bytes));
+          return writer.range(Uint8Array.of(7, ...bytes, 7), 1, bytes.length + 1)[end]();
+        });
+        const read = written.map((bytes) => {
+          const reader = new BinaryReader(bytes);
+          return [reader.varint(), reader.byteString(), reader.byteString(), reader.remaining];
+        });
+        expect(read).toEqual(
+          pieces.map(({ number, bytes }) => [number, textOf(bytes), textOf(bytes), 0]),
+        );
+      }),
+    );
+  });
+});
