@@ -5,6 +5,7 @@ export const PARTS = ['core', 'ceilings', 'etcd', 'zookeeper', 'redis', 'hand-ov
 const USAGE = `npm run bench -- [options] [PART …]
   PART              ${PARTS.join(', ')}; default: all
   --clients A,B     how many at a time (default 1,10,100,500; Redis also 50)
+  --only TEXT       lines of the table whose workload has that in its name
   --seconds N       each line (default 5)
   --warm-up N       seconds before the first line of a workload (default 10)
   --value N         bytes of a value (default 256)
@@ -17,6 +18,7 @@ const USAGE = `npm run bench -- [options] [PART …]
 
 const OPTIONS = {
   clients: { type: 'string' },
+  only: { type: 'string', default: '' },
   seconds: { type: 'string', default: '5' },
   /** Before the first line of a workload, at 100 clients: a JIT compiles late. */
   'warm-up': { type: 'string', default: '10' },

@@ -17,13 +17,8 @@ import {
   startRedis,
   startZooKeeper,
 } from './processes.ts';
-import {
-  loadReleaseScript,
-  RespConnection,
-  redisClient,
-  redisLockClient,
-  respCommand,
-} from './redis-client.ts';
+import { redisBenchmark } from './redis-benchmark.ts';
+import { type LockLoad, loadReleaseScript, redisClient, redisLockClient } from './redis-client.ts';
 import { printHeader, printLine } from './report.ts';
 import { measureFanOut } from './zookeeper-fan-out.ts';
 import { type ZooKeeperLoad, zookeeperClient } from './zookeeper-loads.ts';
@@ -31,6 +26,9 @@ import { type ZooKeeperLoad, zookeeperClient } from './zookeeper-loads.ts';
 const { values, parts } = readCommandLine();
 const countsOf = (text: string): number[] => text.split(',').map(Number);
 const counts = countsOf(values.clients ?? '1,10,100,500');
+const lockCounts = countsOf(values.clients ?? '1,10,50,100,500');
+const redisCounts = countsOf(values.clients ?? '50,500');
+const isAsked = (workload: string): boolean => workload.includes(values.only);
 const measureMs = Number(values.seconds) * 1000;
 const value = Buffer.alloc(Number(values.value), 'v');
 const leases = Number(values.leases);
@@ -107,11 +105,17 @@ const zookeeper =
     close: () => undefined,
   });
 const redis =
-  (ports: readonly number[], sha: string, recorder?: Recorder): MakeClients =>
+  (ports: readonly number[], command: 'get' | 'set', pipelined = 1): MakeClients =>
+  (count) => ({
+    clients: many(count, (id) => redisClient(pick(ports, id), id, command, value, pipelined)),
+    close: () => undefined,
+  });
+const locks =
+  (ports: readonly number[], sha: string, load: LockLoad, recorder?: Recorder): MakeClients =>
   (count) => ({
     clients: many(count, (id) =>
       recorder === undefined
-        ? redisLockClient(pick(ports, id), id, sha)
+        ? redisLockClient(pick(ports, id), id, sha, load)
         : recordedRedisLockClient(pick(ports, id), id, sha, recorder),
     ),
     close: () => undefined,
@@ -125,6 +129,7 @@ async function versus(
   rival: MakeClients | undefined,
   at: readonly number[] = counts,
 ) {
+  if (!isAsked(name)) return;
   await warmUp(ours);
   if (rival !== undefined) await warmUp(rival);
   for (const count of at) {
@@ -155,22 +160,14 @@ function benchCore(): void {
 
 async function benchCeilings(): Promise<void> {
   const bare = await startBarePipeline(24_100);
-  const set = respCommand(['SET', 'bench:key', value]);
+  const name = 'ceiling: bare pipeline';
+  await versus(name, [bare], redis(bare.ports, 'set'), undefined, lockCounts);
   await versus(
-    'ceiling: bare pipeline',
+    `${name}, 16 at a time`,
     [bare],
-    (count) => ({
-      clients: many(count, () => {
-        const connection = new RespConnection(bare.ports[0] ?? 0);
-        return {
-          next: (done) =>
-            connection.send(set, (reply) => done(reply === '+OK' ? undefined : new Error(reply))),
-          close: () => connection.close(),
-        };
-      }),
-      close: () => undefined,
-    }),
+    redis(bare.ports, 'set', 16),
     undefined,
+    redisCounts,
   );
   await bare.stop();
   const empty = await startEmptyGrpc(24_110);
@@ -191,10 +188,12 @@ async function benchEtcd(ours: LockstepServers): Promise<void> {
       rival && etcd(rival.ports, kind),
     );
   }
-  if (recorder === undefined) {
+  if (recorder === undefined && isAsked('etcd keep-alive')) {
     await grantLeases(ours.etcd, leases);
     if (rival !== undefined) await grantLeases(rival.ports, leases);
     await versus('etcd keep-alive', both, keepAlive(ours.etcd), rival && keepAlive(rival.ports));
+  }
+  if (recorder === undefined) {
     const told = `etcd put told to ${TOLD} watchers`;
     await versus(told, both, fanOut(ours.etcd), rival && fanOut(rival.ports), [1]);
   }
@@ -225,9 +224,11 @@ async function benchZooKeeperSessions(ours: LockstepServers, rival: Servers | un
     const left = zookeeper(ours.zookeeper, kind);
     await versus(name, [ours, rival], left, rival && zookeeper(rival.ports, kind), at);
   }
+  const name = 'ZooKeeper events of one change';
+  if (!isAsked(name)) return;
   const left = await measureFanOut(ours.zookeeper, WATCHERS, 10);
   const right = rival && (await measureFanOut(rival.ports, WATCHERS, 10));
-  printLine('ZooKeeper events of one change', left, right);
+  printLine(name, left, right);
 }
 
 async function benchRedis(ours: LockstepServers): Promise<void> {
@@ -235,27 +236,43 @@ async function benchRedis(ours: LockstepServers): Promise<void> {
   const both = [ours, rival] as const;
   const sha = await loadReleaseScript(ours.redis[0] ?? 0);
   if (rival !== undefined) await loadReleaseScript(rival.ports[0] ?? 0);
-  const left = redis(ours.redis, sha, recorder);
-  const locks = countsOf(values.clients ?? '1,10,50,100,500');
-  await versus('Redis lock', both, left, rival && redis(rival.ports, sha), locks);
-  // A history holds locks only.
-  const plain = recorder === undefined ? countsOf(values.clients ?? '50,500') : [];
-  for (const [command, pipelined] of [
-    ['get', 1] as const,
-    ['set', 1] as const,
-    ['set', 16] as const,
-  ]) {
-    const make =
-      (ports: readonly number[]): MakeClients =>
-      (count) => ({
-        clients: many(count, (id) => redisClient(pick(ports, id), id, command, value, pipelined)),
-        close: () => undefined,
-      });
-    const name = `Redis ${command}${pipelined === 1 ? '' : `, ${pipelined} at a time`}`;
-    if (plain.length === 0) continue;
-    await versus(name, both, make(ours.redis), rival && make(rival.ports), plain);
+  const plain = locks(ours.redis, sha, {}, recorder);
+  await versus('Redis lock', both, plain, rival && locks(rival.ports, sha, {}), lockCounts);
+  // A history holds those locks only.
+  if (recorder === undefined) {
+    const fenced = locks(ours.redis, sha, { fenced: true });
+    await versus(
+      'Redis lock, fenced against our plain one',
+      [ours, ours],
+      fenced,
+      plain,
+      redisCounts,
+    );
+    const rows = (ports: readonly number[]) => locks(ports, sha, { pipelined: 16 });
+    await versus(
+      'Redis lock, 16 at a time',
+      both,
+      rows(ours.redis),
+      rival && rows(rival.ports),
+      redisCounts,
+    );
+    const reads = (ports: readonly number[]) => redis(ports, 'get');
+    await versus('Redis get', both, reads(ours.redis), rival && reads(rival.ports), redisCounts);
+    if (rival !== undefined) await benchRedisBenchmark(ours, rival);
   }
   await rival?.stop();
+}
+
+async function benchRedisBenchmark(ours: LockstepServers, rival: Servers): Promise<void> {
+  for (const test of ['-t set', '-t set -P 16', '-t get']) {
+    const name = `redis-benchmark ${test}`;
+    const flags = [...test.split(' '), '-d', values.value];
+    for (const count of isAsked(name) ? redisCounts : []) {
+      const left = await redisBenchmark(ours, pick(ours.redis, 0), count, flags, measureMs);
+      const right = await redisBenchmark(rival, pick(rival.ports, 0), count, flags, measureMs);
+      printLine(name, left, right);
+    }
+  }
 }
 
 async function benchHandOver(ours: LockstepServers): Promise<void> {

@@ -30,15 +30,15 @@ export class RespConnection {
     this.#socket.write(bytes);
   }
 
-  /** Sends raw bytes that hold `count` commands; gives the first error, or else the last reply. */
-  sendMany(bytes: Buffer, count: number, answer: (reply: string) => void): void {
-    let failure = '';
-    for (let left = count - 1; left >= 0; left--) {
-      this.#waiting.push((reply) => {
-        if (reply.startsWith('-')) failure ||= reply;
-        if (left === 0) answer(failure || reply);
-      });
-    }
+  /** Sends raw bytes that hold `count` commands; fails with the first reply that is not `wanted`. */
+  sendMany(bytes: Buffer, count: number, wanted: RegExp, done: (error?: Error) => void): void {
+    let failure: Error | undefined;
+    let left = count;
+    const answer = (reply: string): void => {
+      if (!wanted.test(reply)) failure ??= new Error(reply);
+      if (--left === 0) done(failure);
+    };
+    for (let i = 0; i < count; i++) this.#waiting.push(answer);
     this.#socket.write(bytes);
   }
 
@@ -77,28 +77,47 @@ const RELEASE =
 
 let names = 0;
 
-/** Takes and releases a lock of its own in turn, as lock libraries do: two operations a round. */
-export function redisLockClient(port: number, id: number, sha: string): LoadClient {
+const OK = /^\+OK$/;
+const TOKEN = /^:[1-9]/;
+const RELEASED = /^:1$/;
+const VALUE = /^[^-$]|^$/;
+
+export interface LockLoad {
+  /** So many locks are taken at a time, and then released. */
+  readonly pipelined?: number;
+  /** Asks for the fencing token. */
+  readonly fenced?: boolean;
+}
+
+/** Takes and releases locks of its own in turn, as lock libraries do: each counts as an operation. */
+export function redisLockClient(
+  port: number,
+  id: number,
+  sha: string,
+  { pipelined = 1, fenced = false }: LockLoad,
+): LoadClient {
   const connection = new RespConnection(port);
-  // A name of its own: what a former client of the same number still holds is none of its business.
-  const key = `bench:lock:${++names}`;
+  // Names of its own: what a former client of the same number still holds is none of its business.
+  const keys = Array.from({ length: pipelined }, () => `bench:lock:${++names}`);
   const owner = `owner-${id}-${'x'.repeat(20)}`;
-  const acquire = respCommand(['SET', key, owner, 'NX', 'PX', '30000']);
-  const release = respCommand(['EVALSHA', sha, '1', key, owner]);
+  const forAll = (words: (key: string) => string[]): Buffer =>
+    Buffer.concat(keys.map((key) => respCommand(words(key))));
+  const options = ['NX', 'PX', '30000', ...(fenced ? ['FENCE'] : [])];
+  const acquire = forAll((key) => ['SET', key, owner, ...options]);
+  const release = forAll((key) => ['EVALSHA', sha, '1', key, owner]);
   let held = false;
   return {
+    pipelined,
     next(done) {
-      const wanted = held ? '1' : '+OK';
-      connection.send(held ? release : acquire, (reply) => {
-        held = !held;
-        done(reply.endsWith(wanted) ? undefined : new Error(reply));
-      });
+      if (held) connection.sendMany(release, pipelined, RELEASED, done);
+      else connection.sendMany(acquire, pipelined, fenced ? TOKEN : OK, done);
+      held = !held;
     },
     close: () => connection.close(),
   };
 }
 
-/** Reads or writes a key of its own, as redis-benchmark does, so many commands at a time. */
+/** Reads or writes a key of its own, so many commands at a time. */
 export function redisClient(
   port: number,
   id: number,
@@ -109,18 +128,15 @@ export function redisClient(
   const connection = new RespConnection(port);
   const key = `bench:key:${id}`;
   const set = respCommand(['SET', key, value]);
-  const row = Buffer.concat(
-    Array.from({ length: pipelined }, () => (command === 'set' ? set : respCommand(['GET', key]))),
-  );
+  const [one, wanted] = command === 'set' ? [set, OK] : [respCommand(['GET', key]), VALUE];
+  const row = Buffer.concat(Array.from({ length: pipelined }, () => one));
   // Clients that read find their key written.
   let isWritten = command === 'set';
   return {
     pipelined,
     next(done) {
-      const answer = (reply: string): void =>
-        done(reply.startsWith('-') ? new Error(reply) : undefined);
-      if (isWritten) connection.sendMany(row, pipelined, answer);
-      else connection.send(set, answer);
+      if (isWritten) connection.sendMany(row, pipelined, wanted, done);
+      else connection.sendMany(set, 1, OK, done);
       isWritten = true;
     },
     close: () => connection.close(),
