@@ -33,11 +33,11 @@ function which(name: string): string | undefined {
 }
 
 /** Starts a fresh Redis without persistence. */
-export async function startReference(): Promise<RedisTarget> {
+export async function startReference(program = REDIS_SERVER!): Promise<RedisTarget> {
   const port = await freePort();
   const directory = mkdtempSync(join(tmpdir(), 'redis-reference-'));
   const args = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--dir', directory];
-  const child = spawnTied(REDIS_SERVER!, args, { stdio: 'ignore' });
+  const child = spawnTied(program, args, { stdio: 'ignore' });
   await accepting(child, port);
   return {
     host: '127.0.0.1',

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { splitInline } from '../../packages/adapter-redis/src/inline.ts';
-import { encode, RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
+import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { randomCommands, randomStreamCommands } from './redis/random-commands.ts';
+import { isAlike, pipeline, transcript } from './redis/transcript.ts';
 import { REDIS_SERVER, type RedisTarget, startOurs, startReference } from './redis-targets.ts';
 
 /**
@@ -10,11 +10,6 @@ import { REDIS_SERVER, type RedisTarget, startOurs, startReference } from './red
  * equal. In CI the reference is required.
  */
 
-/**
- * Scripts: each line goes to both servers. `b>` is a second connection; `b>>` only sends, `b<`
- * takes the reply; `?` before a command lets integers differ a little (time); `blocked n` waits
- * until n clients do, `gone key` until that has expired.
- */
 const folder = new URL('./redis/commands/', import.meta.url);
 const scripts = readdirSync(folder);
 
@@ -124,54 +119,6 @@ async function converse(target: RedisTarget, input: string): Promise<string> {
   return client.unread;
 }
 
-/** Replies to commands sent all at once. */
-async function pipeline(
-  target: RedisTarget,
-  commands: readonly (readonly string[])[],
-): Promise<string[]> {
-  const client = await RawClient.open(target.port, target.host);
-  client.write(Buffer.concat(commands.map(encode)));
-  const replies: string[] = [];
-  for (const _ of commands) replies.push(await client.next());
-  client.close();
-  return replies;
-}
-
-async function transcript(
-  target: RedisTarget,
-  lines: readonly string[],
-  protocol: 2 | 3,
-): Promise<string[]> {
-  const clients = new Map<string, RawClient>();
-  const clientOf = async (name: string) => {
-    const known = clients.get(name);
-    if (known !== undefined) return known;
-    const client = await RawClient.open(target.port, target.host);
-    clients.set(name, client);
-    if (protocol === 3) await client.call('HELLO', '3');
-    return client;
-  };
-  const replies: string[] = [];
-  for (const line of lines) {
-    const [, verb, what = ''] = /^(gone|blocked) (\w+)$/.exec(line) ?? [];
-    const watcher = await clientOf('watcher');
-    if (verb === 'gone') {
-      while (!(await watcher.call('EXISTS', what)).startsWith(':0'));
-      continue;
-    }
-    if (verb === 'blocked') {
-      while (!(await watcher.call('INFO', 'clients')).includes(`blocked_clients:${what}\r`));
-      continue;
-    }
-    const [, name = 'a', action, words = ''] = /^(?:(\w)(>>|<|>) ?)?(?:\? )?(.*)$/.exec(line) ?? [];
-    const client = await clientOf(name);
-    if (action !== '<') client.send(...(splitInline(words) ?? []));
-    if (action !== '>>') replies.push(`${line}\n${await client.next()}`);
-  }
-  for (const client of clients.values()) client.close();
-  return replies;
-}
-
 /** Another reply than that of Redis, for more than the time that has passed. */
 function isDifferent(entry: string, expected: string): boolean {
   return entry !== expected && DIFFERENT.some(([pattern]) => pattern.test(entry.split('\n')[0]!));
@@ -183,10 +130,6 @@ function tolerate(expected: readonly string[], actual: readonly string[]): strin
     const other = actual[i] ?? '';
     const [command = ''] = entry.split('\n');
     if (DIFFERENT.some(([pattern]) => pattern.test(command))) return other;
-    if (!command.startsWith('? ')) return entry;
-    const numbers = [entry, other].map((text) => Number(/:(-?\d+)/.exec(text)?.[1]));
-    // A busy machine may take seconds between the two.
-    const slack = Math.max(1000, Math.abs(numbers[0]!) / 2);
-    return Math.abs(numbers[0]! - numbers[1]!) <= slack ? other : entry;
+    return isAlike(entry, other) ? other : entry;
   });
 }

@@ -18,15 +18,9 @@ export function isComparison(execution: Execution, word: string): word is Compar
   return (word === 'IFDEQ' || word === 'IFDNE') && featureLevel >= DIGEST_LEVEL;
 }
 
-/** Throws when a digest is none. */
-export function parseComparison(kind: Comparison['kind'], text: ByteString): Comparison {
-  const isDigest = kind === 'IFDEQ' || kind === 'IFDNE';
-  if (isDigest && !/^[0-9a-f]{16}$/i.test(text)) {
-    throw new CommandError('ERR digest must be exactly 16 hexadecimal characters');
-  }
-  return { kind, text: isDigest ? text.toLowerCase() : text };
-}
+const DIGEST_LENGTH = 16;
 
+/** Throws when a digest has not the length of one; as in Redis, only once it is compared. */
 export function holdsFor(
   execution: Execution,
   { kind, text }: Comparison,
@@ -34,7 +28,10 @@ export function holdsFor(
 ): boolean {
   if (kind === 'IFEQ') return present === text;
   if (kind === 'IFNE') return present !== text;
-  return (countedDigest(execution, present) === text) === (kind === 'IFDEQ');
+  if (text.length !== DIGEST_LENGTH) {
+    throw new CommandError(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
+  }
+  return (countedDigest(execution, present) === text.toLowerCase()) === (kind === 'IFDEQ');
 }
 
 /** Hashing costs more than the bytes alone. */

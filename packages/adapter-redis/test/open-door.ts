@@ -35,6 +35,7 @@ export interface OpenDoor {
 export function openDoor(
   options: Partial<RedisDoorOptions> = {},
   loaded?: StateMachine,
+  featureLevel = FEATURE_LEVEL,
 ): Promise<OpenDoor> {
   const image = new LocalImage();
   const clock = new ManualClock();
@@ -46,13 +47,13 @@ export function openDoor(
     incarnation,
     name: 'n1',
     version: '0.1.0',
-    featureLevel: FEATURE_LEVEL,
+    featureLevel,
     dataDirectory: 'test',
     addresses: {},
   });
   const ports = { clock, scheduler: nodeScheduler };
   const replica = createLocalReplica({ stateMachine, image, hello, incarnation, ...ports });
-  replica.submit(encodeRaiseFeatureLevel(FEATURE_LEVEL));
+  replica.submit(encodeRaiseFeatureLevel(featureLevel));
   replica.step();
   const given = { replica, clock, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {

@@ -28,8 +28,7 @@ function setInfo(session: DoorSession, argv: readonly ByteString[]): Reply {
     return error(`ERR Unrecognized option '${argv[2]!}'`);
   }
   if (!isClientName(value)) {
-    const shown = option.toLowerCase();
-    return error(`ERR ${shown} cannot contain spaces, newlines or special characters.`);
+    return error(`ERR ${argv[2]!} cannot contain spaces, newlines or special characters.`);
   }
   if (option === 'LIB-NAME') session.libraryName = value;
   else session.libraryVersion = value;
@@ -114,7 +113,15 @@ interface KillFilter {
   localAddress?: ByteString;
   type?: string;
   user?: ByteString;
+  connectedByMs?: number;
   skipMe: boolean;
+}
+
+function parseAgeMs(text: ByteString): number {
+  const seconds = parseInteger(text);
+  if (seconds === undefined) throw new CommandError('ERR maxage is not an integer or out of range');
+  if (seconds < 1) throw new CommandError('ERR maxage should be greater than 0');
+  return Number(seconds) * 1000;
 }
 
 function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilter {
@@ -146,6 +153,9 @@ function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilt
         }
         filter.user = value;
         break;
+      case 'MAXAGE':
+        filter.connectedByMs = door.clock.monotonicMs() - parseAgeMs(value);
+        break;
       case 'SKIPME':
         if (!/^(yes|no)$/i.test(value)) throw new CommandError(SYNTAX_ERROR);
         filter.skipMe = value.toLowerCase() === 'yes';
@@ -162,6 +172,7 @@ function killMatches(one: DoorSession, filter: KillFilter): boolean {
   if (filter.address !== undefined && one.address !== filter.address) return false;
   if (filter.localAddress !== undefined && one.localAddress !== filter.localAddress) return false;
   if (filter.user !== undefined && one.user !== filter.user) return false;
+  if (filter.connectedByMs !== undefined && one.connectedMs > filter.connectedByMs) return false;
   const type = one.subscribed ? 'pubsub' : 'normal';
   return filter.type === undefined || filter.type === type;
 }

@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import { deleteKey, getText, isFree, setExpiry, updateText } from '../access.ts';
+import { deleteKey, getText, setExpiry, updateText } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../expiry.ts';
 import { formatFloat, parseFloatStrict } from '../float.ts';
-import { narrow, requireInteger } from '../integer.ts';
+import { narrow, parseInteger } from '../integer.ts';
 import type { Reply } from '../reply.ts';
 
 /** BYINT counts in bigint, BYFLOAT in number; one call never mixes them. */
@@ -19,19 +19,23 @@ interface Options {
   persist: boolean;
   /** ENX: the expiry counts only if there is none yet. */
   onlyFirst: boolean;
-  condition?: 'NX' | 'XX';
   unit?: ExpiryUnit;
   time?: ByteString;
 }
 
 const WITH_VALUE = new Set(['BYINT', 'BYFLOAT', 'LBOUND', 'UBOUND', 'EX', 'PX', 'EXAT', 'PXAT']);
-const ALONE = new Set(['SATURATE', 'PERSIST', 'ENX', 'NX', 'XX']);
+const ALONE = new Set(['SATURATE', 'PERSIST', 'ENX']);
 
-function parseAmount(text: ByteString, isFloat: boolean): Amount {
-  if (!isFloat) return BigInt(requireInteger(text));
-  const amount = parseFloatStrict(text);
-  if (amount === undefined) throw new CommandError('ERR value is not a valid float');
-  return amount;
+/** `name` is what an error calls it. */
+function parseAmount(text: ByteString, isFloat: boolean, name: string): Amount {
+  const amount = isFloat ? parseFloatStrict(text) : parseInteger(text);
+  if (amount !== undefined) return isFloat ? amount : BigInt(amount);
+  const wanted = isFloat ? 'a valid float' : 'an integer or out of range';
+  throw new CommandError(`ERR ${name} is not ${wanted}`);
+}
+
+function requireFinite(amount: Amount, name: string): void {
+  if (!Number.isFinite(Number(amount))) throw new CommandError(`ERR ${name} cannot be Infinity`);
 }
 
 /** Each word once, in any order and case; of words that exclude each other only one. */
@@ -46,33 +50,34 @@ function parseWords(argv: readonly ByteString[]): ReadonlyMap<string, ByteString
   }
   const count = (...some: string[]) => some.filter((word) => words.has(word)).length;
   const times = count('EX', 'PX', 'EXAT', 'PXAT');
-  const isMixed = count('BYINT', 'BYFLOAT') > 1 || count('NX', 'XX') > 1;
-  if (isMixed || times + count('PERSIST') > 1 || count('ENX') > times) {
-    throw new CommandError(SYNTAX_ERROR);
-  }
+  const isMixed = count('BYINT', 'BYFLOAT') > 1 || count('ENX', 'PERSIST') > 1;
+  if (isMixed || times + count('PERSIST') > 1) throw new CommandError(SYNTAX_ERROR);
+  if (count('ENX') > times) throw new CommandError('ERR ENX flag requires an expiration');
   return words;
 }
 
 function parseOptions(argv: readonly ByteString[]): Options {
   const words = parseWords(argv);
   const isFloat = words.has('BYFLOAT');
-  const amountOf = (word: string, otherwise: Amount) => {
+  const amountOf = (word: string, otherwise: Amount, name = word) => {
     const text = words.get(word);
-    return text === undefined ? otherwise : parseAmount(text, isFloat);
+    return text === undefined ? otherwise : parseAmount(text, isFloat, name);
   };
   const options: Options = {
     isFloat,
-    by: amountOf(isFloat ? 'BYFLOAT' : 'BYINT', 1n),
+    by: amountOf(isFloat ? 'BYFLOAT' : 'BYINT', 1n, 'Increment'),
     lower: amountOf('LBOUND', isFloat ? -Number.MAX_VALUE : -(2n ** 63n)),
     upper: amountOf('UBOUND', isFloat ? Number.MAX_VALUE : 2n ** 63n - 1n),
     saturate: words.has('SATURATE'),
     persist: words.has('PERSIST'),
     onlyFirst: words.has('ENX'),
   };
-  if (options.lower > options.upper) throw new CommandError('ERR LBOUND is greater than UBOUND');
+  requireFinite(options.by, 'BYFLOAT increment');
+  if (options.lower > options.upper) {
+    throw new CommandError("ERR LBOUND can't be greater than UBOUND");
+  }
   for (const [word, time] of words) {
     if (isExpiryUnit(word)) Object.assign(options, { unit: word, time });
-    if (word === 'NX' || word === 'XX') options.condition = word;
   }
   return options;
 }
@@ -83,7 +88,6 @@ function sumWithin(present: Amount, { by, lower, upper, saturate }: Options): Am
     typeof present === 'number' && typeof by === 'number'
       ? present + by
       : BigInt(present) + BigInt(by);
-  if (Number.isNaN(sum)) throw new CommandError('ERR increment would produce NaN or Infinity');
   const within = sum < lower ? lower : sum > upper ? upper : sum;
   return within === sum || saturate ? within : undefined;
 }
@@ -92,28 +96,31 @@ function difference(a: Amount, b: Amount): Amount {
   return typeof a === 'number' && typeof b === 'number' ? a - b : BigInt(a) - BigInt(b);
 }
 
-/** Beyond 64 bits only after a saturated step from one end to the other. */
+/** Throws beyond 64 bits, as after a saturated step from one end to the other. */
 function shown(amount: Amount): Reply {
-  if (typeof amount === 'number') return { kind: 'double', value: amount };
-  return narrow(amount) ?? String(amount);
+  if (typeof amount === 'number') {
+    requireFinite(amount, 'applied increment');
+    return { kind: 'double', value: amount };
+  }
+  const integer = narrow(amount);
+  if (integer === undefined) throw new CommandError('ERR applied increment would overflow');
+  return integer;
 }
 
 /** INCREX key …: the new value and by how much it changed; [value, 0] when nothing did. */
 function increx(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
   const options = parseOptions(argv);
-  const { isFloat, condition, unit, time } = options;
+  const { isFloat, unit, time } = options;
   const expiry = unit && positiveExpiry(execution, unit, time!, 'increx');
-  const text = getText(execution, key);
-  const present = parseAmount(text ?? '0', isFloat);
-  const isAdmitted =
-    condition === undefined || (condition === 'NX' ? isFree(execution, key) : text !== undefined);
-  const next = isAdmitted ? sumWithin(present, options) : undefined;
+  const present = parseAmount(getText(execution, key) ?? '0', isFloat, 'value');
+  requireFinite(present, 'value');
+  const next = sumWithin(present, options);
   if (next === undefined) return [shown(present), shown(isFloat ? 0 : 0n)];
+  const reply = [shown(next), shown(difference(next, present))];
   const written = typeof next === 'number' ? formatFloat(next) : String(next);
   const record = updateText(execution, key, written);
   execution.notify('$', isFloat ? 'incrbyfloat' : 'incrby', key);
-  const reply = [shown(next), shown(difference(next, present))];
   const isKept = options.onlyFirst && record.deadline !== 0;
   if (expiry?.past && !isKept) deleteKey(execution, key);
   else if (expiry !== undefined && !isKept) {

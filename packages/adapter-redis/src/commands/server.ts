@@ -1,9 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
+import { NOT_POSITIVE } from '../errors.ts';
 import { isReplica, publishedMembers } from '../face.ts';
-import { clampInteger, parseInteger } from '../integer.ts';
+import { parseInteger, requireInteger } from '../integer.ts';
 import { error, type Reply } from '../reply.ts';
+import { parseTimeoutMs } from '../timeout.ts';
 import { configCommands } from './config.ts';
 import { info } from './info.ts';
 
@@ -21,21 +23,16 @@ function acknowledged(session: DoorSession): number {
 }
 
 function wait(session: DoorSession, argv: readonly ByteString[]): Reply {
-  const replicas = parseInteger(argv[1]!);
-  const timeout = parseInteger(argv[2]!);
-  if (replicas === undefined || timeout === undefined) {
-    return error('ERR value is not an integer or out of range');
-  }
-  if (timeout < 0) return error('ERR timeout is negative');
+  requireInteger(argv[1]!);
+  parseTimeoutMs(argv[2]!);
   return acknowledged(session);
 }
 
 function waitaof(session: DoorSession, argv: readonly ByteString[]): Reply {
-  const numbers = argv.slice(1).map((text) => parseInteger(text));
-  if (numbers.includes(undefined)) return error('ERR value is not an integer or out of range');
-  const [local = 0, , timeout = 0] = numbers.map((value) => clampInteger(value ?? 0));
-  if (local > 1) return error('ERR value is out of range, must be between 0 and 1');
-  if (timeout < 0) return error('ERR timeout is negative');
+  const local = requireInteger(argv[1]!);
+  if (local < 0 || local > 1) return error('ERR value is out of range, value must between 0 and 1');
+  if ((parseInteger(argv[2]!) ?? -1) < 0) return error(NOT_POSITIVE);
+  parseTimeoutMs(argv[3]!);
   return [1, acknowledged(session)];
 }
 

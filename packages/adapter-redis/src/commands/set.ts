@@ -1,13 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { deleteKey, getText, isFree, replaceText, setExpiry, textOf, writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
-import {
-  type Comparison,
-  countedDigest,
-  holdsFor,
-  isComparison,
-  parseComparison,
-} from '../comparison.ts';
+import { type Comparison, countedDigest, holdsFor, isComparison } from '../comparison.ts';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../errors.ts';
 import { type Expiry, type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../expiry.ts';
 import { admitToken, keyFence, parseToken } from '../fence.ts';
@@ -41,7 +35,7 @@ function parseOptions(execution: Execution, argv: readonly ByteString[]): SetOpt
       if (options.unit !== undefined) throw new CommandError(SYNTAX_ERROR);
       options.keepTtl = true;
     } else if (next === undefined) throw new CommandError(SYNTAX_ERROR);
-    else if (isComparison(execution, word)) setCondition(options, parseComparison(word, next));
+    else if (isComparison(execution, word)) setCondition(options, { kind: word, text: next });
     else if (word === 'IFTOKEN') options.token = parseToken(next);
     else if (isExpiryUnit(word)) setUnit(options, word, next);
     else throw new CommandError(SYNTAX_ERROR);
@@ -141,10 +135,10 @@ function applySet(
 /** Pairs of MSETEX; throws when the words do not hold as many as they say. */
 function pairsOf(argv: readonly ByteString[]): readonly (readonly [ByteString, ByteString])[] {
   const count = parseInteger(argv[1]!);
-  if (typeof count !== 'number' || count < 1) {
+  if (typeof count !== 'number' || count < 1 || count >= 2 ** 31) {
     throw new CommandError('ERR invalid numkeys value');
   }
-  if (2 + 2 * count > argv.length) throw new CommandError(wrongArity('msetex').text);
+  if (2 + 2 * count > argv.length) throw new CommandError('ERR wrong number of key-value pairs');
   return Array.from({ length: count }, (_, i) => [argv[2 + 2 * i]!, argv[3 + 2 * i]!]);
 }
 
@@ -242,14 +236,27 @@ function getex(execution: Execution, argv: readonly ByteString[]): Reply {
   return text;
 }
 
+/** Before it, whatever is wrong with the words of DELEX is a syntax error. */
+const DELEX_ERRORS_LEVEL = 2;
+
 /** DELEX key [IFEQ v | IFNE v | IFDEQ d | IFDNE d]. Without a condition any kind of value goes. */
 function delex(execution: Execution, argv: readonly ByteString[]): Reply {
   if (argv.length === 2) return deleteKey(execution, argv[1]!) ? 1 : 0;
   const word = argv[2]!.toUpperCase();
-  if (argv.length !== 4 || !isComparison(execution, word)) throw new CommandError(SYNTAX_ERROR);
-  const comparison = parseComparison(word, argv[3]!);
-  const text = getText(execution, argv[1]!);
-  if (text === undefined || !holdsFor(execution, comparison, text)) return 0;
+  const isKnown = isComparison(execution, word);
+  if (execution.reader.featureLevel < DELEX_ERRORS_LEVEL && (argv.length !== 4 || !isKnown)) {
+    throw new CommandError(SYNTAX_ERROR);
+  }
+  if (argv.length !== 4) return wrongArity('delex');
+  const record = execution.get(argv[1]!);
+  if (record === undefined) return 0;
+  if (record.value.kind !== 'string') {
+    throw new CommandError('ERR Key should be of string type if conditions are specified');
+  }
+  if (!isKnown) throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
+  const { text } = record.value;
+  execution.spendBytes(text.length);
+  if (!holdsFor(execution, { kind: word, text: argv[3]! }, text)) return 0;
   return deleteKey(execution, argv[1]!) ? 1 : 0;
 }
 

@@ -12,10 +12,10 @@ import {
   WRITE_FAST,
 } from '../collection-command.ts';
 import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NOT_POSITIVE, SYNTAX_ERROR } from '../errors.ts';
+import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, wrongArity } from '../errors.ts';
 import { parseFloatStrict } from '../float.ts';
 import { chooseMembers, memberValue, putMembers, removeMembers, scoresOf } from '../members.ts';
-import type { Reply } from '../reply.ts';
+import { NULL_ARRAY, type Reply } from '../reply.ts';
 import { doubleText } from '../reply-writer.ts';
 import { comesBefore } from '../score-order.ts';
 import { type Collection, type Element, elementBytes, sizeOf } from '../value.ts';
@@ -146,12 +146,16 @@ function zrem(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function rank(fromTop: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
+    if (argv.length > 4) return wrongArity(fromTop ? 'zrevrank' : 'zrank');
+    const withScore = argv.length === 4;
+    if (withScore && argv[3]!.toUpperCase() !== 'WITHSCORE') throw new CommandError(SYNTAX_ERROR);
     const set = getSorted(execution, argv[1]!);
     const value = scoreOf(execution, set, argv[2]!);
-    if (set === undefined || value === undefined) return null;
+    if (set === undefined || value === undefined) return withScore ? NULL_ARRAY : null;
     const element = { name: argv[2]!, value };
     const place = scoresOf(execution, set).rank((other) => comesBefore(other, element));
-    return fromTop ? sizeOf(set) - 1 - place : place;
+    const counted = fromTop ? sizeOf(set) - 1 - place : place;
+    return withScore ? [counted, { kind: 'double', value }] : counted;
   };
 }
 
@@ -216,8 +220,8 @@ export const sortedSetCommands: readonly CommandSpec[] = [
     const set = getSorted(execution, argv[1]!);
     return argv.slice(2).map((member) => score(scoreOf(execution, set, member)));
   }),
-  command('zrank', 3, READ_FAST, ONE_KEY, 'Place of a member from the lowest.', rank(false)),
-  command('zrevrank', 3, READ_FAST, ONE_KEY, 'Place of a member from the highest.', rank(true)),
+  command('zrank', -3, READ_FAST, ONE_KEY, 'Place of a member from the lowest.', rank(false)),
+  command('zrevrank', -3, READ_FAST, ONE_KEY, 'Place of a member from the highest.', rank(true)),
   command('zpopmin', -2, WRITE_FAST, ONE_KEY, 'Takes the lowest members.', pop(false)),
   command('zpopmax', -2, WRITE_FAST, ONE_KEY, 'Takes the highest members.', pop(true)),
   command('zrandmember', -2, READ, ONE_KEY, 'Returns some members.', zrandmember),

@@ -4,7 +4,7 @@ import { writing } from '../access.ts';
 import { collectionCommand } from '../collection-command.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, parseInteger, requireInteger } from '../integer.ts';
+import { clampInteger, requireInteger } from '../integer.ts';
 import { databaseOf, keyspaceOf } from '../keyspaces.ts';
 import { NULL_ARRAY, type Reply } from '../reply.ts';
 import { getStream, marksOf, newestId, showEntries } from '../stream-entries.ts';
@@ -17,6 +17,7 @@ import {
   parseId,
   type StreamId,
 } from '../stream-id.ts';
+import { parseTimeoutMs } from '../timeout.ts';
 
 interface Reading {
   /** Most entries of each stream; 0 is all. */
@@ -58,11 +59,9 @@ function parseReading(argv: readonly ByteString[]): Reading {
 }
 
 function parseTimeout(text: ByteString): number {
-  const ms = parseInteger(text);
-  if (ms === undefined) throw new CommandError('ERR timeout is not an integer or out of range');
-  if (ms < 0) throw new CommandError('ERR timeout is negative');
+  const ms = parseTimeoutMs(text);
   if (ms > Number.MAX_SAFE_INTEGER / 2) throw new CommandError('ERR timeout is out of range');
-  return Number(ms);
+  return ms;
 }
 
 /** The ID behind which a client reads; `$` is the last that the stream has given. */
