@@ -109,6 +109,9 @@ function refusal(
   return error('ERR Command not allowed inside a transaction');
 }
 
+/** What EXEC answers after a refusal. */
+export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';
+
 /** Books a refusal with the open transaction; the reply may change by it. */
 export function refuse(session: DoorSession, reply: ErrorReply): ErrorReply {
   if (reply.text === "ERR wrong number of arguments for 'exec' command") {

@@ -57,6 +57,8 @@ export abstract class ConnectionState {
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
+  /** Nothing starts until `resume`. */
+  protected postponed = false;
   readonly #names: Record<SubscriptionKind, Set<ByteString>> = {
     channel: new Set(),
     pattern: new Set(),
@@ -81,6 +83,7 @@ export abstract class ConnectionState {
   abstract destroy(): void;
   abstract leaveQueue(withError: boolean): boolean;
   abstract end(): void;
+  abstract drained(): void;
   abstract readonly pending: number;
   abstract readonly blocked: boolean;
   /** The command that it waits in a queue with. */
@@ -97,6 +100,45 @@ export abstract class ConnectionState {
     const isKnown = name !== '' && door.replica.state.featureLevel >= LIBRARY_LEVEL;
     const library = name.slice(0, LIBRARY_BYTES_MAX);
     this.identity = { id, address, ...(isKnown && { library }) };
+  }
+
+  // ---- what a command waits for before it starts -------------------------------------------
+
+  /** True when the command must not start yet; it is tried again at `resume`. */
+  protected postpones(spec: CommandSpec): boolean {
+    const ending = spec.name === 'exec' ? this.transaction : undefined;
+    const { pause } = this.door;
+    if (pause.isOn && (pause.stops(spec) || ending?.held.some((one) => pause.stops(one.spec)))) {
+      this.postponed = true;
+      pause.waiting.add(this);
+    } else if (ending !== undefined) this.#catchUp(ending);
+    return this.postponed;
+  }
+
+  /**
+   * That an absent key was set and deleted again leaves no trace for EXEC to find in the store:
+   * only events tell, and this member may lag behind the one that has answered both.
+   */
+  #catchUp(transaction: OpenTransaction): void {
+    if (transaction.caughtUp || transaction.failed || this.dirty || this.pending > 0) return;
+    if (!this.watched.some(({ revision, token }) => revision === 0 && token === undefined)) return;
+    this.postponed = true;
+    this.door.replica.barrier({
+      reached: () => {
+        transaction.caughtUp = true;
+        this.resume();
+      },
+      // In doubt it has changed.
+      failed: () => {
+        this.dirty = true;
+        this.resume();
+      },
+    });
+  }
+
+  resume(): void {
+    this.postponed = false;
+    this.drained();
   }
 
   // ---- its user ---------------------------------------------------------------------------
@@ -314,6 +356,7 @@ export abstract class ConnectionState {
 
   protected markClosed(): void {
     this.closed = true;
+    this.door.pause.waiting.delete(this);
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
     this.monitoring = false;

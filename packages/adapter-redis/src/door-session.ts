@@ -2,6 +2,7 @@ import type { ByteString, Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { Refusal } from './acl/access.ts';
 import type { DeniedContext, DeniedLog } from './acl/denied-log.ts';
+import type { ClientPause } from './client-pause.ts';
 import type { ClientIdentity, CommandSpec } from './command.ts';
 import type { CommandLog } from './command-log.ts';
 import type { Face } from './face.ts';
@@ -25,6 +26,8 @@ export interface OpenTransaction {
   sizeBytes: number;
   /** A command was refused when queued: EXEC answers EXECABORT. */
   failed: boolean;
+  /** This member has applied all that was committed when EXEC came. */
+  caughtUp?: true;
 }
 
 /** A connection as its door commands see it. */
@@ -149,6 +152,7 @@ export interface Door {
   readonly statistics: DoorStatistics;
   /** Connections that see every command (MONITOR). */
   readonly monitors: Set<Monitor>;
+  readonly pause: ClientPause;
   readonly log: CommandLog;
   readonly lockNews: LockNews;
   readonly lockHistory: LockHistory;

@@ -14,6 +14,7 @@ import type { EventSink, Replica } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { DeniedLog } from './acl/denied-log.ts';
 import { userKeyspace } from './acl/user-table.ts';
+import { ClientPause } from './client-pause.ts';
 import type { CommandSpec } from './command.ts';
 import { CommandLog } from './command-log.ts';
 import { commandsAsTyped } from './command-table.ts';
@@ -109,6 +110,7 @@ export class RedisDoorCore implements EventSink {
       tracking: this.#tracking,
       settings,
       statistics,
+      pause: new ClientPause(clock),
       monitors: new Set(),
       log: new CommandLog(settings),
       lockNews: new LockNews(clock),
@@ -168,6 +170,7 @@ export class RedisDoorCore implements EventSink {
     this.#gossip?.cancel();
     this.#refresh?.cancel();
     for (const session of [...this.#sessions.values()]) session.destroy();
+    this.door.pause.end();
     this.#unsubscribe();
   }
 

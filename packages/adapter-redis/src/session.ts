@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS, type LockstepError } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { admit, isErrorReply, RUNS_IN_MULTI, refuse } from './admission.ts';
+import { admit, EXEC_ABORT, isErrorReply, RUNS_IN_MULTI, refuse } from './admission.ts';
 import { isProtocolError, type Request, RequestParser } from './codec.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 import { ConnectionState } from './connection-state.ts';
@@ -105,7 +105,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   /** False while enough is in flight, or nothing may overtake what is. */
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom;
+    return this.#replies.hasRoom && !this.postponed;
   }
 
   /** Starts one request; false when there is none, or its turn has not come. */
@@ -151,6 +151,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       this.#answer(NO_COMMAND, refuse(this, tooLarge(size)), size);
       return true;
     }
+    if (this.postpones(spec)) return false;
     if (this.door.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
@@ -396,5 +397,3 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     this.#core.forget(this, this.#blocking);
   }
 }
-
-const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';

@@ -1,5 +1,8 @@
+import { BinaryWriter } from '@lockstep/model';
 import { expect, it } from 'vitest';
+import { MEMBER } from '../src/acl/user-table.ts';
 import { keyspaceOf } from '../src/keyspaces.ts';
+import { encodeWords } from '../src/procedures.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -27,6 +30,27 @@ it('holds nothing under the token of a closed lock, which is nobody’s', async 
   await client.call('MULTI');
   await client.call('SET', 'unsafe', '1');
   expect(await client.call('EXEC')).toBe('*-1\r\n');
+  client.close();
+  await door.close();
+});
+
+it.each([
+  ['watched', '*-1\r\n'],
+  ['other', '*1\r\n:1\r\n'],
+])('catches up before EXEC: the absent key %s was set and deleted', async (key, reply) => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  await client.call('WATCH', 'watched');
+  await client.call('MULTI');
+  // In the log before EXEC comes, and applied after.
+  door.replica.setContact(false);
+  const origin = { principal: MEMBER, db: 0, client: undefined };
+  door.replica.submit(encodeWords(new BinaryWriter(64), origin, ['SET', key, '1']));
+  door.replica.submit(encodeWords(new BinaryWriter(64), origin, ['DEL', key]));
+  client.write('INCR n\r\nEXEC\r\n');
+  expect(await client.next()).toBe('+QUEUED\r\n');
+  door.replica.setContact(true);
+  expect(await client.next()).toBe(reply);
   client.close();
   await door.close();
 });

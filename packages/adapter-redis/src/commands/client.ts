@@ -5,6 +5,7 @@ import type { DoorSession } from '../door-session.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { error, NO_REPLY, OK, type Reply } from '../reply.ts';
+import { parseTimeoutMs } from '../timeout.ts';
 import { fencingRows } from './fencing.ts';
 import { redirectionOf, trackingRows } from './tracking.ts';
 
@@ -218,6 +219,27 @@ function unblock(session: DoorSession, argv: readonly ByteString[]): Reply {
   return blocked?.leaveQueue(how === 'ERROR') === true ? 1 : 0;
 }
 
+function pause({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+  if (argv.length > 4) {
+    return error(
+      `ERR unknown subcommand or wrong number of arguments for '${argv[1]!}'. Try CLIENT HELP.`,
+    );
+  }
+  const mode = argv[3]?.toUpperCase() ?? 'ALL';
+  if (mode !== 'ALL' && mode !== 'WRITE')
+    return error('ERR CLIENT PAUSE mode must be WRITE or ALL');
+  door.pause.begin(parseTimeoutMs(argv[2]!), mode === 'ALL');
+  return OK;
+}
+
+function unpause({ door }: DoorSession): Reply {
+  door.pause.end();
+  return OK;
+}
+
+/** Members of the first release give a script that calls it another error. */
+const PAUSE_LEVEL = 2;
+
 /** Eviction and access times do not exist here, so both settings hold already. */
 function acceptOnOff(_: DoorSession, argv: readonly ByteString[]): Reply {
   return /^(on|off)$/i.test(argv[2]!) ? OK : error(SYNTAX_ERROR);
@@ -228,6 +250,7 @@ type Row = readonly [
   arity: number,
   summary: string,
   door: NonNullable<CommandSpec['door']>,
+  level?: number,
 ];
 
 const rows: readonly Row[] = [
@@ -244,6 +267,8 @@ const rows: readonly Row[] = [
   ['list', -2, 'Describes the connections of this member.', list],
   ['kill', -3, 'Closes connections of this member.', kill],
   ['unblock', -3, 'Ends the wait of a blocked connection of this member.', unblock],
+  ['pause', -3, 'Holds commands, or writes, at this member for a time.', pause, PAUSE_LEVEL],
+  ['unpause', 2, 'Ends a pause of writes.', unpause, PAUSE_LEVEL],
   ['reply', 3, 'Turns replies on or off.', reply],
   ['no-evict', 3, 'Nothing is ever evicted here.', acceptOnOff],
   ['no-touch', 3, 'Access times are not kept here.', acceptOnOff],
@@ -254,9 +279,18 @@ const rows: readonly Row[] = [
 
 const flags = ['noscript', 'loading', 'stale'] as const;
 const subcommands = new Map<string, CommandSpec>(
-  rows.map(([name, arity, summary, door]) => [
+  rows.map(([name, arity, summary, door, level = 0]) => [
     name,
-    { name: `client|${name}`, arity, flags, keys: [0, 0, 0], summary, door, exclusive: true },
+    {
+      name: `client|${name}`,
+      arity,
+      flags,
+      keys: [0, 0, 0],
+      summary,
+      door,
+      level,
+      exclusive: true,
+    },
   ]),
 );
 

@@ -29,11 +29,15 @@ const server: Section = ({ door, face }) => {
   ];
 };
 
+function blockedClients({ sessions, pause }: Door): number {
+  return [...sessions.values()].filter((one) => one.blocked).length + pause.waiting.size;
+}
+
 const clients: Section = ({ door }) => [
   ['connected_clients', door.sessions.size],
   ['cluster_connections', 0],
   ['maxclients', door.settings.get('maxclients') ?? ''],
-  ['blocked_clients', [...door.sessions.values()].filter((one) => one.blocked).length],
+  ['blocked_clients', blockedClients(door)],
   ['tracking_clients', door.tracking.clients],
 ];
 
