@@ -56,11 +56,19 @@ export interface ScanPage {
 export class ScanIndex implements KeyspaceIndex {
   #depth = 0;
   #size = 0;
+  #expiring = 0;
   #directory: Bucket[] = [emptyBucket(0)];
 
   changed(key: ByteString, before: LiveRecord | undefined, after: LiveRecord | undefined): void {
     if (before === undefined && after !== undefined) this.#add(key);
     else if (before !== undefined && after === undefined) this.#remove(key);
+    if (before !== undefined && before.deadline !== 0) this.#expiring--;
+    if (after !== undefined && after.deadline !== 0) this.#expiring++;
+  }
+
+  /** How many keys have a deadline. */
+  get expiring(): number {
+    return this.#expiring;
   }
 
   get isEmpty(): boolean {
@@ -70,6 +78,7 @@ export class ScanIndex implements KeyspaceIndex {
   cleared(): void {
     this.#depth = 0;
     this.#size = 0;
+    this.#expiring = 0;
     this.#directory = [emptyBucket(0)];
   }
 

@@ -1,9 +1,11 @@
 import type { ByteString } from '@lockstep/model';
+import type { StateReader } from '@lockstep/state-machine';
 import { percentile } from '../command-log.ts';
 import type { Door, DoorSession } from '../door-session.ts';
 import { type Face, isReplica, publishedMembers } from '../face.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../keyspaces.ts';
 import type { Reply } from '../reply.ts';
+import type { ScanIndex } from '../scan.ts';
 import { LOCKSTEP_VERSION, REPORTED_VERSION } from '../version.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
@@ -152,12 +154,25 @@ const raft: Section = ({ door }) => {
   ];
 };
 
+/** As in Redis, the average time to live is that of a sample. */
+const SAMPLE_KEYS = 64;
+
+function expiryFields(state: StateReader, db: number): string {
+  const index = state.index<ScanIndex>(keyspaceOf(db));
+  const leftMs = index
+    .page(0, SAMPLE_KEYS)
+    .keys.map((key) => (state.get(keyspaceOf(db), key)?.deadline ?? 0) - state.time)
+    .filter((ms) => ms > 0);
+  const averageMs = leftMs.reduce((sum, ms) => sum + ms / leftMs.length, 0);
+  return `expires=${index.expiring},avg_ttl=${Math.round(averageMs)}`;
+}
+
 const keyspace: Section = ({ door, db: present }) => {
   const { state } = door.replica;
   const rows: [string, string][] = [];
   databasesFrom(present).forEach((db, i) => {
     const keys = state.size(keyspaceOf(db));
-    if (keys > 0) rows.push([`db${i}`, `keys=${keys},expires=0,avg_ttl=0`]);
+    if (keys > 0) rows.push([`db${i}`, `keys=${keys},${expiryFields(state, db)}`]);
   });
   return rows;
 };

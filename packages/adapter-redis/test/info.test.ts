@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+it('counts the keys that expire', async () => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  const after = async (...commands: string[]) => {
+    for (const command of commands) await client.call(...command.split(' '));
+    return /db0:(.*)/.exec(await client.call('INFO', 'keyspace'))?.[1];
+  };
+  expect(await after('SET a 1', 'SET b 1 PX 1000')).toBe('keys=2,expires=1,avg_ttl=1000');
+  expect(await after('PEXPIRE a 5000', 'PEXPIRE b 3000')).toBe('keys=2,expires=2,avg_ttl=4000');
+  expect(await after('PERSIST a', 'DEL b')).toBe('keys=1,expires=0,avg_ttl=0');
+  expect(await after('EXPIRE a 9', 'FLUSHDB', 'SET a 1')).toBe('keys=1,expires=0,avg_ttl=0');
+  client.close();
+  await door.close();
+});
