@@ -31,6 +31,7 @@ import { streamReadCommands } from './commands/stream-read.ts';
 import { stringCommands } from './commands/string.ts';
 import { transactionCommands } from './commands/transaction.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from './errors.ts';
+import { ofFirstRelease } from './first-release.ts';
 import type { ErrorReply } from './reply.ts';
 
 const groups: readonly (readonly CommandSpec[])[] = [
@@ -73,6 +74,8 @@ export const commandsAsTyped: ReadonlyMap<string, CommandSpec> = new Map([
   ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
 ]);
 
+const firstTable = ofFirstRelease(commandTable);
+
 function buildTable(): ReadonlyMap<string, CommandSpec> {
   const table = new Map<string, CommandSpec>();
   for (const spec of groups.flat()) table.set(spec.name, spec);
@@ -92,6 +95,17 @@ export function resolveCommand(
   return resolveIn(commandsAsTyped, argv, featureLevel);
 }
 
+/**
+ * The same for procedures. A script can store the error that it gets, so that even what it may not
+ * call is refused in the words of the oldest member.
+ */
+export function resolveInLog(
+  argv: readonly ByteString[],
+  featureLevel: number,
+): CommandSpec | ErrorReply {
+  return resolveIn(featureLevel > 1 ? commandsAsTyped : firstTable, argv, featureLevel);
+}
+
 function resolveIn(
   table: ReadonlyMap<string, CommandSpec>,
   argv: readonly ByteString[],
@@ -104,7 +118,8 @@ function resolveIn(
   const { subcommands } = spec;
   if (subcommands === undefined || argv.length < 2) return withArity(spec, argv.length);
   const typed = argv[1]!.toLowerCase();
-  const subcommand = subcommands.get(typed) ?? (typed === 'help' ? helpOf(spec) : undefined);
+  const isHelp = typed === 'help' && table !== firstTable;
+  const subcommand = subcommands.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
   if (subcommand === undefined) return unknownSubcommand(spec.name, argv[1]!);
   if (isNew(subcommand)) return unknownCommand(argv);
   return withArity(subcommand, argv.length);

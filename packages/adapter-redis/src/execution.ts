@@ -15,7 +15,7 @@ import {
 import { noPermission, type Refusal } from './acl/access.ts';
 import { usersOf } from './acl/user-table.ts';
 import type { ClientIdentity, CommandSpec, Execution } from './command.ts';
-import { resolveCommand } from './command-table.ts';
+import { resolveInLog } from './command-table.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from './errors.ts';
 import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
 import { notifyKeyspace } from './notification.ts';
@@ -91,7 +91,7 @@ export class CommandExecution implements Execution {
   }
 
   resolve(argv: readonly ByteString[]): CommandSpec | ErrorReply {
-    return resolveCommand(argv, this.reader.featureLevel);
+    return resolveInLog(argv, this.reader.featureLevel);
   }
 
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {

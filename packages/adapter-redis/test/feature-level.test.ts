@@ -2,12 +2,21 @@ import { expect, it } from 'vitest';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
+const NOT_ALLOWED = '-ERR This Redis command is not allowed from script';
+const script = (words: string) => `EVAL return(redis.pcall(${words})) 0`;
+
 // A script can store any reply, so that even errors must be those of the oldest member.
 it.each([
   [1, 'DELEX k IFEQ', '-ERR syntax error'],
   [2, 'DELEX k IFEQ', "-ERR wrong number of arguments for 'delex' command"],
   [1, 'DELEX k IF a', '-ERR syntax error'],
   [2, 'DELEX k IF a', ':0'],
+  [1, script("'slowlog','len'"), '-ERR Unknown Redis command called from script'],
+  [2, script("'slowlog','len'"), NOT_ALLOWED],
+  [1, script("'client','pause',1"), "-ERR unknown subcommand 'pause'. Try CLIENT HELP."],
+  [1, script("'lock','help'"), "-ERR unknown subcommand 'help'. Try LOCK HELP."],
+  [1, script("'cluster','other'"), NOT_ALLOWED],
+  [1, 'SLOWLOG RESET', '+OK'],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
   const door = await openDoor({}, undefined, level);
   const client = await RawClient.open(door.port);

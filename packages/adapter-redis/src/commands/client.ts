@@ -237,9 +237,6 @@ function unpause({ door }: DoorSession): Reply {
   return OK;
 }
 
-/** Members of the first release give a script that calls it another error. */
-const PAUSE_LEVEL = 2;
-
 /** Eviction and access times do not exist here, so both settings hold already. */
 function acceptOnOff(_: DoorSession, argv: readonly ByteString[]): Reply {
   return /^(on|off)$/i.test(argv[2]!) ? OK : error(SYNTAX_ERROR);
@@ -250,7 +247,6 @@ type Row = readonly [
   arity: number,
   summary: string,
   door: NonNullable<CommandSpec['door']>,
-  level?: number,
 ];
 
 const rows: readonly Row[] = [
@@ -267,8 +263,8 @@ const rows: readonly Row[] = [
   ['list', -2, 'Describes the connections of this member.', list],
   ['kill', -3, 'Closes connections of this member.', kill],
   ['unblock', -3, 'Ends the wait of a blocked connection of this member.', unblock],
-  ['pause', -3, 'Holds commands, or writes, at this member for a time.', pause, PAUSE_LEVEL],
-  ['unpause', 2, 'Ends a pause of writes.', unpause, PAUSE_LEVEL],
+  ['pause', -3, 'Holds commands, or writes, at this member for a time.', pause],
+  ['unpause', 2, 'Ends a pause of writes.', unpause],
   ['reply', 3, 'Turns replies on or off.', reply],
   ['no-evict', 3, 'Nothing is ever evicted here.', acceptOnOff],
   ['no-touch', 3, 'Access times are not kept here.', acceptOnOff],
@@ -279,18 +275,9 @@ const rows: readonly Row[] = [
 
 const flags = ['noscript', 'loading', 'stale'] as const;
 const subcommands = new Map<string, CommandSpec>(
-  rows.map(([name, arity, summary, door, level = 0]) => [
+  rows.map(([name, arity, summary, door]) => [
     name,
-    {
-      name: `client|${name}`,
-      arity,
-      flags,
-      keys: [0, 0, 0],
-      summary,
-      door,
-      level,
-      exclusive: true,
-    },
+    { name: `client|${name}`, arity, flags, keys: [0, 0, 0], summary, door, exclusive: true },
   ]),
 );
 
