@@ -6,7 +6,7 @@ import { isLong } from '../support/rounds.ts';
 it('a holder paused past its lease is refused by every resource that is guarded', async () => {
   const program = new URL('../../packages/fencing/examples/main.ts', import.meta.url).pathname;
   const quick = ['file', 'HTTP', 'SQLite', 'PostgreSQL', 'Lockstep'];
-  const chosen = isLong ? [...quick, 'MySQL', 'S3', 'Kafka'] : quick;
+  const chosen = isLong ? [...quick, 'Redis', 'MySQL', 'S3', 'Kafka'] : quick;
   const args = ['--import', 'tsx', program, 'paused-holder', ...chosen];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   const count = (text: string) => stdout.split(text).length - 1;

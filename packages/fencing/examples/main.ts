@@ -3,7 +3,7 @@ import { showPausedHolder } from './paused-holder.ts';
 
 const USAGE = `npm run examples -- paused-holder [RESOURCE…] [--redis HOST:PORT]
 
-  paused-holder    a worker is paused past its lease and writes late, on eight kinds of resource
+  paused-holder    a worker is paused past its lease and writes late, on nine kinds of resource
   RESOURCE         only those with such a word in their name: file, HTTP, SQLite, S3 …
   --redis          Redis port of a running Lockstep; without it one is started for the example`;
 

@@ -5,6 +5,7 @@ import { mysql } from './mysql.ts';
 import { s3Object } from './object-store.ts';
 import { postgresql } from './postgresql.ts';
 import { redisKey } from './redis.ts';
+import { redisServer } from './redis-server.ts';
 import type { Resource } from './resource.ts';
 import { sqliteRow } from './sqlite.ts';
 
@@ -16,5 +17,6 @@ export const RESOURCES: readonly Resource[] = [
   mysql,
   s3Object,
   kafkaTopic,
+  redisServer,
   redisKey,
 ];

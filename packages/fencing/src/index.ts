@@ -3,6 +3,7 @@ export { FileFenceStore } from './file-fence-store.ts';
 export { fenceRequests, type HttpFence } from './http.ts';
 export { MemoryFenceStore } from './memory-fence-store.ts';
 export { type ObjectStoreClient, updateObject } from './object-store.ts';
+export { type GuardedCommand, guardedCommand } from './redis.ts';
 export {
   createFences,
   type Dialect,
