@@ -60,7 +60,7 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('unsafe-no-fsync', { because: 'an acknowledged write is always on disk' }),
   ...rows('initial-election-tick-advance', { because: 'a new member waits one election timeout' }),
   ...rows('max-learners', { because: 'one member learns at a time' }),
-  ...rows('max-concurrent-streams', { because: 'streams are bounded by the memory they take' }),
+  ...rows('max-concurrent-streams', { because: 'a connection may have 20,000 streams at once' }),
   ...rows('enable-pprof', { because: 'Node.js has its own: start it with --inspect' }),
   ...rows('socket-reuse-port socket-reuse-address', { because: 'ports are not shared' }),
   ...rows('feature-gates', { because: 'there are no such features to switch' }),

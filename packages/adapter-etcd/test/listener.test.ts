@@ -165,7 +165,7 @@ describe('bad input', () => {
   it('refuses a message over the limit with the RPC layer’s own error', async () => {
     const value = Buffer.alloc(3 * 1024 * 1024);
     expect(await door.refusal(KV.put, { key: b('a'), value })).toMatch(
-      /^8 .*larger than max \(\d+ vs\.? 2097152\)/,
+      /^8 grpc: received message larger than max \(\d+ vs\. 2097152\)/,
     );
     await stillServes();
   });

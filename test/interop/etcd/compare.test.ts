@@ -7,8 +7,8 @@ import { type Line, readScript } from './steps.ts';
 
 /**
  * The script of `script/` against the newest etcd, Debian's, and us, line by line on fresh stores.
- * What we answer is what the newest etcd answers, save for `differences.ts`. What we answer
- * otherwise than Debian's is only what etcd itself has changed since, and that list.
+ * What we answer is what the newest etcd answers; on the lines of `differences.ts`, where the two
+ * disagree, it is what Debian's answers, or has its form. Those lines are printed.
  * LOCKSTEP_TRANSCRIPT names a file for all answers of all three.
  */
 
@@ -37,10 +37,10 @@ interface Played {
 const show = ({ line, newest, old, ours }: Played): string =>
   `${line.where} ${line.text}\n  etcd   ${newest}\n  etcd-  ${old}\n  ours   ${ours}`;
 
-const explains = ({ line, etcd, ours }: Difference, played: Played): boolean =>
+const explains = ({ line, etcd, inOldForm }: Difference, played: Played): boolean =>
   line.test(played.line.text) &&
   etcd.test(played.newest) &&
-  (ours === undefined || ours(played.newest) === played.ours);
+  played.ours === (inOldForm?.(played.newest) ?? played.old);
 
 describe.runIf((ETCD && ETCD_NEWEST) || required)('the script of etcd requests', () => {
   let targets: EtcdTarget[] = [];
@@ -79,15 +79,18 @@ describe.runIf((ETCD && ETCD_NEWEST) || required)('the script of etcd requests',
     if (transcript !== undefined) writeFileSync(transcript, `${all.map(show).join('\n')}\n`);
     const different = all.filter(({ newest, ours }) => newest !== ours);
     const since = all.filter(({ newest, old }) => old !== undefined && old !== newest);
-    console.log(
-      `${all.length} operations, ${different.length} differences` +
-        ` (etcd 3.4 itself differs from the newest in ${since.length})`,
-    );
-    for (const { line, reason } of DIFFERENCES) {
-      expect(
-        different.some((played) => line.test(played.line.text)),
-        reason,
-      ).toBe(true);
-    }
+    const listed = DIFFERENCES.map((difference) => ({
+      reason: difference.reason,
+      lines: different.filter((played) => explains(difference, played)),
+    }));
+    const likeOld = ({ old, ours }: Played): boolean => old === ours;
+    const report = [
+      `${all.length} operations, ${different.length} differences from the newest etcd,` +
+        ` ${different.filter(likeOld).length} of them the very answer of 3.4` +
+        ` (which itself differs from the newest in ${since.length})`,
+      ...listed.flatMap(({ reason, lines }) => [`\n${reason}`, ...lines.map(show)]),
+    ];
+    console.log(report.join('\n'));
+    for (const { reason, lines } of listed) expect(lines.some(likeOld), reason).toBe(true);
   });
 });

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { refusal } from '../admission.ts';
 import type { Door } from '../door.ts';
 import { StatusCode } from '../errors.ts';
+import { refusals } from '../grpc/status.ts';
 import type { Route } from '../services/routes.ts';
 import { partsMax } from '../services/rpc.ts';
 import type { RpcError } from '../session.ts';
@@ -75,8 +76,7 @@ export class Gateway {
     });
     request.on('end', () => {
       if (size > bytesMax) {
-        const message = `grpc: received message larger than max (${size} vs. ${bytesMax})`;
-        sendUnaryError(response, { code: StatusCode.ResourceExhausted, message });
+        sendUnaryError(response, refusals.size(size, bytesMax));
       } else {
         this.#run(endpoint, Buffer.concat(chunks).toString('utf8'), request, response);
       }

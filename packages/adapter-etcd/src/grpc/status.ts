@@ -27,9 +27,10 @@ export const refusals = {
     code: Unimplemented,
     message: `The server does not implement the method ${path}`,
   }),
+  /** In etcd's words: programs tell this from other exhaustion by its text. */
   size: (bytes: number, bytesMax: number): RpcError => ({
     code: ResourceExhausted,
-    message: `Received message larger than max (${bytes} vs ${bytesMax})`,
+    message: `grpc: received message larger than max (${bytes} vs. ${bytesMax})`,
   }),
   unpackedSize: (bytesMax: number): RpcError => ({
     code: ResourceExhausted,

@@ -5,6 +5,9 @@ import { accessOf } from '../auth/keyspaces.ts';
 import { ETCD } from '../keyspace.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
+/** From here on a store that was never compacted accepts revision 0, before which nothing lies. */
+const NOTHING_LEVEL = 2;
+
 export interface CompactResult {
   readonly kind: 'compact';
 }
@@ -24,8 +27,10 @@ export const compactProcedure: Procedure<number, CompactResult | Failure> = {
     const refusal = accessOf(tx).root();
     if (refusal !== undefined) return failure(refusal);
     if (revision > tx.revision) return failure('FUTURE_REVISION');
-    // A fresh store has compacted nothing, so that 0 is compacted already and 1 is not.
-    if (revision <= tx.compactedRevision(ETCD)) {
+    const compacted = tx.compactedRevision(ETCD);
+    const isNothing = revision === 0 && compacted === 0;
+    if (isNothing && tx.featureLevel >= NOTHING_LEVEL) return { kind: 'compact' };
+    if (revision <= compacted) {
       mark('compaction of what is compacted');
       return failure('COMPACTED');
     }
