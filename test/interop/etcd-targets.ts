@@ -49,15 +49,19 @@ function newest(program: string): string | undefined {
 /** The newest etcd, beside the system's. */
 export const ETCD_NEWEST = newest('etcd');
 
+export const ETCDCTL = which('etcdctl');
 export const ETCDCTL_NEWEST = newest('etcdctl');
 
 /** Every etcdctl found: the system's, and the newest. */
 export function etcdctls(): string[] {
-  return [which('etcdctl'), ETCDCTL_NEWEST].filter((found) => found !== undefined);
+  return [ETCDCTL, ETCDCTL_NEWEST].filter((found) => found !== undefined);
 }
 
 /** Starts a fresh one-member etcd. */
-export async function startReference(program = ETCD): Promise<EtcdTarget> {
+export async function startReference(
+  program = ETCD,
+  flags: readonly string[] = [],
+): Promise<EtcdTarget> {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-reference-'));
   const client = `http://127.0.0.1:${await freePort()}`;
   const peer = `http://127.0.0.1:${await freePort()}`;
@@ -66,6 +70,7 @@ export async function startReference(program = ETCD): Promise<EtcdTarget> {
     ...['--listen-client-urls', client, '--advertise-client-urls', client],
     ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
     ...['--initial-cluster', `n1=${peer}`, '--logger', 'zap'],
+    ...flags,
   ]);
   await healthy(child, client);
   return {

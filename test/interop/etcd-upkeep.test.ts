@@ -1,14 +1,25 @@
 import { execFileSync } from 'node:child_process';
 import { basename } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { TxnRequest } from '../../packages/adapter-etcd/src/gen/rpc.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
+import { isLong } from '../support/rounds.ts';
+import { readMessage } from './etcd/messages.ts';
 import { ETCD, type EtcdTarget, etcdctls, startReference } from './etcd-targets.ts';
 
 /** What operators run against a cluster, with every etcdctl found. */
 
 const clients = etcdctls();
 const available = ETCD !== undefined && clients.length > 0;
+
+function putAndRange(revision: number): TxnRequest {
+  const success = [
+    { request_put: { key: 'key/0', value: 'refused' } },
+    { request_range: { key: 'key/1', revision: `${revision}` } },
+  ];
+  return readMessage('etcdserverpb.TxnRequest', { success }, 0) as TxnRequest;
+}
 
 describe.runIf(available || process.env.CI !== undefined)('etcdctl for operators', () => {
   let cluster: Cluster;
@@ -59,6 +70,9 @@ describe.runIf(available || process.env.CI !== undefined)('etcdctl for operators
     await same();
     await same(20);
     await both((etcd) => etcd.compact(30));
+    // Not asked of etcd, whose 3.4 may keep the put: its hash is that of a store without it.
+    await expect(ours.txn(putAndRange(1000))).rejects.toThrow('is a future revision');
+    await expect(ours.txn(putAndRange(29))).rejects.toThrow('has been compacted');
     await same();
     await same(35);
     // The deletion of key/4 stands at the compacted revision.
@@ -71,6 +85,19 @@ describe.runIf(available || process.env.CI !== undefined)('etcdctl for operators
     await same();
     for (const etcd of [ours, theirs]) etcd.close();
   });
+
+  it.runIf(isLong).each(clients.map((path) => [basename(path), path]))(
+    '%s: move-leader',
+    async (_, path) => {
+      const leader = await cluster.leader();
+      const next = cluster.members.find((member) => member !== leader)!;
+      const id = run(path, `127.0.0.1:${next.ports.etcd}`, 'endpoint', 'status').split(', ')[1]!;
+      expect(run(path, endpoints, 'move-leader', id)).toMatch(
+        new RegExp(`^Leadership transferred from \\w+ to ${id}\n$`),
+      );
+      expect((await cluster.leader()).name).toBe(next.name);
+    },
+  );
 
   it.each(clients.map((path) => [basename(path), path]))(
     '%s: defrag, alarms, checks',

@@ -1,6 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RangeRequest } from '../../packages/adapter-etcd/src/gen/rpc.ts';
+import { headerBlock } from '../../packages/adapter-etcd/src/http2/header-block.ts';
+import {
+  Flag,
+  FrameType,
+  frame,
+  PREFACE,
+  uint32,
+} from '../../packages/adapter-etcd/src/http2/protocol.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
@@ -20,6 +29,26 @@ const residentBytes = async (adminPort: number): Promise<number> => {
   const text = await (await fetch(`http://127.0.0.1:${adminPort}/metrics`)).text();
   return Number(/^process_resident_memory_bytes (\S+)$/m.exec(text)?.[1]);
 };
+
+/** What a client sends that opens a connection and asks for a key so many times, heeding no limit. */
+function etcdRanges(key: string, count: number): Buffer {
+  const head = headerBlock([
+    [':method', 'POST'],
+    [':scheme', 'http'],
+    [':path', '/etcdserverpb.KV/Range'],
+    ['content-type', 'application/grpc'],
+  ]);
+  const empty = Buffer.alloc(0);
+  const request = { ...RangeRequest.decode(empty), key: Buffer.from(key), serializable: true };
+  const bytes = RangeRequest.encode(request).finish();
+  const message = Buffer.concat([Buffer.alloc(1), uint32(bytes.length), bytes]);
+  const frames = [PREFACE, frame(FrameType.settings, 0, 0, empty)];
+  for (let id = 1; id < 2 * count; id += 2) {
+    frames.push(frame(FrameType.headers, Flag.endHeaders, id, head));
+    frames.push(frame(FrameType.data, Flag.endStream, id, message));
+  }
+  return Buffer.concat(frames);
+}
 
 describe('bad input at every door', () => {
   let cluster: Cluster;
@@ -131,6 +160,30 @@ describe('bad input at every door', () => {
     expect((after - before) / 1024 / 1024).toBeLessThan(500);
     redis.destroy();
     zookeeper.destroy();
+    await othersDoNotNotice();
+  });
+
+  it('etcd: 100,000 pipelined calls whose answers nobody reads: memory stays bounded', async () => {
+    const { ports } = cluster.members[0]!;
+    const etcd = new Etcd(ports.etcd);
+    // 1 GB if all answers were kept.
+    await etcd.put('unread', 'v'.repeat(10_000));
+    etcd.close();
+    const before = await residentBytes(ports.admin);
+    const socket = await raw(ports.etcd);
+    socket.pause();
+    // Ends when the door has read all that the kernel does not hold, or has hung up.
+    const sent = new Promise((resolve) => socket.write(etcdRanges('unread', 100_000), resolve));
+    await Promise.all([sent, othersDoNotNotice()]);
+    await othersDoNotNotice();
+    const after = await residentBytes(ports.admin);
+    const metrics = await (await fetch(`http://127.0.0.1:${ports.etcd}/metrics`)).text();
+    const begun = Number(/^grpc_server_started_total{.*"Range"} (\d+)$/m.exec(metrics)?.[1]);
+    // As many as may be open, and the few whose answers fit into the first window.
+    expect(begun).toBeGreaterThan(0);
+    expect(begun).toBeLessThan(20_100);
+    expect((after - before) / 1024 / 1024).toBeLessThan(500);
+    socket.destroy();
     await othersDoNotNotice();
   });
 });

@@ -6,6 +6,7 @@ import { Cluster } from '../../support/cluster.ts';
 import { type ClientProgram, runPastLeader } from '../../support/programs.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
+import { ETCDCTL, ETCDCTL_NEWEST } from '../etcd-targets.ts';
 
 /**
  * Client libraries as people use them, in programs of their own language, each against a cluster
@@ -19,7 +20,16 @@ const program = (name: string): string =>
 interface EtcdProgram extends ClientProgram {
   /** The library knows one endpoint: that of a member that stays. */
   readonly single?: boolean;
+  /** In place of the usual number, where each round starts processes. */
+  readonly rounds?: number;
 }
+
+const etcdctl = (release: string, path = ''): EtcdProgram => ({
+  library: `etcdctl ${release}`,
+  installed: path,
+  command: [process.execPath, program('etcdctl.mjs'), path],
+  rounds: 10,
+});
 
 const python = join(TOOLS, 'etcd3-py', 'bin', 'python');
 const PROGRAMS: readonly EtcdProgram[] = [
@@ -44,6 +54,7 @@ const PROGRAMS: readonly EtcdProgram[] = [
     installed: process.execPath,
     command: [process.execPath, program('npm-etcd3.mjs')],
   },
+  ...(isLong ? [etcdctl('3.4', ETCDCTL), etcdctl('newest', ETCDCTL_NEWEST)] : []),
 ];
 
 describe('a program whose leader is killed half-way', () => {
@@ -53,7 +64,7 @@ describe('a program whose leader is killed half-way', () => {
   });
   afterAll(() => cluster?.stop());
 
-  for (const { library, installed, command, single } of PROGRAMS) {
+  for (const { library, installed, command, single, rounds = isLong ? 500 : 15 } of PROGRAMS) {
     it.runIf(existsSync(installed) || required)(
       `goes on: ${library}`,
       async () => {
@@ -62,7 +73,7 @@ describe('a program whose leader is killed half-way', () => {
           ? cluster.members.filter((member) => member !== leader).slice(0, 1)
           : cluster.members;
         const endpoints = members.map(({ ports }) => `127.0.0.1:${ports.etcd}`).join(',');
-        const commandLine = [...command, endpoints, isLong ? '500' : '15'];
+        const commandLine = [...command, endpoints, `${rounds}`];
         const output = await runPastLeader(cluster, leader, commandLine);
         // A virtual machine prints its own warnings there too.
         expect(output).toMatch(/^half\n(.*\n)*ok\n$/m);

@@ -7,8 +7,9 @@ import { type Answer, type Change, KubeApi, type KubeObject } from './kube-api.t
 
 /**
  * Two Kubernetes API servers whose cluster is kept by Lockstep: one answers from its watch caches,
- * as by default, the other asks for each list and watch anew. Runs with LOCKSTEP_LONG=1, since the
- * program takes many minutes to build.
+ * as by default, the other asks for each list and watch anew. Runs with LOCKSTEP_LONG=1, since it
+ * waits for events to expire and history to be compacted. `.ci/install-clients long` takes 1.34
+ * from conda-forge, or else builds 1.37.
  */
 
 const MAPS = '/api/v1/namespaces/shop/configmaps';
