@@ -1,12 +1,16 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { CertificateFiles } from '../../apps/lockstep/src/certificates.ts';
+import { SocketClient } from '../../packages/adapter-zookeeper/test/socket-client.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
 import { etcdctls } from './etcd-targets.ts';
 import { hasKazoo, hasZooKeeper, PYTHON } from './zookeeper/real-zookeeper.ts';
 
@@ -130,6 +134,25 @@ ada.stop()
 bob.stop()
 `;
   expect(await run(PYTHON, '-c', script)).toBe('1\nrefused');
+});
+
+it('mntr counts TLS handshakes that are under way, and those that failed', async () => {
+  // No other test speaks to the ZooKeeper door of this member.
+  const counts = async (): Promise<string[]> => {
+    const client = await SocketClient.dial(`127.0.0.1:${cluster.members[2]!.ports.zookeeper}`);
+    client.socket.write('mntr');
+    await client.closed;
+    return client.received.toString().match(/(?<=_handshake\t)\d+/g) ?? [];
+  };
+  const [cert, key, ca] = [ada.cert, ada.key, authority.ca].map((file) => readFileSync(file));
+  const known = connect({ host: '127.0.0.1', port: zookeeperPorts[2]!, cert, key, ca });
+  known.resume().write('ruok');
+  await once(known, 'close');
+  const stranger = await SocketClient.dial(`127.0.0.1:${zookeeperPorts[2]}`);
+  // A silent one is ended after ten seconds.
+  if (isLong) await expect.poll(counts, { timeout: 60_000 }).toEqual(['1', '0']);
+  stranger.socket.end('this is no TLS');
+  await expect.poll(counts, { timeout: 60_000 }).toEqual(['0', '1']);
 });
 
 /** ZooKeeper's Java client speaks TLS through Netty only. */

@@ -46,7 +46,9 @@ describe('the three doors front one store', () => {
     const zookeeper = await ZooKeeper.open(portsOf(1).zookeeper, 30_000);
     await redis.call('LOCK', 'ACQUIRE', 'listed-redis', 'me', 'PX', 60_000);
     await zookeeper.call(Op.create, body.create('/listed', ''));
-    await zookeeper.call(Op.create, body.create('/listed/lock-', '', 3));
+    for (const kind of ['read', 'read', 'write']) {
+      await zookeeper.call(Op.create, body.create(`/listed/${kind}-`, '', 3));
+    }
     const etcd = new Etcd(portsOf(0).etcd);
     const lease = await etcd.grant(60);
     const etcdLock = `listed-etcd/${lease.toString(16)}`;
@@ -60,6 +62,8 @@ describe('the three doors front one store', () => {
     expect(redisLock).toMatchObject({ door: 'redis' });
     expect(redisLock?.token).toBe(await redis.call('LOCK', 'TOKEN', 'listed-redis'));
     expect(locks.find(({ name }) => name.includes('/listed'))).toMatchObject({ door: 'zookeeper' });
+    const table = await run(process.execPath, [MAIN, 'locks', '--admin', admin]);
+    expect(table.stdout).toMatch(/read-0+ .*\n.*holds too.*read-0+1 .*\n.*waits.*write-0+2 /);
 
     const etcdRow = locks.find(({ name }) => name.includes('listed-etcd'));
     expect(etcdRow).toMatchObject({ door: 'etcd', token: put.header?.revision });

@@ -89,7 +89,7 @@ serving.action(async (_: unknown, command: Command) => {
   const notes = [...describeUnknownVariables(process.env), ...(zoo?.notes ?? [])];
   const say = (text: string): unknown => notes.push(text);
   const settings = resolveSettings(given, process.env, { ...zoo?.options, ...file }, say);
-  return serve(settings, notes, zoo?.door);
+  return serve(settings, notes, zoo);
 });
 
 program

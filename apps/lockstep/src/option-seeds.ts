@@ -5,7 +5,8 @@ import { encodeSeedOption, type OptionSetting, QUOTA_OPTION } from '@lockstep/st
 import { parseDuration } from './option-value.ts';
 import type { Settings } from './settings.ts';
 
-type Seeds = ReadonlyMap<string, number>;
+/** Values of cluster options, by name. */
+export type Seeds = ReadonlyMap<string, number | boolean>;
 
 const HOUR_MS = 3_600_000;
 const CHECK_MS = 1000;

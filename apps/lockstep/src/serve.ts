@@ -47,16 +47,18 @@ const EXIT_FATAL = 70;
 export async function serve(
   settings: Settings,
   notes: readonly string[] = [],
-  zookeeper: ZooCfg['door'] = {},
+  zoo?: ZooCfg,
 ): Promise<void> {
   boundHeapGrowth();
   const log = openMemberLog(settings);
-  const seeds = optionSeeds(settings);
+  const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
   const security = openSecurity(settings, log);
   const instruments = new Instruments();
   const logSyncs = new Distribution();
   instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
+  const imageWrites = new Distribution();
+  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);
   const { formation } = data;
@@ -75,7 +77,10 @@ export async function serve(
   const mesh = await openMemberMesh(settings, formation, data, log, {
     ...{ verify: refusal, describe, credentials: security.peers, traffic: instruments },
   });
+  const loadingAtMs = nodeClock.monotonicMs();
   const replica = await openMember(settings, formation, data, mesh, log);
+  const loads = new Distribution();
+  loads.add(Math.round(nodeClock.monotonicMs() - loadingAtMs));
   member = replica;
   instruments.labelOf = (peer) => {
     const record = replica.state.members().find(({ id }) => id === peer);
@@ -84,7 +89,7 @@ export async function serve(
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const metrics = new Metrics(replica, instruments);
-  const doorOptions = { ...zookeeper, logSyncs };
+  const doorOptions = { ...zoo?.door, logSyncs, imageWrites, loads };
   const open = await openDoors(settings, security, replica, metrics, log, doorOptions);
   const compaction = new AutoCompaction({ replica, clock: nodeClock });
   const seeding = new OptionSeeding(replica, nodeClock, seeds);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import {
   type AuthenticationOptions,
+  enforceQuota,
   FOUR_LETTER_WORDS,
   type HostPort,
   type ZooKeeperDoorOptions,
@@ -8,6 +9,7 @@ import {
 import { LockstepError } from '@lockstep/model';
 import { jaasUsers } from './jaas.ts';
 import { JavaProperties, readNamedFile } from './java-properties.ts';
+import type { Seeds } from './option-seeds.ts';
 import { formatAddress, parseAddress } from './option-value.ts';
 import type { OptionName } from './options.ts';
 
@@ -16,6 +18,8 @@ export interface ZooCfg {
   /** Options of `serve`; flags, variables and the YAML file come before them. */
   readonly options: Partial<Record<OptionName, string>>;
   readonly door: Partial<ZooKeeperDoorOptions>;
+  /** For cluster options that nobody has set yet. */
+  readonly seeds: Seeds;
   /** What is not done as the file asks, one line each. */
   readonly notes: readonly string[];
 }
@@ -34,7 +38,8 @@ const MEANINGLESS = new RegExp(
 
 /** Reads `zoo.cfg`, with the `myid` file of its data directory when it lists servers. */
 export function readZooCfg(path: string): ZooCfg {
-  const file = new JavaProperties(path, readNamedFile('--zoo-cfg', path), 'zookeeper.');
+  const text = readNamedFile('--zoo-cfg', path);
+  const file = new JavaProperties(path, text, 'zookeeper.');
   const dataDir = file.text('dataDir');
   const dynamic = file.text('dynamicConfigFile');
   const servers = [...serversOf(file), ...(dynamic === undefined ? [] : serversIn(dynamic))];
@@ -45,10 +50,19 @@ export function readZooCfg(path: string): ZooCfg {
     ...secureOptions(file),
     ...(own !== undefined && peerOptions(own, servers)),
   };
-  const door = { ...doorOptions(file), adminAddresses: adminAddresses(file) };
+  const door = {
+    ...doorOptions(file),
+    adminAddresses: adminAddresses(file),
+    initialConfiguration: withoutSecrets(text),
+  };
+  const seeds = new Map(file.flag('enforceQuota') === true ? [[enforceQuota.name, true]] : []);
   const notes = [...notesOn(file), ...notesOnObservers(servers)];
-  return { options, door, notes: notes.map((note) => `${path}: ${note}`) };
+  return { options, door, seeds, notes: notes.map((note) => `${path}: ${note}`) };
 }
+
+/** AdminServer shows the file to whoever asks. */
+const withoutSecrets = (text: string): string =>
+  text.replace(/((?:password|secret|superDigest)[\w.]*[ \t]*[=: \t]).*/gi, '$1(hidden)');
 
 // ---- who the members are -------------------------------------------------------------------
 
@@ -242,12 +256,6 @@ function notesOnObservers(servers: readonly Server[]): string[] {
 
 function notesOn(file: JavaProperties): string[] {
   const notes: string[] = [];
-  if (file.flag('enforceQuota') === true) {
-    notes.push(
-      'enforceQuota is a matter of the whole cluster: ' +
-        '`lockstep option zookeeper-enforce-quota true` sets it once for all members',
-    );
-  }
   if ((file.number('jute.maxbuffer') ?? 0) > FRAME_BYTES_MAX) {
     notes.push(`jute.maxbuffer counts as ${FRAME_BYTES_MAX}: more does not fit into the log`);
   }

@@ -97,7 +97,7 @@ describe('zoo.cfg', () => {
     const jaas = join(directory, 'jaas.conf');
     const login = 'org.apache.zookeeper.server.auth.DigestLoginModule required';
     writeFileSync(jaas, `Server {\n ${login}\n user_super="s" user_bob="b";\n};\nClient { };\n`);
-    const { door, notes } = read(
+    const { door, seeds, notes } = read(
       ...['zookeeper.sessionRequireClientSASLAuth=true', 'readonlymode.enabled=true'],
       ...[`java.security.auth.login.config=${jaas}`, 'reconfigEnabled=true', 'enforceQuota=true'],
       ...['admin.serverPort=8081', 'admin.serverAddress=127.0.0.1', 'multiAddress.enabled=true'],
@@ -106,9 +106,19 @@ describe('zoo.cfg', () => {
     expect(door.authentication?.requiredSchemes).toEqual(['sasl']);
     expect(door.authentication?.saslUsers?.get('bob')).toBe('b');
     expect(door.adminAddresses).toEqual([{ host: '127.0.0.1', port: 8081 }]);
-    expect(notes).toHaveLength(2);
-    expect(notes[0]).toContain('lockstep option zookeeper-enforce-quota true');
-    expect(notes[1]).toMatch(/zoo.cfg: without effect here: multiAddress\.enabled$/);
+    expect([...seeds]).toEqual([['zookeeper-enforce-quota', true]]);
+    expect(notes).toHaveLength(1);
+    expect(notes[0]).toMatch(/zoo.cfg: without effect here: multiAddress\.enabled$/);
+  });
+
+  it('is kept for AdminServer, without its secrets', () => {
+    const secrets = [
+      'ssl.keyStore.password = xyz',
+      'DigestAuthenticationProvider.superDigest=s:xyz',
+    ];
+    const { initialConfiguration } = read(...secrets, 'tickTime=500').door;
+    expect(initialConfiguration).toContain('\ntickTime=500');
+    expect(initialConfiguration).not.toContain('xyz');
   });
 
   it.each([

@@ -1,9 +1,9 @@
 import { type ByteString, LeaseKind, type MemberId, utf8Text } from '@lockstep/model';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Door } from './door.ts';
-import { environmentOf } from './environment.ts';
+import { environmentOf, systemProperties } from './environment.ts';
 import { groupsOf } from './groups.ts';
-import { flatMeasures, fourPlaces } from './measures.ts';
+import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { operationName } from './opcodes.ts';
 import { serverMode } from './server-mode.ts';
 import { Session } from './session.ts';
@@ -44,6 +44,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   env: 'environment',
   envi: 'environment',
   gtmk: 'get_trace_mask',
+  icfg: 'initial_configuration',
   isro: 'is_read_only',
   lead: 'leader',
   mntr: 'monitor',
@@ -52,6 +53,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   srvr: 'server_stats',
   stat: 'stats',
   stmk: 'set_trace_mask',
+  sysp: 'system_properties',
   wchc: 'watches',
   wchp: 'watches_by_path',
   wchs: 'watch_summary',
@@ -255,7 +257,11 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ['dump', dump],
   ['environment', environmentOf],
   ['get_trace_mask', (door) => ({ tracemask: door.traceMask })],
-  ['hash', (door) => ({ digests: [{ zxid: door.zxid, digest: door.state.stateHash() }] })],
+  ['hash', (door) => ({ digests: [{ zxid: door.zxid, digest: digestOf(door) }] })],
+  [
+    'initial_configuration',
+    (door) => ({ initial_configuration: door.settings.initialConfiguration }),
+  ],
   ['is_read_only', (door) => ({ read_only: door.isReadOnly })],
   ['leader', leader],
   ['monitor', (door) => Object.fromEntries(flatMeasures(door))],
@@ -271,6 +277,7 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
     },
   ],
   ['stats', (door) => ({ ...serverStats(door), ...connectionsBy(door, connectionHead) })],
+  ['system_properties', systemProperties],
   [
     'voting_view',
     (door) => ({
@@ -281,11 +288,10 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ],
   [
     'watch_summary',
-    (door) => ({
-      num_connections: door.watches.watcherCount(),
-      num_paths: door.watches.pathCount(),
-      num_total_watches: door.watches.size,
-    }),
+    (door) => {
+      const { connections, paths, watches: total } = door.watches.summary();
+      return { num_connections: connections, num_paths: paths, num_total_watches: total };
+    },
   ],
   ['watches', watches],
   ['watches_by_path', watchesByPath],

@@ -22,15 +22,20 @@ export class ConnectionTokens {
     this.#filledMs = clock.monotonicMs();
   }
 
-  /** False when there is none for this connection. */
-  take(): boolean {
+  /** Whether a connection that came now would find none. */
+  isEmpty(): boolean {
     const { tokens, refillMs, refillTokens } = this.#throttle;
-    if (tokens === 0) return true;
+    if (tokens === 0) return false;
     const refills = Math.floor((this.#clock.monotonicMs() - this.#filledMs) / refillMs);
     this.#filledMs += refills * refillMs;
     this.#left = Math.min(tokens, this.#left + refills * refillTokens);
-    if (this.#left === 0) return false;
-    this.#left--;
+    return this.#left === 0;
+  }
+
+  /** False when there is none for this connection. */
+  take(): boolean {
+    if (this.isEmpty()) return false;
+    if (this.#left > 0) this.#left--;
     return true;
   }
 }

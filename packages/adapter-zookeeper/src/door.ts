@@ -81,6 +81,11 @@ export class Door implements EventSink {
     return this.statistics.outstanding >= this.settings.outstandingMax;
   }
 
+  /** The throttle would turn away a connection that came now. */
+  get isThrottling(): boolean {
+    return this.#tokens.isEmpty();
+  }
+
   get connections(): ReadonlySet<Session> {
     return this.#connections;
   }
@@ -97,6 +102,7 @@ export class Door implements EventSink {
       return undefined;
     }
     this.#perAddress.set(wire.address, present + 1);
+    if (wire.isSecure !== true) this.statistics.connectedInClear(wire.address);
     const session = new Session(this, wire);
     this.#connections.add(session);
     return session;
@@ -111,6 +117,8 @@ export class Door implements EventSink {
   forget(session: Session): void {
     if (!this.#connections.delete(session)) return;
     this.statistics.connectionsDropped++;
+    this.statistics.requestsOrphaned += session.queue.count;
+    this.statistics.repliesOrphaned += session.queue.startedCount();
     const { address } = session.wire;
     const left = (this.#perAddress.get(address) ?? 1) - 1;
     if (left === 0) this.#perAddress.delete(address);

@@ -11,6 +11,16 @@ export function environmentOf({ settings }: Door): Record<string, string> {
   return {
     'zookeeper.version': settings.version,
     'host.name': hostname(),
+    ...systemProperties(),
+    'os.memory.free': `${Math.floor(freemem() / MEBIBYTE)}MB`,
+    'os.memory.max': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
+    'os.memory.total': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
+  };
+}
+
+/** Those of Java's system properties that any process has. */
+export function systemProperties(): Record<string, string> {
+  return {
     'node.version': process.version,
     'os.name': type(),
     'os.arch': PROCESSORS[arch()] ?? arch(),
@@ -18,9 +28,6 @@ export function environmentOf({ settings }: Door): Record<string, string> {
     'user.name': userNameOrId(),
     'user.home': homedir(),
     'user.dir': process.cwd(),
-    'os.memory.free': `${Math.floor(freemem() / MEBIBYTE)}MB`,
-    'os.memory.max': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
-    'os.memory.total': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
   };
 }
 

@@ -3,7 +3,7 @@ import { configVersion, memberLines } from './cluster-config.ts';
 import type { Door } from './door.ts';
 import { environmentOf } from './environment.ts';
 import { groupsOf } from './groups.ts';
-import { flatMeasures, fourPlaces } from './measures.ts';
+import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { operationName } from './opcodes.ts';
 import { serverMode } from './server-mode.ts';
 import { Session } from './session.ts';
@@ -162,11 +162,8 @@ function mntr(door: Door): string {
 }
 
 function wchs(door: Door): string {
-  const { watches } = door;
-  return lines([
-    `${watches.watcherCount()} connections watching ${watches.pathCount()} paths`,
-    `Total watches:${watches.size}`,
-  ]);
+  const { connections, paths, watches } = door.watches.summary();
+  return lines([`${connections} connections watching ${paths} paths`, `Total watches:${watches}`]);
 }
 
 function sessionName(watcher: Watcher): string {
@@ -271,8 +268,7 @@ const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ['wchp', wchp],
   ['dump', dump],
   ['dirs', dirs],
-  // The state of all doors in one number; members agree on it at the same zxid.
-  ['hash', (door) => lines([`${door.zxid.toString(16)}: ${door.state.stateHash()}`])],
+  ['hash', (door) => lines([`${door.zxid.toString(16)}: ${digestOf(door)}`])],
   // Kept for scripts that set it and look whether it was set: nothing here is traced by a mask.
   ['gtmk', (door) => String(door.traceMask)],
   [

@@ -9,7 +9,7 @@ export { FOUR_LETTER_WORDS } from './four-letter.ts';
 export { FrameAssembler } from './frame-assembler.ts';
 export { FrameWriter, JuteReader } from './jute.ts';
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
-export { listZookeeperLocks } from './locks.ts';
+export { listZookeeperLocks, type RecipeRow } from './locks.ts';
 export { AddWatchMode, EventType, OpCode, Xid } from './opcodes.ts';
 export type { OperationResult, TreeOperation } from './operations.ts';
 export { changeCommand, multiCommand } from './procedures/changes.ts';
@@ -20,5 +20,6 @@ export {
   openSessionCommand,
   type SessionResult,
 } from './procedures/sessions.ts';
+export { enforceQuota } from './quotas.ts';
 export { type HostPort, resolveSettings, type ZooKeeperDoorOptions } from './settings.ts';
 export { NodeMode, type TreeValue, ZOOKEEPER_KEYSPACE } from './tree.ts';

@@ -1,7 +1,13 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { distinguishedNameOf, endSocket, type Listener, listenAll } from '@lockstep/listener';
+import {
+  distinguishedNameOf,
+  endSocket,
+  type Listener,
+  type ListenOptions,
+  listenAll,
+} from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { plainAddress } from './addresses.ts';
 import { startAdminServers } from './admin-server.ts';
@@ -50,9 +56,14 @@ export function startZookeeperDoor(
     if (door === undefined) socket.destroy();
     else attach(door, socket);
   };
+  const onHandshake: ListenOptions['onHandshake'] = (step) => {
+    if (door !== undefined) door.statistics.tlsHandshakes[step]++;
+  };
   const listeners = [
     ...(address === undefined ? [] : [{ address, flag: '--listen-zookeeper', onSocket }]),
-    ...(secure === undefined ? [] : [{ ...secure, flag: '--listen-zookeeper-tls', onSocket }]),
+    ...(secure === undefined
+      ? []
+      : [{ ...secure, flag: '--listen-zookeeper-tls', onSocket, onHandshake }]),
   ];
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);

@@ -40,6 +40,7 @@ const named = (kind: 'gauge' | 'counter', values: Readonly<Record<string, number
 function gauges(door: Door): Record<string, number> {
   const { statistics, state, settings, watches } = door;
   const { latency, responseSizes } = statistics;
+  const { begun, done, failed } = statistics.tlsHandshakes;
   const sessions = state.leases(LeaseKind.ZooKeeper);
   const local = [...door.connections].filter(({ readOnly }) => readOnly).length;
   return {
@@ -58,12 +59,20 @@ function gauges(door: Door): Record<string, number> {
     global_sessions: sessions.length,
     local_sessions: local,
     auth_failed_count: statistics.authFailures,
+    connection_drop_probability: door.isThrottling ? 1 : 0,
+    outstanding_tls_handshake: begun - done - failed,
+    non_mtls_local_conn_count: statistics.clearLocal,
+    non_mtls_remote_conn_count: statistics.clearRemote,
     last_client_response_size: responseSizes.last,
     min_client_response_size: responseSizes.min,
     max_client_response_size: responseSizes.max,
     ...fileDescriptors(),
   };
 }
+
+/** The state of all doors in one number, which fits a long of Java's without its sign. */
+export const digestOf = ({ state }: Door): bigint =>
+  BigInt.asUintN(63, BigInt(`0x${state.stateHash()}`));
 
 export const fourPlaces = (value: number): number => Math.round(value * 10_000) / 10_000;
 
@@ -108,6 +117,10 @@ function counters({ statistics, settings, availability }: Door): Record<string, 
     connection_drop_count: statistics.connectionsDropped,
     sessionless_connections_expired: statistics.handshakesExpired,
     stale_sessions_expired: statistics.sessionsExpired,
+    stale_requests: statistics.requestsOrphaned,
+    stale_requests_dropped: statistics.requestsOrphaned - statistics.repliesOrphaned,
+    stale_replies: statistics.repliesOrphaned,
+    unsuccessful_handshake: statistics.tlsHandshakes.failed,
     bytes_received_count: statistics.bytesReceived,
     response_bytes: statistics.responseBytes,
     watch_bytes: statistics.watchBytes,
@@ -127,9 +140,11 @@ function summaries({ statistics, availability, settings }: Door): Measure[] {
     values,
     isLatency,
   });
-  const { logSyncs } = settings;
+  const { logSyncs, imageWrites, loads } = settings;
   return [
     ...(logSyncs === undefined ? [] : [summary('fsynctime', logSyncs)]),
+    ...(imageWrites === undefined ? [] : [summary('snapshottime', imageWrites)]),
+    ...(loads === undefined ? [] : [summary('dbinittime', loads)]),
     summary('election_time', availability.elections),
     summary('unavailable_time', availability.outages),
     summary('leader_unavailable_time', availability.leaderOutages),

@@ -136,6 +136,15 @@ export class RequestQueue {
     return first;
   }
 
+  /** How many were handed on, and so are carried out whatever becomes of the connection. */
+  startedCount(): number {
+    let count = 0;
+    for (let at = this.#head; at !== undefined; at = at.next) {
+      if (at.needs !== undefined && !at.held) count++;
+    }
+    return count;
+  }
+
   /** Forgets all; returns how many there were. */
   clear(): number {
     const { count } = this;

@@ -63,6 +63,11 @@ export interface ZooKeeperDoorOptions {
   readonly dataDirectory?: string;
   /** Milliseconds that the log took to be durable, each time. */
   readonly logSyncs?: Distribution;
+  /** Milliseconds that a batch took into the state image, and the state out of it at the start. */
+  readonly imageWrites?: Distribution;
+  readonly loads?: Distribution;
+  /** Text of the `zoo.cfg` that the member was started with; anybody may ask for it. */
+  readonly initialConfiguration?: string;
   /** What Prometheus is told of the whole member, behind what the door measures. */
   readonly memberMetrics?: () => Promise<string>;
 }
@@ -96,6 +101,9 @@ export interface DoorSettings {
   readonly version: string;
   readonly dataDirectory: string;
   readonly logSyncs: Distribution | undefined;
+  readonly imageWrites: Distribution | undefined;
+  readonly loads: Distribution | undefined;
+  readonly initialConfiguration: string;
   readonly memberMetrics: (() => Promise<string>) | undefined;
   /** Shown by `conf`; -1 for none. */
   readonly clientPort: number;
@@ -152,6 +160,9 @@ export function resolveSettings(
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',
     logSyncs: options.logSyncs,
+    imageWrites: options.imageWrites,
+    loads: options.loads,
+    initialConfiguration: options.initialConfiguration ?? '',
     memberMetrics: options.memberMetrics,
     clientPort,
     secureClientPort: Number(/:(\d+)$/.exec(options.secure?.address ?? '')?.[1] ?? -1),

@@ -45,6 +45,13 @@ export class Statistics {
   requestsTooLarge = 0;
   /** Requests answered with nothing but that they waited for too long. */
   requestsThrottled = 0;
+  /** Requests whose connection ended before their answer, and those of them already handed on. */
+  requestsOrphaned = 0;
+  repliesOrphaned = 0;
+  /** Connections without TLS, from this machine and from others. */
+  clearLocal = 0;
+  clearRemote = 0;
+  readonly tlsHandshakes = { begun: 0, done: 0, failed: 0 };
   readonly latency = new Distribution();
   readonly readLatency = new Distribution();
   readonly updateLatency = new Distribution();
@@ -57,6 +64,11 @@ export class Statistics {
     [EventType.DataChanged]: new Distribution(),
     [EventType.ChildrenChanged]: new Distribution(),
   };
+
+  connectedInClear(address: string): void {
+    if (address.startsWith('127.') || address === '::1') this.clearLocal++;
+    else this.clearRemote++;
+  }
 
   answered(latencyMs: number, isUpdate: boolean, bytes: number): void {
     const whole = Math.round(latencyMs);

@@ -207,10 +207,16 @@ export class Watches {
     return Object.values(this.#tables).reduce((sum, table) => sum + table.size, 0);
   }
 
-  /** Connections that watch anything, with what they watch. */
+  /** ZooKeeper's reports leave out one-shot watches of children. */
+  get #reported(): WatchTable[] {
+    const { data, persistent, recursive } = this.#tables;
+    return [data, persistent, recursive];
+  }
+
+  /** Connections that watch nodes, with what they watch. */
   byWatcher(): Map<Watcher, ByteString[]> {
     const found = new Map<Watcher, ByteString[]>();
-    for (const table of Object.values(this.#tables)) {
+    for (const table of this.#reported) {
       for (const watcher of table.watchers()) {
         const paths = new Set([...(found.get(watcher) ?? []), ...table.pathsOf(watcher)]);
         found.set(watcher, [...paths].sort());
@@ -219,22 +225,14 @@ export class Watches {
     return found;
   }
 
-  /** Number of connections that watch anything. */
-  watcherCount(): number {
-    const watchers = new Set<Watcher>();
-    for (const table of Object.values(this.#tables)) {
-      for (const watcher of table.watchers()) watchers.add(watcher);
-    }
-    return watchers.size;
-  }
-
-  /** Number of different paths watched. */
-  pathCount(): number {
-    const paths = new Set<ByteString>();
-    for (const table of Object.values(this.#tables)) {
-      for (const path of table.paths()) paths.add(path);
-    }
-    return paths.size;
+  /** The same in numbers. */
+  summary(): { connections: number; paths: number; watches: number } {
+    const tables = this.#reported;
+    return {
+      connections: new Set(tables.flatMap((table) => [...table.watchers()])).size,
+      paths: new Set(tables.flatMap((table) => [...table.paths()])).size,
+      watches: tables.reduce((sum, table) => sum + table.size, 0),
+    };
   }
 }
 

@@ -20,7 +20,7 @@ beforeEach(async () => {
   logSyncs.add(3);
   const memberMetrics = async () => 'process_open_fds 7\n';
   const adminAddresses = [{ host: '127.0.0.1', port }];
-  door = await openDoor({ adminAddresses, logSyncs, memberMetrics });
+  door = await openDoor({ adminAddresses, logSyncs, memberMetrics, initialConfiguration: 'a=b' });
   client = await SocketClient.dial(door.address);
   ({ sessionId } = await client.handshake());
   await client.ask(OpCode.Create, body.create(PATH, 'x', 1));
@@ -56,6 +56,12 @@ test('the trace mask can be set and read, members and connections are listed', a
   expect(secure).toEqual([]);
 });
 
+test('configuration, properties and digest are told', async () => {
+  expect(JSON.parse(await page('/commands/icfg')).initial_configuration).toBe('a=b');
+  expect(JSON.parse(await page('/commands/sysp'))['user.dir']).toBe(process.cwd());
+  expect(await page('/commands/hash')).toMatch(/"digest": \d+\n/);
+});
+
 test('session ids are numbers to the last digit, paths are text', async () => {
   expect(await page('/commands/connections')).toContain(`"session_id": ${sessionId},`);
   const { session_id_to_ephemeral_paths: owners } = JSON.parse(await page('/commands/dump'));
@@ -69,6 +75,7 @@ test('Prometheus finds the names of the original', async () => {
   expect(text).toMatch(/^updatelatency_count 2$/m);
   expect(text).toMatch(/^node_changed_watch_count_sum 1$/m);
   expect(text).toMatch(/^connection_request_count 1$/m);
+  expect(text).toMatch(/^non_mtls_local_conn_count 1$/m);
   expect(text).toMatch(/^fsynctime_sum 3$/m);
   expect(text).toMatch(/^looking_count 0$/m);
   expect(text).toMatch(/^process_open_fds 7$/m);

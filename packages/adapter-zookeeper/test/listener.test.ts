@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { rounds } from '../../../test/support/rounds.ts';
 import { startZookeeperDoor } from '../src/index.ts';
 import { OpCode, Xid } from '../src/opcodes.ts';
 import { summary } from './door-world.ts';
@@ -114,12 +115,15 @@ describe('bad input', () => {
     expect(await word('abcd')).toBe('');
   });
 
-  test('a hundred thousand pipelined reads are all answered once the client reads', async () => {
+  const READS = rounds(100_000, 1_000_000);
+  test(`${READS} pipelined reads are all answered once the client reads`, async () => {
     const client = await connected();
     await client.ask(OpCode.Create, body.create('/n', 'x'.repeat(100)));
     client.socket.pause();
     const one = requestFrame(7, OpCode.GetData, body.read('/n'));
-    client.socket.write(Buffer.alloc(one.length * 100_000, one));
+    client.socket.write(Buffer.alloc(one.length * READS, one));
+    // Nobody else notices.
+    expect((await (await connected()).ask(OpCode.Exists, body.read('/n'))).reply.error).toBe(0);
     await new Promise((resolve) => setTimeout(resolve, 50));
     client.received = Buffer.alloc(0);
     let answered = 0;
@@ -128,11 +132,11 @@ describe('bad input', () => {
     await new Promise<void>((resolve) => {
       client.socket.on('data', (chunk) => {
         answered += chunk.length;
-        if (answered >= replyBytes * 100_000) resolve();
+        if (answered >= replyBytes * READS) resolve();
       });
       client.socket.resume();
     });
-    expect(answered).toBe(replyBytes * 100_000);
+    expect(answered).toBe(replyBytes * READS);
   });
 });
 
@@ -182,7 +186,8 @@ describe('four-letter words', () => {
     const client = await SocketClient.dial(open.address);
     const { sessionId } = await client.handshake();
     await client.ask(OpCode.Exists, body.read('/a', true));
-    await client.ask(OpCode.GetChildren, body.read('/', true));
+    await client.ask(OpCode.GetData, body.read('/', true));
+    await client.ask(OpCode.GetChildren, body.read('/zookeeper', true));
     const id = `0x${sessionId.toString(16)}`;
     expect(await word('wchc', open.address)).toBe(`${id}\n\t/\n\t/a\n\n`);
     expect(await word('wchp', open.address)).toBe(`/\n\t${id}\n/a\n\t${id}\n\n`);

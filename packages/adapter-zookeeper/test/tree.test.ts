@@ -324,6 +324,8 @@ describe('ephemeral nodes', () => {
         token: statOf('/lock/x-0000000000').czxid,
         leaseMsLeft: 10_000,
         waiters: 1,
+        sharers: [],
+        queue: [expect.objectContaining({ token: statOf('/lock/x-0000000001').czxid })],
       },
     ]);
   });

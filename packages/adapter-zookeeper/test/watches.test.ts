@@ -91,6 +91,6 @@ describe('watches', () => {
     expect(watches.size).toBe(4);
     expect(fire(EventType.DataChanged, '/p')).toEqual(['b changed /p']);
     watches.dropWatcher(b);
-    expect([watches.size, watches.pathCount()]).toEqual([0, 0]);
+    expect([watches.size, watches.summary().paths]).toEqual([0, 0]);
   });
 });

@@ -14,6 +14,7 @@ export class Instruments {
   labelOf: (peer: MemberId) => string = String;
   /** Is told of each time too. */
   onLogSync: (seconds: number) => void = () => {};
+  onImageCommit: (seconds: number) => void = () => {};
   readonly #logSync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
     help: 'making a record of the log durable',
@@ -52,6 +53,7 @@ export class Instruments {
 
   imageCommitted(seconds: number): void {
     this.#imageCommit.observe(seconds);
+    this.onImageCommit(seconds);
   }
 
   /** A frame was given to a peer's socket, or there was none or it was full. */

@@ -3,7 +3,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
 import { keepFilesFree } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
-import { secure, tlsOptions } from './secure-server.ts';
+import { type OnHandshake, secure, tlsOptions } from './secure-server.ts';
 
 export interface ListenOptions {
   /** `host:port`; port 0 takes a free one. */
@@ -14,6 +14,7 @@ export interface ListenOptions {
   readonly credentials?: Credentials | undefined;
   /** Application protocols that a TLS client may choose from, the preferred one first. */
   readonly protocols?: readonly string[];
+  readonly onHandshake?: OnHandshake;
 }
 
 /** The port for TLS of a door that has a plain one as well. */
@@ -121,11 +122,11 @@ const SILENCE_MS = 300_000;
 const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: SILENCE_MS };
 
 function createSocketServer(
-  { credentials, protocols = [] }: ListenOptions,
+  { credentials, protocols = [], onHandshake }: ListenOptions,
   onSocket: (socket: Socket) => void,
 ): Server {
   if (credentials === undefined) return createServer(CONNECTION, onSocket);
   const choice = protocols.length > 0 ? { ALPNProtocols: [...protocols] } : {};
   const options = { ...CONNECTION, ...tlsOptions(credentials), ...choice };
-  return secure(createTlsServer(options, onSocket), credentials);
+  return secure(createTlsServer(options, onSocket), credentials, onHandshake);
 }

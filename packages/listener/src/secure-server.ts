@@ -6,6 +6,9 @@ import { RefusalLog } from './refusal-log.ts';
 /** Whoever says nothing holds one of few places meanwhile; Node would wait two minutes. */
 const HANDSHAKE_MS_MAX = 10_000;
 
+/** Is told of each TLS handshake twice: that it has begun, and how it ended. */
+export type OnHandshake = (step: 'begun' | 'done' | 'failed') => void;
+
 /** Options with which a TLS server is made that `secure` then watches over. */
 export function tlsOptions(credentials: Credentials): TlsOptions {
   return {
@@ -20,7 +23,11 @@ export function tlsOptions(credentials: Credentials): TlsOptions {
  * Keeps a server at the newest certificate, turns away who is not allowed, and says who was. `log`
  * gets few lines, however many come.
  */
-export function secure<S extends Server>(server: S, credentials: Credentials): S {
+export function secure<S extends Server>(
+  server: S,
+  credentials: Credentials,
+  onHandshake?: OnHandshake,
+): S {
   const refusals = new RefusalLog(credentials.log, () => performance.now());
   let inForce = credentials.secrets;
   server.prependListener('connection', () => {
@@ -52,20 +59,32 @@ export function secure<S extends Server>(server: S, credentials: Credentials): S
     const reason = authorizationError ?? error.reason ?? error.message;
     refusals.add(`${remoteAddress ?? 'a client'} was refused: ${reason}`);
   });
-  endHandshakesOnClose(server);
+  endHandshakesOnClose(server, onHandshake);
   return server;
 }
 
 /** Whoever closes a server ends the connections it was given, and waits for all. */
-function endHandshakesOnClose(server: Server): void {
+function endHandshakesOnClose(server: Server, onHandshake?: OnHandshake): void {
   const shaking = new Map<string, Socket>();
+  const done = new WeakSet<Socket>();
   const nameOf = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort}`;
   server.prependListener('connection', (socket: Socket) => {
     const name = nameOf(socket);
     shaking.set(name, socket);
-    socket.once('close', () => shaking.delete(name));
+    onHandshake?.('begun');
+    socket.once('close', () => {
+      shaking.delete(name);
+      if (!done.has(socket)) onHandshake?.('failed');
+    });
   });
-  server.prependListener('secureConnection', (socket) => shaking.delete(nameOf(socket)));
+  server.prependListener('secureConnection', (secured) => {
+    const name = nameOf(secured);
+    const socket = shaking.get(name);
+    if (socket === undefined) return;
+    shaking.delete(name);
+    done.add(socket);
+    onHandshake?.('done');
+  });
   const close = server.close.bind(server);
   server.close = (done) => {
     for (const socket of shaking.values()) socket.destroy();

@@ -8,6 +8,7 @@ import { body } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { freePort } from '../../support/ports.ts';
+import { isLong } from '../../support/rounds.ts';
 import { until } from '../../support/until.ts';
 
 const CONFIG = '/zookeeper/config';
@@ -21,7 +22,7 @@ describe('a cluster that a zoo.cfg has set up', () => {
   beforeAll(async () => {
     const path = join(directory, 'zoo.cfg');
     const lines = [
-      ...['reconfigEnabled=true', 'readonlymode.enabled=true'],
+      ...['reconfigEnabled=true', 'readonlymode.enabled=true', 'enforceQuota=true'],
       `DigestAuthenticationProvider.superDigest=${SUPER_DIGEST}`,
     ];
     writeFileSync(path, lines.join('\n'));
@@ -42,6 +43,28 @@ describe('a cluster that a zoo.cfg has set up', () => {
       .split('\n');
     return lines.slice(0, -1).map((line) => line.replace(/;.*/, ''));
   }
+
+  it.runIf(isLong)('enforces quotas', async () => {
+    const client = await dial(cluster.members[0]!);
+    await client.handshake();
+    const quota = '/zookeeper/quota/q';
+    for (const [path, data] of [
+      ['/q', ''],
+      [quota, ''],
+      [`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;byteHardLimit=3'],
+      [`${quota}/zookeeper_stats`, 'count=0,bytes=0'],
+    ] as const) {
+      await client.ask(OpCode.Create, body.create(path, data));
+    }
+    // The leader seeds the option once all members have said that they know it.
+    let data = 'long';
+    await until(async () => {
+      data += '.';
+      const { reply } = await client.ask(OpCode.SetData, body.setData('/q', data));
+      return reply.error === ErrorCode.QuotaExceeded;
+    }, 60_000);
+    client.socket.destroy();
+  });
 
   it('takes members in and lets them go by reconfig, and tells who watches', async () => {
     const client = await dial(cluster.members[0]!);

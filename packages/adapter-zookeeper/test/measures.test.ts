@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { flatMeasures } from '../src/measures.ts';
+import { OpCode } from '../src/opcodes.ts';
+import { DoorWorld } from './door-world.ts';
+import { body } from './frames.ts';
+
+const measured = ({ door }: DoorWorld) => Object.fromEntries(flatMeasures(door));
+
+test('of what a closed connection leaves, writes are carried out and reads dropped', () => {
+  const world = new DoorWorld();
+  const client = world.connect();
+  client.send(OpCode.Create, body.create('/a'));
+  client.send(OpCode.Exists, body.read('/a'));
+  client.send(OpCode.Exists, body.read('/a'));
+  client.session.close();
+  const counts = { stale_requests: 3, stale_requests_dropped: 2, stale_replies: 1 };
+  expect(measured(world)).toMatchObject(counts);
+});
+
+test('a connection is certain to be dropped while the throttle has no token', () => {
+  const connectionThrottle = { tokens: 1, refillMs: 1000, refillTokens: 1 };
+  const world = new DoorWorld({ connectionThrottle });
+  expect(measured(world).connection_drop_probability).toBe(0);
+  world.dial();
+  expect(measured(world).connection_drop_probability).toBe(1);
+  world.time.advance(1000);
+  expect(measured(world).connection_drop_probability).toBe(0);
+});
