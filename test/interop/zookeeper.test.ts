@@ -1,20 +1,21 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type OpenDoor, openDoor } from '../../packages/adapter-zookeeper/test/open-door.ts';
+import { isLong } from '../support/rounds.ts';
 import { type Comparison, compareRuns, summaryOf } from './zookeeper/differences.ts';
 import { runProgram } from './zookeeper/program.ts';
 import {
+  COMMAND_LINES,
   hasJavaClients,
   hasKazoo,
-  hasZkCli,
   hasZooKeeper,
+  NEWEST_KAZOO,
   PYTHON,
   RealZooKeeper,
-  ZKCLI,
   ZKCLI_39,
 } from './zookeeper/real-zookeeper.ts';
 import { runRandom, runScript } from './zookeeper/script.ts';
@@ -78,10 +79,25 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
   );
 });
 
-describe.skipIf(skipUnless(hasKazoo))('kazoo', () => {
-  test('locks, elections, barriers, queues and watchers work', async () => {
+/** Places in `addresses`: the long run takes each member in turn. */
+const IN_TURN = isLong ? [...(MEMBERS ?? '').split(',').keys()] : [0];
+
+const KAZOOS = [
+  { name: 'the newest, at all members', python: NEWEST_KAZOO, at: undefined },
+  ...(isLong
+    ? [
+        { name: "Debian's, at all members", python: PYTHON, at: undefined },
+        ...IN_TURN.map((at) => ({ name: `at member ${at}`, python: NEWEST_KAZOO, at })),
+      ]
+    : []),
+];
+
+describe.each(KAZOOS)('kazoo, $name', ({ python, at }) => {
+  const isMissing = skipUnless(python === PYTHON ? hasKazoo : existsSync(python));
+  test.skipIf(isMissing)('locks, elections, barriers, queues and watchers work', async () => {
     const recipes = new URL('./zookeeper/recipes.py', import.meta.url).pathname;
-    const run = await runProgram(PYTHON, [recipes, addresses.join(','), TAG]);
+    const hosts = at === undefined ? addresses.join(',') : addresses[at]!;
+    const run = await runProgram(python, [recipes, hosts, TAG]);
     expect(run.output.trim().split('\n'), run.errors).toEqual([
       ...['basics', 'transactions', 'permissions', 'watches', 'lock'],
       ...['dead holder', 'election', 'barrier', 'queues', 'reattach'],
@@ -90,14 +106,8 @@ describe.skipIf(skipUnless(hasKazoo))('kazoo', () => {
   });
 });
 
-/** Debian's, and the newer one that has no script of its own here. */
-const COMMAND_LINES = [
-  { version: '3.8', isThere: hasZkCli, command: [ZKCLI] },
-  { version: '3.9', isThere: hasJavaClients, command: ZKCLI_39 },
-];
-
 describe.each(COMMAND_LINES)('zkCli $version', ({ isThere, command: [program = '', ...first] }) => {
-  test.skipIf(skipUnless(isThere))('its commands do what they say', async () => {
+  test.skipIf(skipUnless(isThere)).each(IN_TURN)('its commands work at member %i', async (at) => {
     const commands = [
       'create /cli data',
       'create -s /cli/s- x',
@@ -131,7 +141,7 @@ describe.each(COMMAND_LINES)('zkCli $version', ({ isThere, command: [program = '
       'ls /cli',
       'quit',
     ];
-    const args = [...first, '-server', addresses[0]!];
+    const args = [...first, '-server', addresses[at]!];
     const run = await runProgram(program, args, `${commands.join('\n')}\n`);
     // The newer one emphasises errors.
     const output = stripVTControlCharacters(run.output + run.errors);

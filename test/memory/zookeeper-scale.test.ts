@@ -85,6 +85,28 @@ async function fill(client: ZooKeeper, parent: string, count: number): Promise<v
   }
 }
 
+/** The longest that another client's pings wait, one behind the other, while `/many` is listed. */
+async function stallOfListing(port: number, other: ZooKeeper): Promise<number> {
+  const lister = await ZooKeeper.open(port, 40_000);
+  // Only counted: putting megabytes together would stall this process instead.
+  let bytesLeft: number | undefined;
+  lister.takeSocket().on('data', (chunk: Buffer) => {
+    bytesLeft = (bytesLeft ?? 4 + chunk.readInt32BE(0)) - chunk.length;
+  });
+  let longestMs = 0;
+  let lastAt = performance.now();
+  lister.write(lister.encode(Op.getChildren, body.read('/many')).frame);
+  while (bytesLeft !== 0 && !lister.closed) {
+    await other.call(Op.ping, body.none());
+    const now = performance.now();
+    longestMs = Math.max(longestMs, now - lastAt);
+    lastAt = now;
+  }
+  expect(bytesLeft).toBe(0);
+  lister.close();
+  return longestMs;
+}
+
 describe.runIf(isLong)('the ZooKeeper door at full size', () => {
   let cluster: Cluster | undefined;
   const start = async (members: number): Promise<Cluster> => {
@@ -184,12 +206,15 @@ describe.runIf(isLong)('the ZooKeeper door at full size', () => {
       const [member] = (await start(1)).members;
       const client = await ZooKeeper.open(member!.ports.zookeeper, 40_000);
       await fill(client, '/many', CHILDREN);
-      expect(await client.children('/many')).toHaveLength(CHILDREN);
-      const before = cpuSeconds(member!.pid);
-      for (let i = 0; i < LISTINGS; i++) await client.call(Op.getChildren, body.read('/many'));
-      const eachMs = ((cpuSeconds(member!.pid) - before) / LISTINGS) * 1000;
-      console.log(`${CHILDREN} children: ${eachMs.toFixed(1)} ms of CPU a listing`);
-      expect(eachMs).toBeLessThan(50);
+      const stallsMs: number[] = [];
+      for (let i = 0; i < LISTINGS; i++) {
+        stallsMs.push(await stallOfListing(member!.ports.zookeeper, client));
+        // Nothing that the member remembers of one listing is true of the next.
+        await client.call(Op.create, body.create(`/many/more-${i}`, ''));
+      }
+      expect(await client.children('/many')).toHaveLength(CHILDREN + LISTINGS);
+      console.log(`${CHILDREN} children: stalls of ${stallsMs.map(Math.round).join(', ')} ms`);
+      expect(Math.max(...stallsMs)).toBeLessThan(50);
       client.close();
     },
     10 * MINUTE_MS,
@@ -198,6 +223,7 @@ describe.runIf(isLong)('the ZooKeeper door at full size', () => {
   it(
     `${NODES} nodes of 100 bytes: memory, and a restart within a minute`,
     async () => {
+      expect(hasZooKeeper['3.9'], 'ZooKeeper 3.9 is the measure: .ci/install-clients').toBe(true);
       const [member] = (await start(1)).members;
       const client = await ZooKeeper.open(member!.ports.zookeeper, 40_000);
       const fillAll = async (into: ZooKeeper): Promise<void> => {
@@ -214,17 +240,16 @@ describe.runIf(isLong)('the ZooKeeper door at full size', () => {
       const seconds = (performance.now() - startedAt) / 1000;
       const loaded = residentMebibytes(member!.pid);
       const work = cpuSeconds(member!.pid);
-      const theirs = hasZooKeeper['3.9'] ? await memoryOfZooKeeper(fillAll) : undefined;
+      const theirs = await memoryOfZooKeeper(fillAll);
       console.log(
         `${NODES} nodes: ${filled.toFixed(0)} MiB, after a restart of ${seconds.toFixed(1)} s ` +
           `(${work.toFixed(1)} s of CPU) ` +
-          `${loaded.toFixed(0)} MiB; ZooKeeper 3.9 with -Xmx${HEAP} ${theirs?.toFixed(0)} MiB`,
+          `${loaded.toFixed(0)} MiB; ZooKeeper 3.9 with -Xmx${HEAP} ${theirs.toFixed(0)} MiB`,
       );
       if (NODES >= 500_000) expect(member!.output).toContain('loading the state: ');
-      // What other work on the machine adds is not the member's.
-      expect(work).toBeLessThan(60);
+      expect(seconds).toBeLessThan(60);
       // A small part of the nodes weighs less than the process around them.
-      if (theirs === undefined || NODES < 500_000) return;
+      if (NODES < 500_000) return;
       expect(filled).toBeLessThan(theirs);
       expect(loaded).toBeLessThan(theirs);
     },

@@ -52,8 +52,8 @@ export interface Comparison {
   readonly operations: number;
   /** What nobody has explained yet. */
   readonly differences: readonly string[];
-  /** How often each known difference was met. */
-  readonly known: ReadonlyMap<string, number>;
+  /** The requests at which each known difference was met. */
+  readonly known: ReadonlyMap<string, readonly string[]>;
 }
 
 /** Two runs of one script, request by request. */
@@ -63,7 +63,7 @@ export function compareRuns(
   ours: readonly Operation[],
 ): Comparison {
   const differences: string[] = [];
-  const known = new Map<string, number>();
+  const known = new Map<string, string[]>();
   for (const [at, { request, answers }] of theirs.entries()) {
     const [wanted, found] = [answers.join('\n'), (ours[at]?.answers ?? []).join('\n')];
     if (wanted === found) continue;
@@ -76,18 +76,27 @@ export function compareRuns(
     )?.why;
     if (reason === undefined)
       differences.push(`${request}\n  ${version}: ${wanted}\n  here: ${found}`);
-    else known.set(reason, (known.get(reason) ?? 0) + 1);
+    else known.set(reason, [...(known.get(reason) ?? []), request]);
   }
   return { operations: theirs.length, differences, known };
 }
 
-/** `431 operations, 0 differences`, and what is known. */
+/** Every difference of the runs, one for each member; members that fared alike are told once. */
 export function summaryOf(version: string, runs: readonly Comparison[]): string {
-  const operations = runs.reduce((sum, run) => sum + run.operations, 0);
-  const differences = runs.reduce((sum, run) => sum + run.differences.length, 0);
-  const lines = runs.flatMap(({ known }) =>
-    [...known].map(([why, times]) => `  ${times} × ${why}`),
-  );
-  const head = `ZooKeeper ${version}: ${operations} operations, ${differences} differences`;
-  return [head, ...lines].join('\n');
+  const texts = runs.map(({ operations, differences, known }) => {
+    const count = differences.length + [...known.values()].flat().length;
+    return [
+      `${operations} operations, ${count} differences, ${differences.length} of them unexplained`,
+      ...[...known].flatMap(([why, requests]) => [
+        `  ${requests.length} × ${why}`,
+        ...requests.map((request) => `    ${request}`),
+      ]),
+      ...differences,
+    ].join('\n');
+  });
+  const told = [...new Set(texts)].map((text) => {
+    const members = texts.flatMap((own, at) => (own === text ? [at + 1] : []));
+    return `ZooKeeper ${version} beside member ${members.join(', ')}: ${text}`;
+  });
+  return told.join('\n');
 }

@@ -4,7 +4,18 @@ declare module 'node-zookeeper-client' {
     getName(): string;
   }
 
-  interface Client {
+  export interface Stat {
+    readonly czxid: Buffer;
+    readonly ephemeralOwner: Buffer;
+  }
+
+  type Done<T> = (error: Error | null, value: T) => void;
+
+  export interface Client {
+    getSessionId(): Buffer;
+    exists(path: string, watcher: (() => void) | undefined, done: Done<Stat | null>): void;
+    getChildren(path: string, done: Done<string[]>): void;
+    remove(path: string, done: Done<void>): void;
     connect(): void;
     close(): void;
     once(event: 'connected' | 'disconnected', listener: () => void): void;
@@ -19,7 +30,7 @@ declare module 'node-zookeeper-client' {
   }
 
   const zookeeper: {
-    readonly CreateMode: { readonly EPHEMERAL_SEQUENTIAL: number };
+    readonly CreateMode: Record<'PERSISTENT' | 'EPHEMERAL' | 'EPHEMERAL_SEQUENTIAL', number>;
     createClient(addresses: string, options: { sessionTimeout: number }): Client;
   };
   export default zookeeper;

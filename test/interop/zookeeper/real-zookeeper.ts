@@ -20,6 +20,8 @@ export const ZKCLI = '/usr/share/zookeeper/bin/zkCli.sh';
 export const ZKCLI_39 = ['java', '-cp', JAVA_CLIENTS, 'org.apache.zookeeper.ZooKeeperMain'];
 /** The Python that has `python3-kazoo`. */
 export const PYTHON = '/usr/bin/python3';
+/** The one that has the newest kazoo. */
+export const NEWEST_KAZOO = join(TOOLS, 'kazoo', 'bin', 'python');
 
 const hasJava = existsSync('/usr/bin/java');
 export const hasJavaClients = hasJava && existsSync(join(TOOLS, 'zookeeper-java/lib'));
@@ -29,6 +31,12 @@ export const hasZooKeeper = {
 };
 export const hasZkCli = existsSync(ZKCLI);
 export const hasKazoo = existsSync('/usr/lib/python3/dist-packages/kazoo');
+
+/** Debian's, and the newer one that has no script of its own here. */
+export const COMMAND_LINES = [
+  { version: '3.8', isThere: hasZkCli, command: [ZKCLI] },
+  { version: '3.9', isThere: hasJavaClients, command: ZKCLI_39 },
+];
 
 /** A standalone Apache ZooKeeper on loopback, its data in a temporary directory. */
 export class RealZooKeeper {

@@ -1,5 +1,6 @@
-"""kazoo's recipes against a server, its address the only argument. Prints one line per recipe that
-behaved; any surprise is an exception and a non-zero exit."""
+"""kazoo's recipes against a server, its address the first argument. Prints one line per recipe that
+behaved; any surprise is an exception and a non-zero exit. With a tag for its root and `pause`
+behind the address it says `half` in the middle, and goes on when it is given a line."""
 
 import sys
 import threading
@@ -9,6 +10,7 @@ from kazoo.exceptions import (
     BadVersionError, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, RolledBackError,
     RuntimeInconsistency)
 from kazoo.recipe.watchers import ChildrenWatch
+from kazoo.retry import KazooRetry
 from kazoo.security import make_digest_acl
 
 HOSTS = sys.argv[1]
@@ -257,6 +259,27 @@ def reattach(zk):
     passed("reattach")
 
 
+def pause(zk, other):
+    """A lock keeps its holder and its waiter over whatever is done to the servers meanwhile."""
+    sessions = [one.client_id[0] for one in (zk, other)]
+    first, second = zk.Lock(ROOT + "/kept", "first"), other.Lock(ROOT + "/kept", "second")
+    assert first.acquire(timeout=WAIT)
+    waiter = threading.Thread(target=second.acquire, daemon=True)
+    waiter.start()
+    while len(first.contenders()) < 2:
+        pass
+    passed("half")
+    sys.stdin.readline()
+    for one in (zk, other):
+        KazooRetry(max_tries=-1, max_delay=0.2)(one.sync, ROOT)
+    assert [one.client_id[0] for one in (zk, other)] == sessions
+    assert first.contenders() == ["first", "second"] and not second.is_acquired
+    first.release()
+    waiter.join(WAIT)
+    assert second.is_acquired
+    second.release()
+
+
 def main():
     one, two = client(), client()
     basics(one)
@@ -264,6 +287,8 @@ def main():
     permissions(one)
     watches(one, two)
     lock(one, two)
+    if sys.argv[3:] == ["pause"]:
+        pause(one, two)
     dead_holder(one)
     election(one, two)
     barrier(one, two)

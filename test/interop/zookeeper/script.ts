@@ -284,12 +284,13 @@ async function pipelines({ recorder, at }: Part): Promise<void> {
   const node = at('/pipe');
   await recorder.ask('a', OpCode.Create, body.create(node, '0'));
   const requests: (readonly [number, number, ReturnType<typeof body.path>?])[] = [];
-  for (let i = 1; i <= 5; i++) {
+  for (let i = 1; i <= 10; i++) {
     requests.push([i * 10, OpCode.SetData, body.setData(node, String(i))]);
     requests.push([i * 10 + 1, OpCode.GetData, body.read(node, true)]);
   }
   requests.push([Xid.Ping, OpCode.Ping]);
-  await recorder.pipeline('a', requests, 15);
+  // Twenty replies, an event before that of each write but the first, and the ping.
+  await recorder.pipeline('a', requests, 30);
   await recorder.pipeline(
     'a',
     [

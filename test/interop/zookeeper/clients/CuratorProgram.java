@@ -340,7 +340,7 @@ public final class CuratorProgram {
     ExecutorService threads = Executors.newFixedThreadPool(3);
     List<Future<?>> turns = new ArrayList<>();
     for (int i = 0; i < 3; i++) {
-      InterProcessMutex mutex = new InterProcessMutex(client(), root + "/mutex");
+      Mutex mutex = new Mutex(client(), root + "/mutex");
       CuratorFramework client = clients.get(clients.size() - 1);
       turns.add(
           threads.submit(
@@ -362,13 +362,29 @@ public final class CuratorProgram {
     check(counted >= certain, counted + " counted in " + certain + " turns");
   }
 
-  private void takeTurn(CuratorFramework client, InterProcessMutex mutex, AtomicInteger unknown) {
+  /** Tells which node is its own. */
+  private static final class Mutex extends InterProcessMutex {
+    Mutex(CuratorFramework client, String path) {
+      super(client, path);
+    }
+
+    String node() {
+      return getLockPath();
+    }
+  }
+
+  private void takeTurn(CuratorFramework client, Mutex mutex, AtomicInteger unknown) {
     try {
+      long asked = System.nanoTime();
       mutex.acquire();
+      long got = System.nanoTime();
       try {
         client.sync().forPath(root + "/turns");
         int number = Integer.parseInt(new String(client.getData().forPath(root + "/turns")));
         client.setData().forPath(root + "/turns", String.valueOf(number + 1).getBytes());
+        long token = client.checkExists().forPath(mutex.node()).getCzxid();
+        String times = asked + " " + got + " " + System.nanoTime();
+        System.out.println("held " + mutex.node() + " " + token + " " + times);
       } finally {
         mutex.release();
       }

@@ -1,7 +1,8 @@
 """Three kazoo clients count under one lock: MEMBERS ROUNDS.
 
-Says `half` when half of the rounds are done, and `ok` when nothing was lost.
+Says `held …` of each turn, `half` when half of them are done, and `ok` when nothing was lost.
 """
+import os
 import sys
 import threading
 import time
@@ -14,6 +15,11 @@ MEMBERS, ROUNDS = sys.argv[1], int(sys.argv[2])
 ROOT = "/kazoo-%d" % time.time_ns()
 
 
+def say(*words):
+    """In one piece, whatever other threads say."""
+    os.write(1, (" ".join(map(str, words)) + "\n").encode())
+
+
 def client():
     retry = KazooRetry(max_tries=-1, max_delay=0.2)
     one = KazooClient(MEMBERS, timeout=8, connection_retry=retry, command_retry=retry)
@@ -24,10 +30,15 @@ def client():
 def take_turn(one, lock):
     """Whether the number was certainly written."""
     try:
+        asked = time.monotonic_ns()
         with lock:
+            got = time.monotonic_ns()
             one.sync(ROOT)
             number = int(one.get(ROOT)[0])
             one.set(ROOT, str(number + 1).encode())
+            stat = one.exists(lock.path + "/" + lock.node)
+            if stat is not None:
+                say("held", lock.node, stat.czxid, asked, got, time.monotonic_ns())
             return True
     except KazooException:
         return False
@@ -48,7 +59,7 @@ def main():
             with mutex:
                 begun[0] += 1
                 if begun[0] == ROUNDS * 3 // 2:
-                    print("half", flush=True)
+                    say("half")
             if take_turn(one, lock):
                 with mutex:
                     certain[0] += 1

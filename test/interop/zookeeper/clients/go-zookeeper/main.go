@@ -1,5 +1,5 @@
 // Three clients of go-zookeeper count under one lock: MEMBERS ROUNDS. Says "half" when half of the
-// rounds are done, and "ok" when nothing was lost.
+// rounds are done, and "ok" when nothing was lost; "held …" of each turn.
 package main
 
 import (
@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,10 @@ import (
 )
 
 var anyone = zk.WorldACL(zk.PermAll)
+
+var started = time.Now()
+
+func now() int64 { return time.Since(started).Nanoseconds() }
 
 func must(err error) {
 	if err != nil {
@@ -36,10 +41,17 @@ func connect(members []string) *zk.Conn {
 // back: this library leaves its node in the queue when the connection fails meanwhile.
 func takeTurn(connection *zk.Conn, root string) (written, released bool) {
 	lock := zk.NewLock(connection, root+"/lock", anyone)
+	asked := now()
 	if lock.Lock() != nil {
 		return false, false
 	}
+	got := now()
 	written = count(connection, root)
+	// The library keeps the name of its node to itself.
+	node := reflect.ValueOf(lock).Elem().FieldByName("lockPath").String()
+	if there, stat, err := connection.Exists(node); err == nil && there {
+		fmt.Println("held", node, stat.Czxid, asked, got, now())
+	}
 	return written, lock.Unlock() == nil
 }
 
@@ -104,5 +116,6 @@ func main() {
 	if stat.EphemeralOwner != first.SessionID() {
 		must(fmt.Errorf("the ephemeral node has another owner"))
 	}
+	first.Close()
 	fmt.Println("ok")
 }
