@@ -1,11 +1,13 @@
 /*
  * Makes syncs slow: loaded before libc, it waits as many milliseconds as the file named by
- * LOCKSTEP_SLOW_DISK says before every fsync and fdatasync.
+ * LOCKSTEP_SLOW_DISK says before every fsync and fdatasync, and before every write to a file opened
+ * with O_DSYNC, which is how the log syncs.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 static void wait_a_while(void) {
@@ -25,3 +27,20 @@ static int call(const char *name, int file) {
 
 int fsync(int file) { return call("fsync", file); }
 int fdatasync(int file) { return call("fdatasync", file); }
+
+static void wait_if_durable(int file) {
+  int flags = fcntl(file, F_GETFL);
+  if (flags >= 0 && (flags & O_DSYNC)) wait_a_while();
+}
+
+ssize_t pwrite64(int file, const void *bytes, size_t size, off64_t offset) {
+  __typeof__(pwrite64) *real = dlsym(RTLD_NEXT, "pwrite64");
+  wait_if_durable(file);
+  return real(file, bytes, size, offset);
+}
+
+ssize_t pwritev64(int file, const struct iovec *parts, int count, off64_t offset) {
+  __typeof__(pwritev64) *real = dlsym(RTLD_NEXT, "pwritev64");
+  wait_if_durable(file);
+  return real(file, parts, count, offset);
+}
