@@ -1,5 +1,14 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -16,8 +25,12 @@ export class SmallDisks {
 
   /** Why there are none, or undefined. */
   static missing(): string | undefined {
-    if (process.getuid?.() !== 0) return 'small disks need root, for a tmpfs of their own';
-    return undefined;
+    // Being root is not enough: in most containers root may not mount.
+    const trial = mkdtempSync(join(tmpdir(), 'lockstep-mount-'));
+    const mounts = works('mount', ['-t', 'tmpfs', 'tmpfs', trial]);
+    if (mounts) works('umount', ['-l', trial]);
+    rmSync(trial, { recursive: true });
+    return mounts ? undefined : 'small disks need the right to mount a tmpfs';
   }
 
   /** A data directory on a new disk. */
@@ -72,6 +85,7 @@ export class SlowDisks {
 
   /** Why there are none, or undefined. */
   static missing(): string | undefined {
+    if (process.platform !== 'linux') return 'slow disks need Linux';
     return works('cc', ['--version']) ? undefined : 'slow disks need a C compiler';
   }
 

@@ -1,4 +1,4 @@
-import { type ChildProcess, execFileSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import {
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
-import { TOOLS } from '../support/tools.ts';
+import { TOOLS, which } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 
 /** A cluster that etcdctl can talk to. */
@@ -22,14 +22,6 @@ export interface EtcdTarget {
   /** Of the server's process, where it has one of its own. */
   readonly pid?: number | undefined;
   close(): Promise<void>;
-}
-
-function which(name: string): string | undefined {
-  try {
-    return execFileSync('which', [name], { encoding: 'utf8' }).trim();
-  } catch {
-    return undefined;
-  }
 }
 
 /** The reference server, when it is installed. */

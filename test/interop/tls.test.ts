@@ -11,6 +11,7 @@ import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
+import { testsWith } from '../support/tools.ts';
 import { etcdctls } from './etcd-targets.ts';
 import { hasKazoo, hasZooKeeper, PYTHON } from './zookeeper/real-zookeeper.ts';
 
@@ -59,7 +60,7 @@ async function run(file: string, ...args: readonly string[]): Promise<string> {
 const shown = ({ cert, key }: CertificateFiles): string[] => ['--cert', cert, '--key', key];
 
 describe('members that know each other by certificates', () => {
-  it('tell nothing to a stranger at the peer port', async () => {
+  it.runIf(testsWith('curl'))('tell nothing to a stranger at the peer port', async () => {
     const url = `https://127.0.0.1:${member.ports.peer}/members`;
     const curl = ['-sS', '--cacert', authority.ca, url];
     expect(await run('curl', ...curl)).toContain('certificate required');
@@ -103,7 +104,7 @@ describe.skipIf(skipUnless(etcdctls().length > 0)).each(etcdctls())('%s', (etcdc
     expect(refused).toMatch(/^failed/);
   });
 
-  it('sees a renewed certificate without a restart', async () => {
+  it.runIf(testsWith('curl'))('sees a renewed certificate without a restart', async () => {
     const { cert } = await authority.issueLocal('member');
     const url = `https://127.0.0.1:${member.ports.etcd}/health`;
     const trusting = ['--cacert', authority.ca, ...shown(ada), '-sSw', '%{certs}'];
@@ -157,7 +158,9 @@ it('mntr counts TLS handshakes that are under way, and those that failed', async
 
 /** ZooKeeper's Java client speaks TLS through Netty only. */
 const jars = '/usr/share/java';
-const netty = hasZooKeeper ? readdirSync(jars).filter((name) => /^netty-.*\.jar$/.test(name)) : [];
+const netty = hasZooKeeper['3.8']
+  ? readdirSync(jars).filter((name) => /^netty-.*\.jar$/.test(name))
+  : [];
 
 it.skipIf(skipUnless(netty.length > 0))("ZooKeeper's own client is served", async () => {
   const store = join(authority.directory, 'store.pem');
@@ -183,7 +186,7 @@ it('lockstep itself asks members over TLS', async () => {
   expect(await run(process.execPath, MAIN, ...held)).toMatch(/^failed: .*CERT/);
 });
 
-it('redis-cli is served with a certificate, and refused without', async () => {
+it.runIf(testsWith('redis-cli'))('redis-cli is served with a certificate only', async () => {
   const where = ['-p', String(redisPorts[0]), '--tls', '--cacert', authority.ca];
   expect(await run('redis-cli', ...where, ...shown(ada), 'SET', 'k', 'v', 'NX')).toBe('OK');
   expect(await run('redis-cli', ...where, 'GET', 'k')).toMatch(/^failed/);

@@ -1,7 +1,8 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { which } from './tools.ts';
 
 /** `setpriv` is part of every Debian; elsewhere a killed test run leaves its servers behind. */
-const TIE = process.platform === 'linux' ? ['setpriv', '--pdeathsig', 'KILL', '--'] : [];
+const TIE = which('setpriv') !== undefined ? ['setpriv', '--pdeathsig', 'KILL', '--'] : [];
 
 /**
  * Starts a server or a client that runs on by itself. The kernel ends it with the process of the

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { connect, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
+import { testsWith } from '../support/tools.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const FILES = 600;
@@ -26,7 +27,7 @@ const dial = (port: number): Promise<void> =>
     client.on('connect', () => client.write('ru', () => setTimeout(resolve, 20)));
   });
 
-it('clients without end leave a member the files that its log needs', async () => {
+it.runIf(testsWith('prlimit'))('clients without end leave the log its files', async () => {
   cluster = await Cluster.start(1);
   const [member] = cluster.members;
   const { zookeeper, redis } = member!.ports;
