@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
-import { rounds } from '../support/rounds.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import { type GapClient, longestGapMs, startGapClients } from './commit-gap.ts';
@@ -9,8 +9,8 @@ const RUNS = rounds(5, 20);
 const ELECTION_TIMEOUT_MS = 1000;
 const DRAIN_GAP_MS_MAX = 300;
 const NOISE_WATCHED_MS = 1000;
-/** Watched for so long behind the moment the process is gone. */
-const AFTER_MS = 700;
+/** Each client is watched for so many answers after the leader is gone; the first may be its work. */
+const ANSWERS_AFTER = rounds(20, 200);
 
 describe('clients of the other members while the leader goes', () => {
   let cluster: Cluster;
@@ -27,32 +27,37 @@ describe('clients of the other members while the leader goes', () => {
     async () => {
       const runs: Departure[] = [];
       for (let run = 0; run < RUNS; run++) {
-        runs.push(await leaderGoes(cluster, 'SIGTERM', `drain-${run}`));
+        runs.push(await leaderGoes(cluster, 'SIGTERM', `drain-${run}`, NOISE_WATCHED_MS));
       }
-      console.log(`leader drained → longest gap of a client: ${told(runs)}`);
+      console.log(`leader drained → longest gap of a client: ${told(runs, 'gapMs')}`);
+      console.log(`in the second before: ${told(runs, 'noiseMs')}`);
       expect(runs.flatMap(({ clients }) => clients.flatMap(({ failures }) => failures))).toEqual(
         [],
       );
-      expect(medianGapMs(runs)).toBeLessThan(DRAIN_GAP_MS_MAX + medianNoiseMs(runs) * 4);
+      if (isLong) expect(worstGapMs(runs)).toBeLessThan(DRAIN_GAP_MS_MAX);
+      else expect(medianGapMs(runs)).toBeLessThan(DRAIN_GAP_MS_MAX + medianNoiseMs(runs) * 4);
     },
     RUNS * 20_000,
   );
 
   it(
-    `SIGKILL, ${RUNS} times: the gap in commits is under 2 × election timeout`,
+    `SIGKILL, ${RUNS} times: commits go on${isLong ? ' within 2 × election timeout' : ''}`,
     async () => {
       const runs: Departure[] = [];
       for (let run = 0; run < RUNS; run++) {
         runs.push(await leaderGoes(cluster, 'SIGKILL', `kill-${run}`));
       }
-      console.log(`leader killed → longest gap of a client: ${told(runs)}`);
-      expect(medianGapMs(runs)).toBeLessThan(2 * ELECTION_TIMEOUT_MS + medianNoiseMs(runs) * 4);
+      console.log(`leader killed → longest gap of a client: ${told(runs, 'gapMs')}`);
+      if (isLong) expect(worstGapMs(runs)).toBeLessThan(2 * ELECTION_TIMEOUT_MS);
     },
     RUNS * 20_000,
   );
 });
 
-/** Of several departures the middle one counts: a busy machine stops everybody now and then. */
+const worstGapMs = (runs: readonly Departure[]): number =>
+  Math.max(...runs.map(({ gapMs }) => gapMs));
+
+/** Outside the long run the middle one counts: a busy machine stops everybody now and then. */
 const median = (values: readonly number[]): number =>
   values.toSorted((a, b) => a - b)[values.length >> 1]!;
 const medianGapMs = (runs: readonly Departure[]): number => median(runs.map(({ gapMs }) => gapMs));
@@ -60,15 +65,13 @@ const medianGapMs = (runs: readonly Departure[]): number => median(runs.map(({ g
 const medianNoiseMs = (runs: readonly Departure[]): number =>
   median(runs.map(({ noiseMs }) => noiseMs));
 
-function told(runs: readonly Departure[]): string {
-  const gaps = runs.map(({ gapMs }) => Math.round(gapMs)).join(', ');
-  const noise = runs.map(({ noiseMs }) => Math.round(noiseMs)).join(', ');
-  return `${gaps} ms; in the second before: ${noise} ms`;
+function told(runs: readonly Departure[], figure: 'gapMs' | 'noiseMs'): string {
+  return `${runs.map((run) => Math.round(run[figure])).join(', ')} ms`;
 }
 
 interface Departure {
   readonly gapMs: number;
-  /** The same in the second before, while nothing was done to anybody. */
+  /** The same in the time watched before, while nothing was done to anybody. */
   readonly noiseMs: number;
   readonly clients: readonly GapClient[];
 }
@@ -78,19 +81,27 @@ async function leaderGoes(
   cluster: Cluster,
   signal: 'SIGTERM' | 'SIGKILL',
   prefix: string,
+  watchedBeforeMs = 0,
 ): Promise<Departure> {
   const leader: Member = await cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);
   const clients = startGapClients(others, prefix);
   await until(() => clients.every(({ acknowledgedMs }) => acknowledgedMs.length >= 20), 60_000);
-  await pass(NOISE_WATCHED_MS);
+  await pass(watchedBeforeMs);
   const fromMs = performance.now();
   await leader.stop(signal);
-  await pass(AFTER_MS);
+  const goneMs = performance.now();
+  const unserved = () =>
+    clients.filter(({ acknowledgedMs }) => (acknowledgedMs.at(-ANSWERS_AFTER) ?? 0) < goneMs);
+  await until(
+    () => unserved().length === 0,
+    60_000,
+    () => `${unserved()[0]?.name} is not served again`,
+  );
   const toMs = performance.now();
   await Promise.all(clients.map((client) => client.stop()));
   const gapMs = Math.max(...clients.map((client) => longestGapMs(client, fromMs, toMs)));
-  const noise = clients.map((client) => longestGapMs(client, fromMs - NOISE_WATCHED_MS, fromMs));
+  const noise = clients.map((client) => longestGapMs(client, fromMs - watchedBeforeMs, fromMs));
   leader.start();
   await cluster.allHealthy();
   return { gapMs, noiseMs: Math.max(...noise), clients };

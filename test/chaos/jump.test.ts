@@ -3,11 +3,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd, type Watch } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
+import { rounds } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const WATCHERS = 100;
-const OTHERS = 20;
+const OTHERS = rounds(20, 100);
 /**
  * Together more than the leader keeps of its log, so that a snapshot must bring the rest. They go
  * before and behind what the clients wait for: what fits into the buffers of a socket reaches the
@@ -200,7 +201,8 @@ describe('a follower that slept past the end of the log', () => {
       etcd.close();
       audience.close();
       await cluster.allHealthy();
-      await cluster.stateHashes();
+      const hashes = await cluster.stateHashes();
+      expect(new Set(hashes).size, hashes.join(' ')).toBe(1);
     },
     400_000,
   );

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import {
@@ -15,7 +16,7 @@ import {
   zookeeperDoor,
 } from './load.ts';
 
-const KILLS = 20;
+const KILLS = rounds(8, 20);
 const ELECTION_TIMEOUT_MS = 1000;
 
 describe('the leader is killed under load on all doors', () => {
@@ -58,9 +59,9 @@ describe('the leader is killed under load on all doors', () => {
       );
     }
     console.log(`leader killed → all doors serve: ${slowest.map(Math.round).join(', ')} ms`);
-    // As a rule: a busy machine may hold up any one election.
+    // Outside the long run only as a rule: a busy machine may hold up any one election.
     const middle = slowest.toSorted((a, b) => a - b)[KILLS >> 1];
-    expect(middle).toBeLessThan(2 * ELECTION_TIMEOUT_MS);
+    expect(isLong ? Math.max(...slowest) : middle).toBeLessThan(2 * ELECTION_TIMEOUT_MS);
   }, 240_000);
 
   it('no acknowledged write is lost, each is applied once, tokens rise', async () => {

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis, RedisError } from '../support/redis.ts';
+import { isLong } from '../support/rounds.ts';
 import { pass } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
@@ -11,17 +12,53 @@ const within = <T>(promise: Promise<T>, ms: number): Promise<T | 'no answer'> =>
     new Promise<'no answer'>((resolve) => setTimeout(() => resolve('no answer'), ms)),
   ]);
 
-describe('a paused leader', () => {
+/** A connection to each door of a member, all after the same three locks. */
+async function contender({ name, ports }: Member) {
+  const etcd = new Etcd(ports.etcd);
+  await etcd.ready(60_000);
+  const redis = await Redis.open(ports.redis);
+  // Apart, since a connection's commands wait for each other.
+  const reader = await Redis.open(ports.redis);
+  const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
+  return {
+    /** Whether each door grants its lock. */
+    acquire: (): Promise<boolean>[] => [
+      etcd.guardedPut('lock', 0, 'lock', name).then(({ succeeded }) => succeeded),
+      redis.call('SET', 'lock', name, 'NX', 'PX', 600_000).then((reply) => reply === 'OK'),
+      zookeeper.call(Op.create, body.create('/lock', name)).then(({ error }) => error === 0),
+    ],
+    /** Who holds it, by the doors whose reads are linearizable. */
+    holders: (): Promise<unknown>[] => [
+      etcd.range({ key: Buffer.from('lock') }).then(({ kvs }) => kvs[0]?.value.toString()),
+      reader
+        .call('GET', 'lock')
+        .then((reply) => (reply instanceof RedisError ? Promise.reject(reply) : reply)),
+    ],
+    close(): void {
+      for (const client of [etcd, redis, reader, zookeeper]) client.close();
+    },
+  };
+}
+
+/** The answers that come in time; to refuse, to hang up or to stay silent is none. */
+async function answersTo(requests: readonly Promise<unknown>[]): Promise<unknown[]> {
+  const outcomes = requests.map((request) => within(request, 10_000).catch(() => 'no answer'));
+  return (await Promise.all(outcomes)).filter((outcome) => outcome !== 'no answer');
+}
+
+// Both stories mostly let time pass, each with a cluster of its own.
+describe.concurrent('a paused leader', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     cluster = await Cluster.start();
   });
   afterAll(() => cluster?.stop());
 
-  it('leaves a gapless prefix of a session that went elsewhere, and answers nothing', async () => {
+  it('leaves a gapless prefix of a session that went elsewhere, and grants nothing', async () => {
     const old = await cluster.leader();
     const [first, second] = cluster.members.filter((member) => member !== old);
     if (first === undefined || second === undefined) throw new Error('no followers');
+    const late = await contender(old);
     const client = await ZooKeeper.open(first.ports.zookeeper, 40_000);
     expect((await client.call(Op.create, body.create('/numbered', ''))).error).toBe(0);
 
@@ -30,7 +67,9 @@ describe('a paused leader', () => {
     );
     const half = client.reply(requests[250]?.xid ?? 0).catch(() => undefined);
     client.write(Buffer.concat(requests.slice(0, 500).map(({ frame }) => frame)));
-    await half;
+    // Only a busy machine may make the member hang up earlier.
+    const reply = await half;
+    if (isLong || reply !== undefined) expect(reply?.error).toBe(0);
     client.write(Buffer.concat(requests.slice(500).map(({ frame }) => frame)));
     old.signal('SIGSTOP');
     client.close();
@@ -40,30 +79,31 @@ describe('a paused leader', () => {
     const before = (await moved.children('/numbered')).sort();
     const prefix = before.map((_, i) => String(i).padStart(4, '0'));
     expect(before).toEqual(prefix);
+    const acknowledged = client.frames.filter(
+      ({ xid, error }) => xid >= requests[0]!.xid && error === 0,
+    );
+    expect(before.length).toBeGreaterThanOrEqual(acknowledged.length);
 
-    // The old leader wakes up believing that it leads.
-    const etcd = new Etcd(old.ports.etcd);
-    await etcd.put('only/new', 'x', 2000).catch(() => undefined);
-    const reader = new Etcd(second.ports.etcd);
-    const written = await reader.put('only/new', 'after');
-    const stale = etcd.range({ key: Buffer.from('only/new') }, 15_000);
+    // The old leader wakes up to these requests believing that it leads and that the locks are free.
+    const holder = await contender(second);
+    expect(await Promise.all(holder.acquire())).toEqual([true, true, true]);
+    const [reads, grants] = [answersTo(late.holders()), answersTo(late.acquire())];
+    expect(await Promise.all(holder.holders())).toEqual([second.name, second.name]);
     old.signal('SIGCONT');
-    const seen = await within(stale, 15_000);
-    if (seen !== 'no answer') expect(seen.kvs[0]?.value.toString()).toBe('after');
-    expect(written.header?.revision).toBeGreaterThan(0);
     await pass(10_000);
+    expect(await grants).not.toContain(true);
+    for (const seen of await reads) expect(seen).toBe(second.name);
+    expect(await Promise.all(holder.holders())).toEqual([second.name, second.name]);
     const later = await ZooKeeper.attach(second.ports.zookeeper, 40_000, moved);
     await later.call(Op.sync, body.path('/numbered'));
     expect((await later.children('/numbered')).sort()).toEqual(before);
-    etcd.close();
-    reader.close();
-    moved.close();
-    later.close();
+    expect((await later.get('/lock'))?.data).toBe(second.name);
+    for (const each of [late, holder, moved, later]) each.close();
     await cluster.allHealthy();
   });
 });
 
-describe('two of three members are stopped', () => {
+describe.concurrent('two of three members are stopped', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     cluster = await Cluster.start();

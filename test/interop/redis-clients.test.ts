@@ -9,20 +9,20 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TOOLS } from '../support/tools.ts';
 import { type RedisTarget, startOurs } from './redis-targets.ts';
 
-/** Client libraries as people use them, each against the first and the last member. */
+/** Client libraries as people use them, at each member in turn, with a rival at the next. */
 
 const python = join(TOOLS, 'redis-py', 'bin', 'python');
 const required = process.env.CI !== undefined;
 
-describe('client libraries', () => {
+describe.each([1, 2, 3])('client libraries at member %i', (member) => {
   let targets: RedisTarget[] = [];
   let first: RedisTarget;
-  let last: RedisTarget;
+  let second: RedisTarget;
 
   beforeAll(async () => {
     targets = await startOurs();
-    first = targets[0]!;
-    last = targets.at(-1)!;
+    first = targets[(member - 1) % targets.length]!;
+    second = targets[member % targets.length]!;
   });
 
   afterAll(async () => {
@@ -30,7 +30,10 @@ describe('client libraries', () => {
   });
 
   it('ioredis: commands, pipelines, scripts, transactions, pub/sub', async () => {
-    const [client, other] = [new Redis(first.port, first.host), new Redis(last.port, last.host)];
+    const [client, other] = [
+      new Redis(first.port, first.host),
+      new Redis(second.port, second.host),
+    ];
     try {
       expect(await client.set('io:lock', 'me', 'PX', 30_000, 'NX')).toBe('OK');
       expect(await other.set('io:lock', 'you', 'PX', 30_000, 'NX')).toBeNull();
@@ -68,7 +71,7 @@ describe('client libraries', () => {
   it('node-redis: RESP3, WATCH, LOCK with a queue', async () => {
     const open = ({ host, port }: RedisTarget) =>
       createClient({ socket: { host, port }, RESP: 3 }).connect();
-    const [client, other] = [await open(first), await open(last)];
+    const [client, other] = [await open(first), await open(second)];
     try {
       const lock = ['LOCK', 'ACQUIRE', 'nr:lock'];
       const token = Number(await client.sendCommand([...lock, 'me', 'PX', '30000']));
@@ -111,7 +114,7 @@ describe('client libraries', () => {
 
   it.runIf(existsSync(python) || required)('redis-py: Lock', async () => {
     const program = new URL('./redis/lock.py', import.meta.url).pathname;
-    const args = [program, first.host, String(first.port), last.host, String(last.port)];
+    const args = [program, first.host, String(first.port), second.host, String(second.port)];
     const { stdout } = await promisify(execFile)(python, args);
     expect(stdout.trim()).toBe('ok');
   });

@@ -1,30 +1,28 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { testsWith } from '../support/tools.ts';
 
 /** The rungs to a fencing token, from no change at all to one word, as somebody tries them. */
 
-const port = (process.env.LOCKSTEP_REDIS ?? '').split(',')[0]?.split(':').at(-1) ?? '';
+const ports = (process.env.LOCKSTEP_REDIS ?? '')
+  .split(',')
+  .map((address) => address.split(':').at(-1)!);
 
 /** One redis-cli; each command is shown above its answer. */
-function type(...commands: string[]): string {
+function type(port: string, ...commands: string[]): string {
   const input = commands.flatMap((command) => [`ECHO "> ${command}"`, command]).join('\n');
   const options = ['-3', '--no-raw', '--show-pushes', 'yes', '-p', port];
   const output = execFileSync('redis-cli', options, { input, encoding: 'utf8' });
   return output.replace(/^"(> .*)"$/gm, '$1').trim();
 }
 
-function isInstalled(): boolean {
-  try {
-    return execFileSync('redis-cli', ['--version']).length > 0;
-  } catch {
-    return false;
-  }
-}
+describe.runIf(testsWith('redis-cli')).each([1, 2, 3])('redis-cli at member %i', (member) => {
+  const port = ports[(member - 1) % ports.length]!;
 
-describe.runIf(isInstalled() || process.env.CI !== undefined)('redis-cli', () => {
   it('gets a fencing token on every rung, and stale writes are refused', () => {
     const first = type(
-      'DEL rungs:lock',
+      port,
+      'DEL rungs:lock rungs:data',
       'SET rungs:lock me NX PX 60000',
       'CONFIG SET fence-key-suffix :fence',
       'GET rungs:lock:fence',
@@ -35,28 +33,33 @@ describe.runIf(isInstalled() || process.env.CI !== undefined)('redis-cli', () =>
       "CONFIG SET fence-key-suffix ''",
     );
     const [, old = ''] = /^"(\d+)"$/m.exec(first) ?? [];
-    expect(first.replaceAll(old, 'OLD').replace(/^> DEL .*\n.*\n/, '')).toBe(`\
+    expect(first.replace(/^> DEL .*\n.*\n/, '')).toBe(`\
 > SET rungs:lock me NX PX 60000
 OK
 > CONFIG SET fence-key-suffix :fence
 OK
 > GET rungs:lock:fence
-"OLD"
+"${old}"
 > FENCE rungs:lock me
-(integer) OLD
+(integer) ${old}
 > FENCE rungs:lock you
 (nil)
 > SET rungs:lock me XX PX 60000 FENCE
-(integer) OLD
+(integer) ${old}
 > SET rungs:lock you NX PX 60000 FENCE
 (nil)
 > CONFIG SET fence-key-suffix ''
 OK`);
 
-    const second = type('CLIENT FENCING ON', 'DEL rungs:lock', 'SET rungs:lock she NX PX 60000');
+    const second = type(
+      port,
+      'CLIENT FENCING ON',
+      'DEL rungs:lock',
+      'SET rungs:lock she NX PX 60000',
+    );
     const [, token = ''] = /^3\) \(integer\) (\d+)$/m.exec(second) ?? [];
     expect(Number(token)).toBeGreaterThan(Number(old));
-    expect(second.replaceAll(token, 'NEW')).toBe(`\
+    expect(second).toBe(`\
 > CLIENT FENCING ON
 OK
 > DEL rungs:lock
@@ -64,20 +67,21 @@ OK
 > SET rungs:lock she NX PX 60000
 1) "fence"
 2) "rungs:lock"
-3) (integer) NEW
+3) (integer) ${token}
 4) (integer) 60000
 OK`);
 
     const third = type(
+      port,
       `GUARD rungs:lock ${token} SET rungs:data fresh`,
       `GUARD rungs:lock ${old} SET rungs:data stale`,
       'GET rungs:data',
     );
-    expect(third.replaceAll(token, 'NEW').replaceAll(old, 'OLD')).toBe(`\
-> GUARD rungs:lock NEW SET rungs:data fresh
+    expect(third).toBe(`\
+> GUARD rungs:lock ${token} SET rungs:data fresh
 OK
-> GUARD rungs:lock OLD SET rungs:data stale
-(error) FENCED Stale token OLD for 'rungs:lock', current is NEW
+> GUARD rungs:lock ${old} SET rungs:data stale
+(error) FENCED Stale token ${old} for 'rungs:lock', current is ${token}
 > GET rungs:data
 "fresh"`);
   });

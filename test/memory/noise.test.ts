@@ -162,7 +162,8 @@ describe('other doors under the noise of Redis', () => {
         session = await ZooKeeper.open(zookeeper, 30_000, session);
       } catch {
         // Such a member waits for an election timeout; to refuse a client takes a moment.
-        if (performance.now() - askedAt < 500) refused++;
+        // The long run has a quiet machine, and no such excuse.
+        if (isLong || performance.now() - askedAt < 500) refused++;
       }
       expect(await ask(() => session.get(`/noise-${i}`))).toBeDefined();
       expect(session.sessionId).toBe(sessionId);
@@ -241,7 +242,11 @@ describe('other doors under the noise of Redis', () => {
       );
       expect(watch.canceled).toBeUndefined();
       expect(watch.events).toBe(puts);
-      if (isLong) expect(sorted[Math.floor(sorted.length * 0.95)]).toBeLessThan(300);
+      if (isLong) {
+        // The writers are paced at the rate, so the last batches leave them just short of it.
+        expect(rate).toBeGreaterThan(0.99 * WRITES_PER_SECOND);
+        expect(sorted.at(-1)).toBeLessThan(300);
+      }
 
       const [etcdctl] = etcdctls();
       if (etcdctl !== undefined) {

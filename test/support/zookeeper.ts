@@ -33,6 +33,9 @@ const text = (value: string): Buffer => buffer(Buffer.from(value));
 const flag = (value: boolean): Buffer => Buffer.from([value ? 1 : 0]);
 const OPEN_ACL = Buffer.concat([int(1), int(31), text('world'), text('anyone')]);
 
+const multiHeader = (op: number, done = false): Buffer =>
+  Buffer.concat([int(op), flag(done), int(-1)]);
+
 /** Request bodies, without header. */
 export const body = {
   create: (path: string, data: string, flags = 0): Buffer =>
@@ -41,6 +44,13 @@ export const body = {
   read: (path: string, watch = false): Buffer => Buffer.concat([text(path), flag(watch)]),
   setData: (path: string, data: string, version = -1): Buffer =>
     Buffer.concat([text(path), text(data), int(version)]),
+  /** A multi that writes only while the holder's node is there. */
+  guardedSetData: (held: string, path: string, data: string): Buffer =>
+    Buffer.concat([
+      ...[multiHeader(Op.check), text(held), int(-1)],
+      ...[multiHeader(Op.setData), body.setData(path, data)],
+      multiHeader(-1, true),
+    ]),
   path: (path: string): Buffer => text(path),
   /** Mode 1: everything at and below the path, again and again. */
   addWatch: (path: string, mode = 1): Buffer => Buffer.concat([text(path), int(mode)]),

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
+import { basename } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { MemberTable } from '../../packages/admin/src/index.ts';
@@ -9,6 +10,7 @@ import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
+import { isLong } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
@@ -71,7 +73,7 @@ function etcdctl(file: string): Operator {
     return rows.find(({ peerAddress }) => peerAddress === peerOf(member))?.etcdId ?? 'none';
   };
   return {
-    name: file,
+    name: basename(file),
     add: (through, { name, ports }) =>
       call(through, 'add', name, `--peer-urls=http://127.0.0.1:${ports.peer}`, '--learner'),
     promote: async (through, member) => call(through, 'promote', await idOf(through, member)),
@@ -120,7 +122,10 @@ async function leave(cluster: Cluster, operator: Operator, member: Member): Prom
   await cluster.forget(member);
 }
 
-describe('a cluster that grows and shrinks', () => {
+/** A whole cycle with each program; where there is little time they take turns within one. */
+const CYCLES = isLong ? OPERATORS.map((operator) => [operator]) : [OPERATORS];
+
+describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
   let cluster: Cluster;
   const writers: Writer[] = [];
 
@@ -142,10 +147,10 @@ describe('a cluster that grows and shrinks', () => {
     await cluster?.stop();
   });
 
-  it(`from one to three to five and back, with ${OPERATORS.map(({ name }) => name).join(', ')}`, {
+  it(`from one to three to five and back, with ${operators.map(({ name }) => name).join(', ')}`, {
     timeout: 900_000,
   }, async () => {
-    const operatorOf = (step: number): Operator => OPERATORS[step % OPERATORS.length]!;
+    const operatorOf = (step: number): Operator => operators[step % operators.length]!;
     write(cluster.members[0]!);
     for (let step = 0; cluster.members.length < 5; step++) {
       const newcomer = await cluster.newcomer();
@@ -153,7 +158,7 @@ describe('a cluster that grows and shrinks', () => {
       if (cluster.members.length === 3) write(newcomer);
     }
     await cluster.allHealthy();
-    for (const operator of OPERATORS) {
+    for (const operator of operators) {
       const listed = await operator.list(cluster.members[1]!);
       for (const { name } of cluster.members) expect(listed).toContain(name);
     }
@@ -178,7 +183,7 @@ async function everythingIsThere(member: Member, writers: readonly Writer[]): Pr
   for (const { journal } of writers) {
     for (const key of journal.acknowledged) {
       count += 1;
-      if (key.startsWith('etcd')) expect(keys).toContain(key);
+      if (key.startsWith('etcd')) expect(keys.has(key), key).toBe(true);
       else if (key.startsWith('redis')) expect(await redis.call('GET', `load:${key}`)).toBe('1');
       else {
         const { error } = await zookeeper.call(Op.exists, body.read(`/load/${key}`));

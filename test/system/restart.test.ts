@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
+import { until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 describe('all members are stopped and started', () => {
@@ -19,14 +20,18 @@ describe('all members are stopped and started', () => {
       const redis = await Redis.open(member.ports.redis);
       const etcd = new Etcd(member.ports.etcd);
       const zookeeper = await ZooKeeper.open(member.ports.zookeeper, 30_000);
+      const lease = await etcd.grant(900);
+      await redis.call('SET', 'kept', signal, 'PX', 900_000);
       for (let i = 0; i < 200; i++) await etcd.put(`kept/${i}`, `${signal}-${i}`);
       await zookeeper.call(Op.create, body.create('/kept', signal));
       await zookeeper.call(Op.setData, body.setData('/kept', signal));
       await zookeeper.call(Op.create, body.create('/kept-ephemeral', 'mine', 1));
-      await redis.call('SET', 'kept', signal, 'PX', 900_000);
-      const token = await redis.call('LOCK', 'ACQUIRE', `lock-${signal}`, 'me', 'PX', 900_000);
-      const lease = await etcd.grant(900);
+      // So much is used up that a lease which got its full time again would show.
+      await until(async () => Number(await redis.call('PTTL', 'kept')) < 897_500, 60_000);
+      const leaseLeft = (await etcd.timeToLive(lease)).TTL;
       const left = Number(await redis.call('PTTL', 'kept'));
+      // Time goes on from the last entry of the log, so one must follow these readings.
+      const token = await redis.call('LOCK', 'ACQUIRE', `lock-${signal}`, 'me', 'PX', 900_000);
       const before = await cluster.stateHashes();
       expect(new Set(before).size).toBe(1);
 
@@ -44,7 +49,7 @@ describe('all members are stopped and started', () => {
       const reader = new Etcd(member.ports.etcd);
       const { TTL, grantedTTL } = await reader.timeToLive(lease);
       expect(grantedTTL).toBe(900);
-      expect(TTL).toBeLessThanOrEqual(900);
+      expect(TTL).toBeLessThanOrEqual(leaseLeft);
       expect(TTL).toBeGreaterThan(600);
       const { kvs } = await reader.prefix('kept/');
       expect(kvs).toHaveLength(200);

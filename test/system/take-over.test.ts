@@ -3,7 +3,16 @@ import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis, RedisError, type Reply } from '../support/redis.ts';
 import { pass, until } from '../support/until.ts';
-import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
+import { BodyReader, body, Op, ZooKeeper } from '../support/zookeeper.ts';
+
+const NO_NODE = -101;
+
+/** Writes `/zk-lock` behind a check of the holder's node; gives the error of that check, or 0. */
+async function guardedSet(client: ZooKeeper, held: string, data: string): Promise<number> {
+  const reply = await client.call(Op.multi, body.guardedSetData(held, '/zk-lock', data));
+  // The header of the first result: operation, whether it is the last, error.
+  return reply.body.readInt32BE(5);
+}
 
 describe('take-over of one Redis name', () => {
   let cluster: Cluster;
@@ -76,7 +85,7 @@ describe('take-over of one Redis name', () => {
     next.close();
   });
 
-  it('moves on from an etcd holder whose lease ran out, and refuses its late write', async () => {
+  it.concurrent('moves on from an etcd holder whose lease ran out, and refuses its late write', async () => {
     const etcd = new Etcd((await cluster.follower()).ports.etcd);
     const lease = await etcd.grant(6);
     const first = (await etcd.put('etcd-lock', 'first', 30_000, lease)).header?.revision ?? 0;
@@ -96,14 +105,17 @@ describe('take-over of one Redis name', () => {
     etcd.close();
   });
 
-  it('moves on from a ZooKeeper holder whose session ran out', async () => {
+  it.concurrent('moves on from a ZooKeeper holder whose session ran out, and refuses its late write', async () => {
     const port = (await cluster.follower()).ports.zookeeper;
     const holder = await ZooKeeper.open(port, 5000);
     const next = await ZooKeeper.open(port, 30_000);
     await next.call(Op.create, body.create('/zk-lock', ''));
     const first = await holder.call(Op.create, body.create('/zk-lock/n-', '', 3));
     expect(first.error).toBe(0);
-    expect((await next.call(Op.create, body.create('/zk-lock/n-', '', 3))).error).toBe(0);
+    const second = await next.call(Op.create, body.create('/zk-lock/n-', '', 3));
+    expect(second.error).toBe(0);
+    const held = new BodyReader(first.body).text();
+    expect(await guardedSet(holder, held, 'in time')).toBe(0);
     // Silent from here: no pings.
     await until(async () => (await next.children('/zk-lock')).length === 1, 60_000);
     const late = await holder.call(Op.setData, body.setData('/zk-lock', 'late')).then(
@@ -111,7 +123,13 @@ describe('take-over of one Redis name', () => {
       () => 'closed',
     );
     expect(late).not.toBe(0);
-    expect((await next.get('/zk-lock'))?.data).toBe('');
+    // Its library opens a new session by itself: then only the check stands in the way.
+    const woken = await ZooKeeper.attach(port, 30_000);
+    expect(await guardedSet(woken, held, 'late')).toBe(NO_NODE);
+    expect((await next.get('/zk-lock'))?.data).toBe('in time');
+    expect(await guardedSet(next, new BodyReader(second.body).text(), 'ok')).toBe(0);
+    expect((await next.get('/zk-lock'))?.data).toBe('ok');
+    woken.close();
     holder.close();
     next.close();
   });

@@ -63,11 +63,7 @@ export class ZooKeeperLock extends SessionActor {
   async #guarded({ path, token }: Held, connection: ZooKeeper): Promise<void> {
     const value = this.unique();
     const answer = async (): Promise<Told> => {
-      const operations = [
-        { op: Op.check, bytes: Buffer.concat([body.path(path), VERSION_ANY]) },
-        { op: Op.setData, bytes: body.setData(RESOURCE, value) },
-      ];
-      const frame = await connection.call(Op.multi, multi(operations));
+      const frame = await connection.call(Op.multi, body.guardedSetData(path, RESOURCE, value));
       const reader = new BodyReader(frame.body);
       const first = reader.int();
       reader.skip(5);
@@ -110,19 +106,4 @@ export class ZooKeeperLock extends SessionActor {
 interface Held {
   readonly path: string;
   readonly token: number;
-}
-
-const VERSION_ANY = Buffer.from([0xff, 0xff, 0xff, 0xff]);
-
-/** A MultiTransactionRecord: each operation behind its header, then the header that ends it. */
-function multi(operations: readonly { readonly op: number; readonly bytes: Buffer }[]): Buffer {
-  const header = (type: number, done: boolean): Buffer => {
-    const bytes = Buffer.alloc(9);
-    bytes.writeInt32BE(type, 0);
-    bytes.writeUInt8(done ? 1 : 0, 4);
-    bytes.writeInt32BE(-1, 5);
-    return bytes;
-  };
-  const parts = operations.flatMap(({ op, bytes }) => [header(op, false), bytes]);
-  return Buffer.concat([...parts, header(-1, true)]);
 }
