@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
@@ -86,6 +87,16 @@ describe.each(FILES)('%s answers as Lua 5.1 does', (name) => {
       globals: { print: new NativeFunction('print', () => []) },
     });
     expect(answer(source, environment, false)).toBe(wanted);
+  });
+});
+
+const hasReference = spawnSync('lua5.1', ['-v']).status === 0;
+
+describe.runIf(hasReference)('the installed Lua 5.1 gives the recorded answers', () => {
+  it.each(FILES)('for %s', (name) => {
+    const options = { cwd: new URL('./golden/', import.meta.url), encoding: 'latin1' } as const;
+    const answers = execFileSync('lua5.1', ['capture.lua', `${name}.lua`], options);
+    expect(answers).toBe(read(`${name}.txt`));
   });
 });
 
