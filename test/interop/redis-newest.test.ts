@@ -27,7 +27,6 @@ const NEWER = new URL('./redis/newer-commands/', import.meta.url);
 const DIFFERENT: readonly (readonly [pattern: RegExp, why: string, server?: string])[] = [
   [/^HELLO( 2| 3)?$/, 'version and connection id'],
   [/^WAIT(AOF 0)? 0 0$/, 'a majority has it already, and has synced it'],
-  [/^HSCAN .* NOVALUES$/, 'an option of Redis 7.4 that is not here; we report 7.2'],
   [/^SET .* IF(EQ|NE) \w [NX]X$/, 'refused in either order, as by Valkey', 'redis-server'],
   [/^SET .* IFEQ \w IFEQ \w$/, 'the last one counts, as in Redis', 'valkey-server'],
   [/^MSETEX (?!1 )\S+ a 1( b)?$/, 'refused with the text of Redis', 'valkey-server'],

@@ -82,6 +82,46 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     }
   });
 
+  // On other processors Redis has other digits.
+  it.runIf(process.arch === 'x64')('for sums of floating-point numbers', async () => {
+    const commands = FLOATS.flatMap((a) =>
+      FLOATS.flatMap((b) => [
+        ['SET', 'float', a],
+        ['INCRBYFLOAT', 'float', b],
+        ['HSET', 'floats', 'f', a],
+        ['HINCRBYFLOAT', 'floats', 'f', b],
+      ]),
+    );
+    for (let i = 0; i < 300; i++) {
+      commands.push(['INCRBYFLOAT', 'sum', `${Math.sin(i)}e${Math.floor(i / 6) - 20}`]);
+    }
+    const [expected, actual] = await Promise.all([
+      pipeline(reference, commands),
+      pipeline(ours[0]!, commands),
+    ]);
+    for (const [i, command] of commands.entries()) {
+      expect({ i, command, reply: actual[i] }).toEqual({ i, command, reply: expected[i] });
+    }
+  });
+
+  it('for the count of hits and misses', async () => {
+    const reads = ['GET a', 'GET b', 'MGET a b c', 'HGET a f', 'TTL b', 'WATCH a', 'DBSIZE'];
+    const counts = async (target: RedisTarget) => {
+      const send = (...lines: string[]) =>
+        pipeline(
+          target,
+          lines.map((line) => line.split(' ')),
+        );
+      await send('FLUSHALL', 'GET a');
+      await send('CONFIG RESETSTAT');
+      // Behind a write they ride the log, alone they take a barrier.
+      await send('SET a 1', ...reads, 'SET b 1');
+      await send(...reads);
+      return (await send('INFO stats'))[0]!.match(/keyspace_\w+:\d+/g);
+    };
+    expect(await counts(ours[0]!)).toEqual(await counts(reference));
+  });
+
   it('for requests that break the protocol', async () => {
     for (const input of BROKEN) {
       const [expected, actual] = await Promise.all([
@@ -92,6 +132,14 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     }
   });
 });
+
+/** Everyday ones, ties of rounding, and the ends of the range. */
+const FLOATS = [
+  ...['0.1', '+.2', '-1000.1', '1.', '-1E-18', '0.000003814697265625', '18446744073709551617'],
+  ...['-18446744073709551619', '18446744073709551617.000000000000000000000001', '1.1e4932'],
+  ...['1.2e4932', '2e-4951', '1e-4951', '0e99999999999', '1e99999999999', '-inf'],
+  ...['0.'.padEnd(5119, '3'), '0.'.padEnd(5120, '3')],
+];
 
 const BROKEN = [
   '*abc\r\n',

@@ -57,16 +57,18 @@ export function notNegative(text: ByteString, otherwise: ByteString): number {
 export function scanCommand(
   find: (execution: Execution, key: ByteString) => Collection | undefined,
   shown: (element: Element) => readonly Reply[],
+  withoutValue?: (element: Element) => readonly Reply[],
 ): DataCommand {
+  const flagName = withoutValue && 'NOVALUES';
   return (execution, argv) => {
     const cursor = parseCursor(argv[2]!);
     const value = find(execution, argv[1]!);
     if (value === undefined) return ['0', []];
-    const { count, pattern } = parseScanOptions(argv, 3);
+    const { count, pattern, flagged } = parseScanOptions(argv, 3, undefined, flagName);
     if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
     const [next, elements] = pageOf(execution, value, cursor, count);
     const found = elements.filter(({ name }) => matches(execution, pattern, name));
-    return [String(next), found.flatMap(shown)];
+    return [String(next), found.flatMap(flagged ? withoutValue! : shown)];
   };
 }
 

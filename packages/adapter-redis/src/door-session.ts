@@ -130,6 +130,9 @@ export interface DoorStatistics {
   commandsPerSecond: number;
   /** Keys that ended by themselves, of the whole cluster. */
   expiredKeys: number;
+  /** Keys that reads at this member have found, and have not. */
+  hits: number;
+  misses: number;
 }
 
 /** What all connections of a door share. */

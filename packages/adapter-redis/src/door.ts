@@ -95,6 +95,8 @@ export class RedisDoorCore implements EventSink {
       errors: 0,
       commandsPerSecond: 0,
       expiredKeys: 0,
+      hits: 0,
+      misses: 0,
     };
     this.door = {
       replica,

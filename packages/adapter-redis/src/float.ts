@@ -13,10 +13,7 @@ export function parseFloatStrict(text: ByteString): number | undefined {
   return Number(text);
 }
 
-/**
- * INCRBYFLOAT's form: never an exponent, no trailing zeros. Redis adds in 80-bit precision and
- * prints 17 decimals; we add in 64 bit and print the shortest digits that read back the same.
- */
+/** The shortest digits that read back the same, never with an exponent. */
 export function formatFloat(value: number): ByteString {
   const text = String(value);
   const match = /^(-?)(\d)(?:\.(\d+))?e([+-]\d+)$/.exec(text);

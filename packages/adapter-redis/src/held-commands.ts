@@ -7,9 +7,13 @@ import type { DoorSession, HeldCommand, OpenTransaction } from './door-session.t
 import { CommandError, tooLarge } from './errors.ts';
 import { DATABASES } from './keyspace-numbers.ts';
 import { guardedWords } from './lock-news.ts';
+import { countLookups } from './lookups.ts';
 import { encodeRequest, encodeWords, type QueuedCommand } from './procedures.ts';
 import { error, isError, QUEUED, type Reply } from './reply.ts';
-import type { LoggedSlot } from './slot.ts';
+import { LoggedSlot, type ReadSlot } from './slot.ts';
+
+/** Redis lets a transaction subscribe to channels and patterns only. */
+const SHARD_IN_MULTI = error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
 
 /** Runs a command of the connection itself; its refusals are replies. */
 export function runAtDoor(
@@ -28,7 +32,9 @@ export function runAtDoor(
 /** The same for one that MULTI held: its user may have lost the right to it meanwhile. */
 function runHeld(session: DoorSession, spec: CommandSpec, argv: readonly ByteString[]): Reply {
   const refusal = forbids(session, spec, { argv: () => [...argv] });
-  if (refusal === undefined) return runAtDoor(session, spec, argv);
+  if (refusal === undefined) {
+    return spec.name === 'ssubscribe' ? SHARD_IN_MULTI : runAtDoor(session, spec, argv);
+  }
   session.denied(refusal, 'multi');
   return error(permissionLost(refusal));
 }
@@ -53,10 +59,15 @@ export function holdCommand(
   return QUEUED;
 }
 
-/** What the client gets for the reply of a command that the log has run. */
-export function completedReply(session: DoorSession, slot: LoggedSlot, reply: Reply): Reply {
+/** What the client gets for the reply of a command that has just run on the state. */
+export function completedReply(
+  session: DoorSession,
+  slot: LoggedSlot | ReadSlot,
+  reply: Reply,
+): Reply {
+  countLookups(session.door, slot, reply);
   if (isError(reply)) return reply;
-  if (slot.held !== undefined && Array.isArray(reply)) {
+  if (slot instanceof LoggedSlot && slot.held !== undefined && Array.isArray(reply)) {
     return mergeReplies(session, slot.held, reply, slot.db);
   }
   if (slot.spec.completed === undefined) return reply;

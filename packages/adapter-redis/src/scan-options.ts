@@ -13,6 +13,8 @@ export interface ScanOptions {
   readonly pattern: ByteString;
   /** Value of the option that one command has beside MATCH and COUNT. */
   readonly other: ByteString | undefined;
+  /** Whether the option without a value was given, for a command that has one. */
+  readonly flagged: boolean;
 }
 
 /** Throws `invalid cursor`. */
@@ -26,13 +28,19 @@ export function parseScanOptions(
   argv: readonly ByteString[],
   at: number,
   otherName?: string,
+  flagName?: string,
 ): ScanOptions {
   let count = COUNT_DEFAULT;
   let pattern = '*';
   let other: ByteString | undefined;
-  for (let i = at; i < argv.length; i += 2) {
+  let flagged = false;
+  for (let i = at; i < argv.length; i++) {
     const word = argv[i]!.toUpperCase();
-    const value = argv[i + 1];
+    if (word === flagName) {
+      flagged = true;
+      continue;
+    }
+    const value = argv[++i];
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (word === 'MATCH') pattern = value;
     else if (word === otherName) other = value;
@@ -41,7 +49,7 @@ export function parseScanOptions(
       if (count < 1) throw new CommandError(SYNTAX_ERROR);
     } else throw new CommandError(SYNTAX_ERROR);
   }
-  return { count, pattern, other };
+  return { count, pattern, other, flagged };
 }
 
 /** Whether a key or member matches; the work is counted. */

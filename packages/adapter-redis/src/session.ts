@@ -21,7 +21,6 @@ import { encodeTransaction } from './procedures.ts';
 import { ReadQueue, type ReadQueueOwner, type ReadTimes } from './read-queue.ts';
 import {
   error,
-  isError,
   isQueued,
   NULL_ARRAY,
   type PushReply,
@@ -343,8 +342,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const reply = performRead(execution, spec, argv);
     if (slot.tracked) this.remember(spec, argv);
     if (spec.watches) this.#watching--;
-    const isKnown = spec.completed === undefined || isError(reply);
-    this.#replies.complete(slot, isKnown ? reply : spec.completed(this, argv, reply, db));
+    this.#replies.complete(slot, completedReply(this, slot, reply));
   }
 
   failed(slots: readonly Slot[], failure: LockstepError): void {

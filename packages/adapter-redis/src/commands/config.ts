@@ -128,6 +128,8 @@ function resetStatistics(session: DoorSession): Reply {
   statistics.commands = 0;
   statistics.errors = 0;
   statistics.expiredKeys = 0;
+  statistics.hits = 0;
+  statistics.misses = 0;
   statistics.connections = 0;
   statistics.rejectedConnections = 0;
   session.door.log.reset();

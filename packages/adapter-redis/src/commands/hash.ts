@@ -12,8 +12,8 @@ import {
 } from '../collection-command.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { formatFloat, parseFloatStrict } from '../float.ts';
 import { addIntegers, parseInteger, requireInteger } from '../integer.ts';
+import { formatSum, parseLongDouble } from '../long-double.ts';
 import { chooseMembers, membersOf, memberValue, putMembers, removeMembers } from '../members.ts';
 import { OK, type Reply } from '../reply.ts';
 import { type Element, sizeOf } from '../value.ts';
@@ -93,14 +93,13 @@ function hincrby(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function hincrbyfloat(execution: Execution, argv: readonly ByteString[]): Reply {
-  const by = parseFloatStrict(argv[3]!);
+  const by = parseLongDouble(execution, argv[3]!);
   if (by === undefined) throw new CommandError('ERR value is not a valid float');
-  if (!Number.isFinite(by)) throw new CommandError('ERR value is NaN or Infinity');
-  const present = parseFloatStrict(fieldOf(execution, argv) ?? '0');
+  if (by === 'infinite') throw new CommandError('ERR value is NaN or Infinity');
+  const present = parseLongDouble(execution, fieldOf(execution, argv) ?? '0');
   if (present === undefined) throw new CommandError('ERR hash value is not a float');
-  const sum = present + by;
-  if (!Number.isFinite(sum)) throw new CommandError('ERR increment would produce NaN or Infinity');
-  const shown = formatFloat(sum);
+  const shown = formatSum(present, by);
+  if (shown === undefined) throw new CommandError('ERR increment would produce NaN or Infinity');
   putField(execution, argv, shown, 'hincrbyfloat');
   return shown;
 }
@@ -151,5 +150,12 @@ export const hashCommands: readonly CommandSpec[] = [
     return { kind: 'map', items: list(pairOf)(execution, argv) };
   }),
   command('hrandfield', -2, READ, ONE_KEY, 'Returns some fields.', hrandfield),
-  command('hscan', -3, READ, ONE_KEY, 'Iterates over a hash.', scanCommand(getHash, pairOf)),
+  command(
+    'hscan',
+    -3,
+    READ,
+    ONE_KEY,
+    'Iterates over a hash.',
+    scanCommand(getHash, pairOf, nameOf),
+  ),
 ];

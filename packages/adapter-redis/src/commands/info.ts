@@ -75,6 +75,8 @@ const statistics: Section = ({ door }) => [
   ['instantaneous_ops_per_sec', door.statistics.commandsPerSecond],
   ['expired_keys', door.statistics.expiredKeys],
   ['evicted_keys', 0],
+  ['keyspace_hits', door.statistics.hits],
+  ['keyspace_misses', door.statistics.misses],
   ['pubsub_channels', door.pubsub.names('channel').length],
   ['pubsub_patterns', door.pubsub.names('pattern').length],
   ['pubsubshard_channels', door.pubsub.names('shard').length],

@@ -84,7 +84,7 @@ function listening(
   summary: string,
   door: NonNullable<CommandSpec['door']>,
 ): CommandSpec {
-  const flags = ['pubsub', 'noscript', 'loading', 'stale', 'no_multi'] as const;
+  const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
   return { name, arity, flags, keys: NO_KEYS, summary, door, exclusive: true };
 }
 

@@ -10,9 +10,13 @@ import {
   parseInteger,
   requireInteger,
 } from '../integer.ts';
+import { formatSum, parseLongDouble } from '../long-double.ts';
 import { OK, type Reply } from '../reply.ts';
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
+const NOT_A_FLOAT = 'ERR value is not a valid float';
+/** Members of the first release add in 64 bits. */
+const LONG_DOUBLE_LEVEL = 2;
 
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
   return getText(execution, argv[1]!) ?? null;
@@ -101,16 +105,26 @@ function decrby(execution: Execution, argv: readonly ByteString[]): Reply {
   return increment(execution, argv[1]!, negated, 'decrby');
 }
 
+function addDoubles(texts: readonly ByteString[]): ByteString | undefined {
+  const [a, b] = texts.map(parseFloatStrict);
+  if (a === undefined || b === undefined) throw new CommandError(NOT_A_FLOAT);
+  return Number.isFinite(a + b) ? formatFloat(a + b) : undefined;
+}
+
+function addLongDoubles(
+  execution: Execution,
+  texts: readonly ByteString[],
+): ByteString | undefined {
+  const [a, b] = texts.map((text) => parseLongDouble(execution, text));
+  if (a === undefined || b === undefined) throw new CommandError(NOT_A_FLOAT);
+  return formatSum(a, b);
+}
+
 function incrbyfloat(execution: Execution, argv: readonly ByteString[]): Reply {
-  const text = getText(execution, argv[1]!);
-  const present = text === undefined ? 0 : parseFloatStrict(text);
-  const by = parseFloatStrict(argv[2]!);
-  if (present === undefined || by === undefined) {
-    throw new CommandError('ERR value is not a valid float');
-  }
-  const sum = present + by;
-  if (!Number.isFinite(sum)) throw new CommandError('ERR increment would produce NaN or Infinity');
-  const shown = formatFloat(sum);
+  const texts = [getText(execution, argv[1]!) ?? '0', argv[2]!];
+  const isLong = execution.reader.featureLevel >= LONG_DOUBLE_LEVEL;
+  const shown = isLong ? addLongDoubles(execution, texts) : addDoubles(texts);
+  if (shown === undefined) throw new CommandError('ERR increment would produce NaN or Infinity');
   updateText(execution, argv[1]!, shown);
   execution.notify('$', 'incrbyfloat', argv[1]!);
   return shown;
