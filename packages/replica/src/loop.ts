@@ -313,8 +313,8 @@ export class Loop implements NetworkHandler {
     if (this.#tickDue) this.#tick(nowMs);
     this.#gatherer.followLeader(nowMs);
     this.#gatherer.gather(nowMs);
-    this.reader.ask(raft, nowMs);
-    while (raft.hasReady()) this.#work(raft.ready(), nowMs);
+    this.reader.ask(raft);
+    while (raft.hasReady()) this.#work(raft.ready());
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
     this.#appender.write();
@@ -363,7 +363,7 @@ export class Loop implements NetworkHandler {
     this.#duties.tick(raft, machine, this.#proposer, contact, incarnation, clusterMs, nowMs);
   }
 
-  #work(ready: Ready, nowMs: number): void {
+  #work(ready: Ready): void {
     let timesTold: MemberId = NO_MEMBER;
     for (const message of ready.messages) {
       if (message.kind === 'read-index-response' && message.to !== timesTold) {
@@ -375,14 +375,14 @@ export class Loop implements NetworkHandler {
     }
     if (ready.append !== undefined) this.#appender.add(ready.append);
     if (ready.committed.length > 0) this.applier.push(ready.committed);
-    for (const state of ready.readStates) this.reader.state(state, this.leaderTimes, nowMs);
+    for (const state of ready.readStates) this.reader.state(state, this.leaderTimes);
     for (const context of ready.readsDropped) this.reader.drop(context);
     for (const member of ready.snapshotsNeeded) {
       if (this.snapshots === undefined) this.raft.reportSnapshot(member, false);
       else this.snapshots.needed(member);
     }
-    if (ready.soft !== undefined && ready.soft.leader !== NO_MEMBER) this.reader.retry();
-    this.reader.ask(this.raft, nowMs);
+    if (ready.soft === undefined) return;
+    if (ready.soft.leader !== NO_MEMBER) this.reader.retry();
   }
 
   #flush(nowMs: number): void {

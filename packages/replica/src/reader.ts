@@ -26,11 +26,6 @@ interface Reached {
 }
 
 const CONTEXTS_IN_FLIGHT_MAX = 8;
-/**
- * While answers come within this time, the next question waits for the last: each costs all members
- * frames, however few reads it serves. A distant majority must not be waited for twice.
- */
-const QUICK_ANSWER_MS = 3;
 
 /**
  * Linearizable barriers (thesis §6.4), let through in the order in which they were given. Those of
@@ -49,10 +44,6 @@ export class Reader {
   /** The newest question was dropped: the next one waits for a tick or a leader. */
   #paused = false;
   #counter = 0;
-  /** The question whose answer is timed. */
-  #timed: { readonly counter: number; readonly askedMs: number } | undefined;
-  /** Until the next tick at most: an answer may be lost. */
-  #isQuick = false;
 
   /** `incarnation` of the process: contexts of a former life must not come true in this one. */
   constructor(member: MemberId, incarnation: Incarnation) {
@@ -74,25 +65,20 @@ export class Reader {
     return true;
   }
 
-  /** Asks for what was gathered, as long as not too many questions are open. */
-  ask(raft: Raft, nowMs: number): void {
+  /** Once per turn: asks for what was gathered, as long as not too many questions are open. */
+  ask(raft: Raft): void {
     if (this.#paused || this.#gathered.length === 0) return;
-    if (this.#asked.size >= (this.#isQuick ? 1 : CONTEXTS_IN_FLIGHT_MAX)) return;
+    if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
     const barriers = this.#gathered;
     this.#gathered = [];
     const counter = ++this.#counter;
     this.#asked.set(counter, barriers);
-    this.#timed ??= { counter, askedMs: nowMs };
     raft.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
   }
 
   /** The index is known; `times` are the leader's. */
-  state({ context, index }: ReadState, times: Times, nowMs: number): void {
+  state({ context, index }: ReadState, times: Times): void {
     if (!this.#isOpen(context)) return;
-    if (this.#timed !== undefined && this.#timed.counter <= context.counter) {
-      this.#isQuick = nowMs - this.#timed.askedMs < QUICK_ANSWER_MS;
-      this.#timed = undefined;
-    }
     const last = this.#reached.at(-1)?.index ?? 0;
     // What was asked before it is served as well: its index is no older than they want.
     for (const [counter, barriers] of this.#asked) {
@@ -146,7 +132,6 @@ export class Reader {
       ...reached,
       barriers: this.#expire(reached.barriers, nowMs),
     }));
-    this.#isQuick = false;
     this.retry();
   }
 

@@ -13,7 +13,7 @@ function inTurns(...names: string[]) {
   const ask = (name?: string) => {
     const waiter = { reached: () => void reached.push(name!), failed: () => undefined };
     if (name !== undefined) reader.add(waiter, 1000);
-    reader.ask(raft, 0);
+    reader.ask(raft);
   };
   for (const name of names) ask(name);
   return { reader, asked, reached, ask };
@@ -22,9 +22,9 @@ function inTurns(...names: string[]) {
 describe('barriers', () => {
   it('are let through in their order when the answer to the first is lost', () => {
     const { reader, asked, reached } = inTurns('a', 'b', 'c');
-    reader.state({ context: asked[1]!, index: 7 }, TIMES, 0);
+    reader.state({ context: asked[1]!, index: 7 }, TIMES);
     reader.drop(asked[0]!);
-    reader.state({ context: asked[2]!, index: 6 }, TIMES, 0);
+    reader.state({ context: asked[2]!, index: 6 }, TIMES);
     reader.applied(6);
     expect(reached).toEqual([]);
     reader.applied(7);
@@ -37,38 +37,14 @@ describe('barriers', () => {
     reader.drop(asked[0]!);
     ask('d');
     expect(asked).toHaveLength(3);
-    reader.state({ context: asked[1]!, index: 1 }, TIMES, 0);
+    reader.state({ context: asked[1]!, index: 1 }, TIMES);
     reader.applied(1);
     expect(reached).toEqual(['a', 'b']);
     reader.retry();
     ask();
-    reader.state({ context: asked[3]!, index: 1 }, TIMES, 0);
+    reader.state({ context: asked[3]!, index: 1 }, TIMES);
     reader.applied(1);
     expect(reached).toEqual(['a', 'b', 'c', 'd']);
-  });
-
-  it('gather behind an open question while answers are quick, up to the next tick', () => {
-    const { reader, asked, reached, ask } = inTurns('a');
-    reader.state({ context: asked[0]!, index: 1 }, TIMES, 1);
-    for (const name of ['b', 'c', 'd']) ask(name);
-    expect(asked).toHaveLength(2);
-    reader.state({ context: asked[1]!, index: 1 }, TIMES, 1);
-    reader.applied(1);
-    // An answer serves nobody who came after its question.
-    expect(reached).toEqual(['a', 'b']);
-    ask();
-    ask('e');
-    expect(asked).toHaveLength(3);
-    reader.tick(50);
-    ask();
-    expect(asked).toHaveLength(4);
-  });
-
-  it('do not wait for each other where the majority is far away', () => {
-    const { reader, asked, ask } = inTurns('a');
-    reader.state({ context: asked[0]!, index: 1 }, TIMES, 20);
-    for (const name of ['b', 'c', 'd']) ask(name);
-    expect(asked).toHaveLength(4);
   });
 
   it('may be more than a call takes arguments when their leader is lost', () => {
@@ -79,11 +55,11 @@ describe('barriers', () => {
     let failed = 0;
     const waiter = { reached: () => undefined, failed: () => void failed++ };
     for (let i = 0; i < count; i++) reader.add(waiter, 1000);
-    reader.ask(raft, 0);
+    reader.ask(raft);
     reader.drop(asked[0]!);
     expect(reader.count).toBe(count);
     reader.retry();
-    reader.ask(raft, 0);
+    reader.ask(raft);
     expect(asked).toHaveLength(2);
     reader.abandon();
     expect([failed, reader.count]).toEqual([count, 0]);
