@@ -1,4 +1,4 @@
-import { type ChildProcess, execFileSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -13,6 +13,7 @@ import {
 } from '../../apps/lockstep/src/node-ports.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
+import { which } from '../support/tools.ts';
 
 /** A server that speaks RESP, at `127.0.0.1`. */
 export interface RedisTarget {
@@ -23,14 +24,6 @@ export interface RedisTarget {
 
 /** The reference server, when it is installed. */
 export const REDIS_SERVER = which('redis-server');
-
-function which(name: string): string | undefined {
-  try {
-    return execFileSync('which', [name], { encoding: 'utf8' }).trim();
-  } catch {
-    return undefined;
-  }
-}
 
 /** Starts a fresh Redis without persistence. */
 export async function startReference(program = REDIS_SERVER!): Promise<RedisTarget> {

@@ -38,8 +38,7 @@ const MEANINGLESS = new RegExp(
 
 /** Reads `zoo.cfg`, with the `myid` file of its data directory when it lists servers. */
 export function readZooCfg(path: string): ZooCfg {
-  const text = readNamedFile('--zoo-cfg', path);
-  const file = new JavaProperties(path, text, 'zookeeper.');
+  const file = new JavaProperties(path, readNamedFile('--zoo-cfg', path), 'zookeeper.');
   const dataDir = file.text('dataDir');
   const dynamic = file.text('dynamicConfigFile');
   const servers = [...serversOf(file), ...(dynamic === undefined ? [] : serversIn(dynamic))];
@@ -50,19 +49,23 @@ export function readZooCfg(path: string): ZooCfg {
     ...secureOptions(file),
     ...(own !== undefined && peerOptions(own, servers)),
   };
+  const seeds = new Map(file.flag('enforceQuota') === true ? [[enforceQuota.name, true]] : []);
   const door = {
     ...doorOptions(file),
     adminAddresses: adminAddresses(file),
-    initialConfiguration: withoutSecrets(text),
+    initialConfiguration: withoutSecrets(file),
   };
-  const seeds = new Map(file.flag('enforceQuota') === true ? [[enforceQuota.name, true]] : []);
   const notes = [...notesOn(file), ...notesOnObservers(servers)];
   return { options, door, seeds, notes: notes.map((note) => `${path}: ${note}`) };
 }
 
-/** AdminServer shows the file to whoever asks. */
-const withoutSecrets = (text: string): string =>
-  text.replace(/((?:password|secret|superDigest)[\w.]*[ \t]*[=: \t]).*/gi, '$1(hidden)');
+/** AdminServer shows it to whoever asks: comments and unknown keys may hold anything. */
+function withoutSecrets(file: JavaProperties): string {
+  const shown = (key: string) => (/pass|secret|digest/i.test(key) ? '(hidden)' : file.text(key));
+  const unknown = new Set(file.keysNotAsked());
+  const known = file.keys().filter((key) => !unknown.has(key));
+  return known.map((key) => `${key}=${shown(key)}\n`).join('');
+}
 
 // ---- who the members are -------------------------------------------------------------------
 

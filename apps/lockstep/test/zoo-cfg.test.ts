@@ -114,6 +114,9 @@ describe('zoo.cfg', () => {
   it('is kept for AdminServer, without its secrets', () => {
     const secrets = [
       'ssl.keyStore.password = xyz',
+      'ssl.trustStore.password=\\\n  xyz',
+      '# it was xyz before',
+      'vendor.token=xyz',
       'DigestAuthenticationProvider.superDigest=s:xyz',
     ];
     const { initialConfiguration } = read(...secrets, 'tickTime=500').door;

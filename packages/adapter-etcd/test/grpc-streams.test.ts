@@ -60,7 +60,11 @@ it('takes compressed requests', async () => {
 it.each([
   ['is no message of its kind', framed(b('\xff')), /^13 /],
   ['says that it is compressed where nothing is', framed(keepAlive(1), 1), /^13 /],
-  ['is larger than any may be, before it is all there', b('\0\x7f\xff\xff\xff'), /^8 Received/],
+  [
+    'is larger than any may be, before it is all there',
+    b('\0\x7f\xff\xff\xff'),
+    /^8 grpc:%20received/,
+  ],
 ])('ends with a status when a request %s', async (_, frame, status) => {
   const call = stream();
   call.write(Buffer.concat([framed(keepAlive(5)), frame, framed(keepAlive(6))]));

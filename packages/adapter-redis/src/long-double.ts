@@ -26,6 +26,8 @@ const POWER_MAX = 2 * TEXT_BYTES_MAX;
 const DECIMALS = 17;
 /** For each digit of an operand written out; it pays for adding and printing too. */
 const DIGIT_STEPS = 2;
+/** For each operand however short: a dozen bigints are made of it. */
+const OPERAND_STEPS = 100;
 
 const magnitude = (value: bigint) => (value < 0n ? -value : value);
 
@@ -66,7 +68,7 @@ export function parseLongDouble(execution: Execution, text: ByteString): LongDou
   if (/inf/i.test(text)) return 'infinite';
   const [decimal = '', powerText = '0'] = text.split(/e/i);
   const [whole = '', fraction = ''] = decimal.split('.');
-  execution.spend(DIGIT_STEPS * (text.length + DECIMALS));
+  execution.spend(OPERAND_STEPS + DIGIT_STEPS * (text.length + DECIMALS));
   const digits = BigInt(whole + fraction);
   if (digits === 0n) return ZERO;
   const power = Number(powerText) - fraction.length;

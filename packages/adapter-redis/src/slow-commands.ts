@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import { hasFlag } from './command.ts';
 import { excerpts } from './command-log.ts';
 import type { Door } from './door-session.ts';
@@ -10,13 +10,14 @@ const KEPT_BYTES_MAX = 1024;
 
 const shown = (sent: Sent): readonly ByteString[] =>
   excerpts(sent instanceof Uint8Array ? commandWords(sent) : sent);
-/** Apart, so that the function holds on to nothing else. */
+// Apart, so that each function holds on to nothing else.
 const given = (words: readonly ByteString[]) => () => words;
+const decoded = (command: ByteString) => () => shown(fromByteString(command));
 
-function wordsLater({ sent, sizeBytes }: Slot): () => readonly ByteString[] {
-  // Empty words have no size, but a place each.
-  const isLarge = Math.max(sizeBytes, sent.length) > KEPT_BYTES_MAX;
-  return isLarge ? given(shown(sent)) : () => shown(sent);
+function wordsLater({ sent }: Slot): () => readonly ByteString[] {
+  const isSmall = sent instanceof Uint8Array && sent.length <= KEPT_BYTES_MAX;
+  // A copy: the command itself would pin the buffer that it was cut from.
+  return isSmall ? decoded(toByteString(sent)) : given(shown(sent));
 }
 
 /** Notes what an answered command took, and keeps it if that was long. */

@@ -34,7 +34,8 @@ export class BinaryWriter {
 
   #grow(count: number): void {
     const { length } = this;
-    const next = Buffer.allocUnsafeSlow(Math.max(2 * length + count, this.#sizeBytes, 256));
+    // With room for a few fields behind a large value.
+    const next = Buffer.allocUnsafeSlow(Math.max(2 * length + count + 256, this.#sizeBytes));
     this.#buffer.copy(next, 0, this.#start, this.#end);
     this.#buffer = next;
     this.#start = 0;

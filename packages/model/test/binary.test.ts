@@ -22,7 +22,7 @@ describe('the binary writer', () => {
     const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1');
     fc.assert(
       fc.property(fc.array(piece), (pieces) => {
-        const writer = new BinaryWriter(256);
+        const writer = new BinaryWriter(1024);
         const written = pieces.map(({ number, bytes, end }) => {
           writer.varint(number).byteString(textOf(bytes));
           return writer.range(Uint8Array.of(7, ...bytes, 7), 1, bytes.length + 1)[end]();

@@ -44,7 +44,7 @@ export function encodeFrame(messages: readonly PeerMessage[]): Uint8Array {
   return isSmall ? writer.cut() : writer.take();
 }
 
-/** Small frames are written into one buffer and copied out: cheaper than a buffer each. */
+/** Small frames are cut from one buffer: cheaper than a buffer each. */
 const SMALL_FRAME_BYTES = 2048;
 const smallFrames = new BinaryWriter(4 * SMALL_FRAME_BYTES);
 

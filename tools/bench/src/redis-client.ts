@@ -30,7 +30,7 @@ export class RespConnection {
     this.#socket.write(bytes);
   }
 
-  /** Sends raw bytes that hold `count` commands; fails with the first reply that is not `wanted`. */
+  /** Sends the bytes of `count` commands; fails with the first reply that is not `wanted`. */
   sendMany(bytes: Buffer, count: number, wanted: RegExp, done: (error?: Error) => void): void {
     let failure: Error | undefined;
     let left = count;
@@ -89,7 +89,7 @@ export interface LockLoad {
   readonly fenced?: boolean;
 }
 
-/** Takes and releases locks of its own in turn, as lock libraries do: each counts as an operation. */
+/** Takes and releases locks of its own in turn, as lock libraries do: each is an operation. */
 export function redisLockClient(
   port: number,
   id: number,
