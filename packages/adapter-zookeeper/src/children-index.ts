@@ -84,9 +84,15 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
 
   /** Names of the children in byte order. */
   list(path: ByteString): readonly ByteString[] {
+    const { keys, nameAt } = this.family(path);
+    return keys.map((key) => key.slice(nameAt));
+  }
+
+  /** The same as their keys, and where the name begins in each: no string is made for a child. */
+  family(path: ByteString): { keys: readonly ByteString[]; nameAt: number } {
     // Behind the letter, the path and a slash.
-    const start = path === '/' ? 2 : path.length + 2;
-    return this.#families.get(path)?.list(start) ?? NONE;
+    const nameAt = path === '/' ? 2 : path.length + 2;
+    return { keys: this.#families.get(path)?.list() ?? NONE, nameAt };
   }
 
   /** Number of nodes below a path at any depth. */

@@ -183,17 +183,18 @@ export class FrameWriter {
     return this;
   }
 
-  string(value: ByteString | null): this {
+  /** Without its first `from` bytes. */
+  string(value: ByteString | null, from = 0): this {
     if (value === null) return this.int(-1);
-    this.int(value.length);
-    const at = this.#reserve(value.length);
-    writeByteString(this.#buffer, at, value);
+    const length = value.length - from;
+    const at = this.#reserve(4 + length);
+    writeByteString(this.#buffer, this.#buffer.writeInt32BE(length, at), value, from);
     return this;
   }
 
-  strings(values: readonly ByteString[]): this {
+  strings(values: readonly ByteString[], from = 0): this {
     this.int(values.length);
-    for (const value of values) this.string(value);
+    for (const value of values) this.string(value, from);
     return this;
   }
 

@@ -8,7 +8,6 @@ import type { FrameWriter } from './jute.ts';
 import { OpCode, Permission } from './opcodes.ts';
 import { writeAclVector, writeMultiHeader, writeStat } from './records.ts';
 import {
-  childNames,
   childrenIndex,
   findNode,
   type NodeValue,
@@ -77,7 +76,8 @@ function readNode(state: StateView, type: number, path: ByteString, node: NodeVa
     case OpCode.GetChildren:
     case OpCode.GetChildren2: {
       const writeBody = (frames: FrameWriter) => {
-        frames.strings(childNames(state, path));
+        const { keys, nameAt } = childrenIndex(state).family(path);
+        frames.strings(keys, nameAt);
         if (type === OpCode.GetChildren2) writeStat(frames, statOf(node));
       };
       return { error, watch: 'child', writeBody };

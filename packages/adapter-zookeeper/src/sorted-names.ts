@@ -45,10 +45,11 @@ export class SortedNames {
     return true;
   }
 
-  /** All in order, each without its first `start` bytes. */
-  list(start = 0): ByteString[] {
-    const names: ByteString[] = [];
-    for (const block of this.#blocks) for (const name of block) names.push(name.slice(start));
+  /** All in order. */
+  list(): ByteString[] {
+    const names = new Array<ByteString>(this.#size);
+    let at = 0;
+    for (const block of this.#blocks) for (const name of block) names[at++] = name;
     return names;
   }
 

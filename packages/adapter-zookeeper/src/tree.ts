@@ -261,11 +261,6 @@ export function readData(
   return record === undefined ? EMPTY_BYTES : (record.value as DataValue).bytes;
 }
 
-/** Names of a node's children in byte order. */
-export function childNames(reader: StateReader, path: ByteString): readonly ByteString[] {
-  return childrenIndex(reader).list(path);
-}
-
 export function childrenIndex(reader: StateReader): ChildrenIndex {
   return reader.index<ChildrenIndex>(ZOOKEEPER_KEYSPACE);
 }

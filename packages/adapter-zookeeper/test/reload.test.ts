@@ -8,7 +8,7 @@ import {
 import { expect, test } from 'vitest';
 import { zookeeperExtension } from '../src/extension.ts';
 import { OpCode } from '../src/opcodes.ts';
-import { childNames, childrenIndex, findNode, readData, ZOOKEEPER_KEYSPACE } from '../src/tree.ts';
+import { childrenIndex, findNode, readData, ZOOKEEPER_KEYSPACE } from '../src/tree.ts';
 import { BOOTSTRAP, DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { RandomRequests } from './random-requests.ts';
@@ -18,7 +18,9 @@ function dump(state: StateReader, path = '/'): unknown[] {
   const name = path === '/' ? '' : path;
   const data = readData(state, path);
   const rows: unknown[] = [[path, findNode(state, path), data && Buffer.from(data).toString()]];
-  for (const child of childNames(state, path)) rows.push(...dump(state, `${name}/${child}`));
+  for (const child of childrenIndex(state).list(path)) {
+    rows.push(...dump(state, `${name}/${child}`));
+  }
   return rows;
 }
 

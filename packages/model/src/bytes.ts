@@ -31,12 +31,12 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
   return String.fromCharCode(...codes);
 }
 
-/** Puts a byte string into a buffer that has room for it; gives where it ends. */
-export function writeByteString(buffer: Buffer, at: number, text: ByteString): number {
-  const { length } = text;
-  if (length > 2 * SHORT_BYTES) buffer.write(text, at, length, 'latin1');
-  else for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i);
-  return at + length;
+/** Puts a byte string, from its byte `from` on, into a buffer with room; gives where it ends. */
+export function writeByteString(buffer: Buffer, at: number, text: ByteString, from = 0): number {
+  const count = text.length - from;
+  if (count > 2 * SHORT_BYTES) buffer.write(text.slice(from), at, count, 'latin1');
+  else for (let i = 0; i < count; i++) buffer[at + i] = text.charCodeAt(from + i);
+  return at + count;
 }
 
 /** A byte string to bytes. Copies; the caller owns the result. */
