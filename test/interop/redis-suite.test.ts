@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
+import { freePort } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 
@@ -56,7 +57,9 @@ describe.runIf(isLong && (existsSync(SUITE) || process.env.CI !== undefined))(
         const words = ['tests/test_helper.tcl', '--single', `unit/${unit}`, '--clients', '1'];
         const server = ['--host', '127.0.0.1', '--port', port, '--timeout', String(WITHIN_S)];
         const how = ['--durable', '--ignore-encoding', '--ignore-digest', '--tags', TAGS];
-        const args = [...words, ...server, ...how, '--skipfile', SKIPPED];
+        // Its own server listens 32 below this; left alone, on a port that other tests claim.
+        const own = ['--baseport', String((await freePort()) + 32)];
+        const args = [...words, ...server, ...own, ...how, '--skipfile', SKIPPED];
         const run = promisify(execFile)('tclsh', args, { cwd: SUITE, maxBuffer: 1 << 26 });
         const { stdout } = await run.catch((failure: { stdout: string }) => failure);
         // biome-ignore lint/suspicious/noControlCharactersInRegex: colours of a terminal

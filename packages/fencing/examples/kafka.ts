@@ -6,6 +6,7 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Kafka, logLevel, type Transaction } from 'kafkajs';
 import { freePort } from '../../../test/support/ports.ts';
+import { until } from '../../../test/support/until.ts';
 import { BOOKS, type Resource } from './resource.ts';
 
 const TOPIC = 'stock';
@@ -24,7 +25,13 @@ export const kafkaTopic: Resource = {
     if (broker === undefined) return undefined;
     const kafka = clientOf(broker.address);
     const admin = kafka.admin();
-    await admin.connect();
+    // On a busy machine the broker takes longer to start than its client tries by itself.
+    const answers = () =>
+      admin.connect().then(
+        () => true,
+        () => false,
+      );
+    await until(answers, 120_000, () => 'Kafka listens');
     await admin.createTopics({ waitForLeaders: true, topics: [{ topic: TOPIC }] });
     await admin.disconnect();
     const producer = kafka.producer();

@@ -102,7 +102,7 @@ describe('a cluster used as by kube-apiservers', () => {
     }
     leader.start();
     await cluster.allHealthy();
-  });
+  }, 600_000);
 
   it('lets one server compact, and sends watches of the past back to a list', async () => {
     const [first, second] = servers;
