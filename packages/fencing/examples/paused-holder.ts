@@ -18,7 +18,9 @@ class Worker {
       throw new Error('a worker ended');
     });
     this.#ended.catch(() => undefined);
-    process.once('exit', () => this.#process.kill('SIGKILL'));
+    const end = () => this.#process.kill('SIGKILL');
+    process.once('exit', end);
+    this.#process.once('exit', () => process.off('exit', end));
   }
 
   /** Takes the lock and reads the stock. */
