@@ -67,6 +67,7 @@ public class JetcdProgram {
   static void work() {
     try {
       long lease = again(() -> client.getLeaseClient().grant(30)).getID();
+      client.getLeaseClient().keepAlive(lease, Observers.observer(answer -> {}));
       for (int round = 0; round < rounds; round++) {
         ByteSequence key = again(() -> client.getLockClient().lock(bytes("java/lock"), lease)).getKey();
         ByteSequence next = bytes(String.valueOf(count() + 1));
