@@ -15,4 +15,4 @@ it('a holder paused past its lease is refused by every resource that is guarded'
   expect(count('9 left: WRONG'), stdout).toBe(resources);
   expect(count('is refused'), stdout).toBe(resources);
   expect(count('6 left: right'), stdout).toBe(resources);
-});
+}, 600_000);

@@ -7,6 +7,9 @@ const USAGE = `npm run examples -- paused-holder [RESOURCE…] [--redis HOST:POR
   RESOURCE         only those with such a word in their name: file, HTTP, SQLite, S3 …
   --redis          Redis port of a running Lockstep; without it one is started for the example`;
 
+// Each server and worker is ended at exit, by a listener of its own.
+process.setMaxListeners(0);
+
 const { positionals, values } = parseArgs({
   // What is mistyped is answered with what there is.
   strict: false,

@@ -18,9 +18,7 @@ class Worker {
       throw new Error('a worker ended');
     });
     this.#ended.catch(() => undefined);
-    const end = () => this.#process.kill('SIGKILL');
-    process.once('exit', end);
-    this.#process.once('exit', () => process.off('exit', end));
+    process.once('exit', () => this.#process.kill('SIGKILL'));
   }
 
   /** Takes the lock and reads the stock. */
