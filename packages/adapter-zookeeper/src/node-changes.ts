@@ -67,7 +67,13 @@ export function withChildren(
 
 /** setACL: aversion moves and nothing else. */
 export function withAcl(node: NodeValue, acl: Acl): NodeValue {
-  return { ...node, acl, aversion: nextVersion(node.aversion) };
+  return withFields(node, { acl, aversion: nextVersion(node.aversion) });
+}
+
+/** For rare changes. */
+export function withFields(node: NodeValue, fields: Partial<NodeValue>): NodeValue {
+  const writtenOut = withChildren(node, node.pzxid, 0, node.children);
+  return Object.assign(writtenOut, fields);
 }
 
 /** Versions are int32 and skip -1, which means "any" to clients (ZOOKEEPER-4743). */

@@ -5,6 +5,7 @@ import { CONFIG_PATH, configText } from './cluster-config.ts';
 import type { ReadRequest } from './codec.ts';
 import { ErrorCode } from './errors.ts';
 import type { FrameWriter } from './jute.ts';
+import { withFields } from './node-changes.ts';
 import { OpCode, Permission } from './opcodes.ts';
 import { writeAclVector, writeMultiHeader, writeStat } from './records.ts';
 import {
@@ -55,7 +56,7 @@ const configData = (state: StateView): Uint8Array => Buffer.from(configText(stat
 /** What clients find in it follows from the members on record, not from what was written to it. */
 function configNode(state: StateView): NodeValue | undefined {
   const node = findNode(state, CONFIG_PATH);
-  return node && { ...node, dataBytes: configData(state).length };
+  return node && withFields(node, { dataBytes: configData(state).length });
 }
 
 function readNode(state: StateView, type: number, path: ByteString, node: NodeValue): ReadResult {

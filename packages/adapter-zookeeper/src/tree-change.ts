@@ -9,7 +9,8 @@ import type { Transaction } from '@lockstep/state-machine';
 import { type Acl, type Identity, OPEN_ACL, permits } from './acl.ts';
 import { ErrorCode } from './errors.ts';
 import { DOOR, type NodeChanged } from './events.ts';
-import { withAcl, withChildren, withData } from './node-changes.ts';
+import { smallest } from './fresh-node.ts';
+import { withAcl, withChildren, withData, withFields } from './node-changes.ts';
 import { EventType, Permission } from './opcodes.ts';
 import type {
   CheckOperation,
@@ -119,7 +120,11 @@ export class TreeChange implements Drafts {
     const node = this.find(path);
     invariant(node !== undefined, () => `${path} has no data to rewrite`);
     const data = dataWithin(this.tx, bytes);
-    this.#change(path, { ...node, dataBytes: bytes.length, data }, recordOf(bytes, data, node));
+    this.#change(
+      path,
+      withFields(node, { dataBytes: bytes.length, data }),
+      recordOf(bytes, data, node),
+    );
   }
 
   *all(): Iterable<readonly [ByteString, NodeValue | undefined]> {
@@ -265,7 +270,7 @@ export class TreeChange implements Drafts {
     const hangs = reborn && node.mode === NodeMode.Ephemeral;
     const options = hangs ? { lease: this.#requester.lease } : undefined;
     if (data === null) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));
-    tx.put(ZOOKEEPER_KEYSPACE, key, node, options);
+    tx.put(ZOOKEEPER_KEYSPACE, key, smallest(node), options);
     if (data) tx.put(ZOOKEEPER_KEYSPACE, dataKey(path), data);
   }
 }

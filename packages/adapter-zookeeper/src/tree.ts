@@ -14,6 +14,7 @@ import {
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type Acl, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';
+import { smallest } from './fresh-node.ts';
 
 /** How a node ends by itself. */
 export const NodeMode = {
@@ -29,7 +30,7 @@ export type NodeMode = (typeof NodeMode)[keyof typeof NodeMode];
 
 /**
  * The stat record of a node: everything but long data, so that the coming and going of children
- * rewrites this and no more.
+ * rewrites this and no more. Fields may be getters: copy it by `withFields`, never by a spread.
  */
 export interface NodeValue {
   readonly kind: 'node';
@@ -128,7 +129,7 @@ export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
     },
     decode(reader) {
       const tag = reader.u8();
-      if (tag !== DATA) return decodeNode(reader, tag);
+      if (tag !== DATA) return smallest(decodeNode(reader, tag));
       return { kind: 'data', bytes: reader.u8() === 0 ? null : copyBytes(reader.bytes()) };
     },
     sizeBytes(value) {
