@@ -349,7 +349,8 @@ export interface Raft {
   /** Aborted after one election timeout; proposals are refused meanwhile. */
   transferLeader(to: MemberId): void;
   /** The socket to the leader was lost: shortens this member's timer to `ticks` (random below it)
-   * and ends its own stickiness; the others keep theirs. */
+   * and ends its own stickiness; the others keep theirs. Rounds without result are repeated after
+   * `ticks`, then twice as many, up to the election timeout. */
   leaderLinkLost(ticks: number): void;
   reportUnreachable(id: MemberId): void;
   /** The stream of a snapshot to `id` ended; on success the follower holds state up to `index`. */

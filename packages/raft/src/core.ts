@@ -46,6 +46,8 @@ export class Core {
   timeoutSpan = 0;
   /** The link to the leader is gone: this member no longer protects it from elections. */
   leaderSuspect = false;
+  /** Since then nobody has led: ticks that the next round gets before it is repeated. Else 0. */
+  hasteTicks = 0;
   /** Newest read round of the leader that this member has confirmed in this term. */
   roundAnswered = 0;
   /** Newest index whose acknowledgement was given or waits for the disk, in this term. */
@@ -108,6 +110,7 @@ export class Core {
 
   /** Reads forwarded to a former leader will not be answered any more. */
   setLeader(id: MemberId): void {
+    if (id !== NO_MEMBER) this.hasteTicks = 0;
     if (id === this.#leader) return;
     if (id !== NO_MEMBER) {
       invariant(
@@ -121,11 +124,10 @@ export class Core {
   }
 
   /** Randomised per attempt, so that split votes are rare and end soon (Raft §5.2). */
-  resetElectionTimer(): void {
-    const { electionTicks, random } = this.config;
+  resetElectionTimer(ticks = this.config.electionTicks): void {
     this.electionElapsed = 0;
-    this.electionTimeout = electionTicks + (random() % electionTicks);
-    this.timeoutSpan = electionTicks;
+    this.electionTimeout = ticks + (this.config.random() % ticks);
+    this.timeoutSpan = ticks;
     this.leaderSuspect = false;
   }
 

@@ -51,7 +51,7 @@ function lags(core: Core): boolean {
 export function campaign(core: Core, kind: CampaignKind): void {
   if (core.role === 'leader') return;
   if (core.role === 'candidate') mark('election without result');
-  core.resetElectionTimer();
+  core.resetElectionTimer(takeRoundTicks(core));
   if (kind !== 'last-resort' && !core.membership.isVoter(core.id)) return;
   if (!mayLead(core) || (kind !== 'pre-vote' && !core.mayVote)) return;
   if (kind === 'transfer' && lags(core)) return;
@@ -62,6 +62,17 @@ export function campaign(core: Core, kind: CampaignKind): void {
   const { candidacy } = core;
   if (candidacy === undefined || (candidacy.preVote && decide(core))) return;
   requestVotes(core);
+}
+
+/**
+ * Members that lost their leader's link campaign within few ticks and so split the vote more often;
+ * that must not cost a whole timeout. Each round gets twice as long, for the sake of slow disks.
+ */
+function takeRoundTicks(core: Core): number {
+  const { hasteTicks, config } = core;
+  if (hasteTicks === 0 || 2 * hasteTicks > config.electionTicks) return config.electionTicks;
+  core.hasteTicks *= 2;
+  return hasteTicks;
 }
 
 function mayLead(core: Core): boolean {

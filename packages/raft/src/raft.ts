@@ -119,6 +119,7 @@ class Member implements Raft {
     if (core.role !== 'follower' || core.leader === NO_MEMBER) return;
     invariant(ticks > 0, `leaderLinkLost within ${ticks} ticks`);
     core.leaderSuspect = true;
+    core.hasteTicks = ticks;
     const soon = core.electionElapsed + 1 + (core.config.random() % ticks);
     if (soon >= core.electionTimeout) return;
     core.electionTimeout = soon;

@@ -144,6 +144,7 @@ export class Loop implements NetworkHandler {
     this.#appender = new LogAppender(this.log, options.clock, () => this.wake());
     this.fitness = new Fitness(this, this.#stalls, this.#appender);
     this.#input = new PeerInput({
+      leaderLostTicks: Math.ceil(LEADER_LOST_MS / this.settings.tickMs),
       raft: this.raft,
       contact: this.contact,
       forwarder: this.forwarder,
@@ -261,10 +262,7 @@ export class Loop implements NetworkHandler {
     this.#links.delete(info.member);
     this.contact.linkChanged(info.member);
     this.raft.reportUnreachable(info.member);
-    if (this.raft.leader === info.member) {
-      mark('leader link lost');
-      this.raft.leaderLinkLost(Math.max(1, Math.ceil(LEADER_LOST_MS / this.settings.tickMs)));
-    }
+    this.#input.push(info, undefined);
     this.wake();
   }
 

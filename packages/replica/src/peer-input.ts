@@ -23,6 +23,8 @@ import type { EntryTimes, Proposer } from './proposer.ts';
 import type { Subscribers } from './subscribers.ts';
 
 export interface PeerInputOptions {
+  /** For `Raft.leaderLinkLost`. */
+  readonly leaderLostTicks: number;
   readonly raft: Raft;
   readonly contact: Contact;
   readonly forwarder: Forwarder;
@@ -48,7 +50,7 @@ export interface PeerInputOptions {
 
 interface Received {
   readonly link: LinkInfo;
-  readonly frame: Uint8Array;
+  readonly frame: Uint8Array | undefined;
 }
 
 /** Frames from peers: queued as they come, stepped at the head of the next turn. */
@@ -66,7 +68,8 @@ export class PeerInput {
     return this.#times;
   }
 
-  push(link: LinkInfo, frame: Uint8Array): void {
+  /** No frame: the link ended. That waits behind its frames, or they would be signs of life. */
+  push(link: LinkInfo, frame: Uint8Array | undefined): void {
     this.#queue.push({ link, frame });
   }
 
@@ -76,6 +79,10 @@ export class PeerInput {
     this.#queue = [];
     let closed: LinkInfo | undefined;
     for (const { link, frame } of queue) {
+      if (frame === undefined) {
+        this.#ended(link);
+        continue;
+      }
       // What follows a malformed frame on its link cannot be trusted either.
       if (closed?.member === link.member && closed.link === link.link) continue;
       let messages: PeerMessage[];
@@ -92,6 +99,13 @@ export class PeerInput {
       this.#options.contact.heard(link.member, nowMs);
       for (const message of messages) this.#one(link, message, nowMs);
     }
+  }
+
+  #ended({ member }: LinkInfo): void {
+    const { raft, leaderLostTicks } = this.#options;
+    if (raft.leader !== member) return;
+    mark('leader link lost');
+    raft.leaderLinkLost(leaderLostTicks);
   }
 
   #one(link: LinkInfo, message: PeerMessage, nowMs: number): void {
