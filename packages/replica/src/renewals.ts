@@ -23,7 +23,8 @@ const LEASES_PER_GROUP_MAX = 5000;
  * So clients that ask again when they are answered all ride in one group and never wait for the
  * interval; and where they just keep coming, each group is larger than the last, up to one per
  * interval. A renewal may be repeated without harm, so a group is simply sent again when leader or
- * link change.
+ * link change, or when it is not answered for long. Those that came meanwhile go along then: a
+ * member whose disk hangs learns of no group, and its clients' leases must not end for that.
  */
 export class Renewals {
   readonly #member: MemberId;
@@ -65,6 +66,7 @@ export class Renewals {
       this.#form(nowMs);
     }
     if (this.#sent) return undefined;
+    this.#fill();
     this.#sent = true;
     this.#sentMs = nowMs;
     return this.#group;
@@ -90,13 +92,18 @@ export class Renewals {
   }
 
   #form(nowMs: number): void {
-    this.#inFlight = this.#gathered.slice(0, LEASES_PER_GROUP_MAX);
-    this.#gathered = this.#gathered.slice(LEASES_PER_GROUP_MAX);
-    const leases = this.#inFlight.map(({ lease }) => lease);
-    const { origin, incarnation } = { origin: this.#member, incarnation: this.#incarnation };
-    this.#group = { origin, incarnation, ticket: ++this.#ticket, leases };
+    this.#ticket++;
     this.#sent = false;
     this.#startedMs = nowMs;
+  }
+
+  /** Copies of one ticket differ in length alone. */
+  #fill(): void {
+    const room = LEASES_PER_GROUP_MAX - this.#inFlight.length;
+    this.#inFlight = this.#inFlight.concat(this.#gathered.splice(0, room));
+    const leases = this.#inFlight.map(({ lease }) => lease);
+    const { origin, incarnation } = { origin: this.#member, incarnation: this.#incarnation };
+    this.#group = { origin, incarnation, ticket: this.#ticket, leases };
     this.#expected = leases.length;
     this.#seen = 0;
   }
@@ -109,7 +116,9 @@ export class Renewals {
   /** A group of this member was applied; stale copies of former groups answer nobody. */
   renewed(group: RenewalGroup, alive: readonly boolean[]): void {
     if (group.incarnation !== this.#incarnation || group.ticket !== this.#group?.ticket) return;
-    const answered = this.#inFlight;
+    const answered = this.#inFlight.slice(0, alive.length);
+    const joinedLater = this.#inFlight.slice(alive.length);
+    if (joinedLater.length > 0) this.#gathered = joinedLater.concat(this.#gathered);
     this.#inFlight = [];
     this.#group = undefined;
     for (let i = 0; i < answered.length; i++) answered[i]!.waiter.renewed(alive[i] === true);

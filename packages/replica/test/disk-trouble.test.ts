@@ -1,3 +1,4 @@
+import { LeaseKind } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
 import { type TestMember, World } from './test-world.ts';
 
@@ -110,6 +111,24 @@ describe('a hung disk', () => {
     for (let i = 0; i < 10; i++) expect(writer.write(other)).toMatch(/^new /);
     writer.expectKept(world.members);
     expect(leader.has('under way')).toBe(true);
+  });
+
+  it('of a follower keeps no renewal from the others, though it learns of none', () => {
+    const world = new World({ wal: true });
+    const leader = world.elect();
+    const hung = world.followers()[0]!;
+    hung.write('session');
+    world.time.until('it is open', () => hung.has('session') && leader.has('session'));
+    const session = () => leader.replica.state.leaseById(LeaseKind.ZooKeeper, 1n);
+    hung.diskDelayMs = 8000;
+    const told: unknown[] = [];
+    const tell = (answer: unknown) => told.push(answer);
+    hung.replica.renew(999, { renewed: tell, failed: tell });
+    world.time.advance(500);
+    hung.replica.renew(session()!.handle, { renewed: tell, failed: tell });
+    world.time.advance(3900);
+    expect(told).toEqual([]);
+    expect(session()).toBeDefined();
   });
 
   it('of the leader for a shorter while changes nothing', () => {

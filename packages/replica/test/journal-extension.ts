@@ -1,6 +1,7 @@
 import {
   type BinaryReader,
   BinaryWriter,
+  LeaseKind,
   ProcedureFamily,
   toByteString,
   utf8Bytes,
@@ -22,6 +23,7 @@ export const journalSpace: KeyspaceDefinition<string> = {
   },
 };
 
+/** The text `session` also opens one, of 4 s. */
 const write: Procedure<string, string> = {
   id: ProcedureFamily.Redis + 200,
   version: 1,
@@ -32,6 +34,7 @@ const write: Procedure<string, string> = {
     const key = toByteString(utf8Bytes(text));
     const before = tx.get(journalSpace, key);
     tx.put(journalSpace, key, `${tx.origin}/${tx.incarnation}/${tx.sequence}`);
+    if (text === 'session') tx.grantLease(LeaseKind.ZooKeeper, 1n, 4000, new Uint8Array());
     tx.emit('journal', text);
     return before === undefined ? `new ${text}` : `again ${text}`;
   },

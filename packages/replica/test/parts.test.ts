@@ -380,6 +380,23 @@ describe('renewals', () => {
     expect(told).toEqual(['a true', 'b false']);
   });
 
+  it('join a group that is sent again, and are answered only by a copy that has them', () => {
+    const renewals = new Renewals(1, 1, 50);
+    told.length = 0;
+    renewals.add(11, waiter('a'), 9000);
+    const first = renewals.take(1000)!;
+    renewals.add(12, waiter('b'), 9000);
+    renewals.resend();
+    const longer = renewals.take(1010)!;
+    expect(longer.leases).toEqual([11, 12]);
+    renewals.renewed(first, [true]);
+    expect(told).toEqual(['a true']);
+    const next = renewals.take(1100)!;
+    renewals.renewed(longer, [true, true]);
+    renewals.renewed(next, [false]);
+    expect(told).toEqual(['a true', 'b false']);
+  });
+
   it('leave when as many are there as were answered, and no more are coming', () => {
     const renewals = new Renewals(1, 1, 50);
     for (const lease of [11, 12]) renewals.add(lease, waiter('any'), 9000);
