@@ -1,7 +1,7 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { ClusterOption, Transaction } from '@lockstep/state-machine';
 import { childPath, parentPath } from './paths.ts';
-import { childrenIndex, findNode, type NodeValue } from './tree.ts';
+import { childrenIndex, findNode, type NodeValue, nodeKey } from './tree.ts';
 
 /** Whether hard limits refuse what would exceed them; soft ones are for monitoring only. */
 export const enforceQuota: ClusterOption<boolean> = {
@@ -15,6 +15,7 @@ export const enforceQuota: ClusterOption<boolean> = {
 const QUOTA_LEVEL = 2;
 
 const QUOTA_PATH = '/zookeeper/quota';
+const QUOTA_KEY = nodeKey(QUOTA_PATH);
 const LIMITS = 'zookeeper_limits';
 const STATS = 'zookeeper_stats';
 /** Any client may write those nodes. What comes behind is not looked at: to search a long text of
@@ -30,7 +31,8 @@ interface Usage {
 /** The tree as a change that is not written yet leaves it. */
 export interface Drafts {
   readonly tx: Transaction;
-  find(path: ByteString): NodeValue | undefined;
+  /** By `nodeKey`. */
+  find(key: ByteString): NodeValue | undefined;
   dataOf(path: ByteString): Uint8Array | null;
   /** New data, while nothing else of the node's stat moves and nobody is told. */
   rewriteData(path: ByteString, data: Uint8Array): void;
@@ -73,7 +75,7 @@ export class Quotas {
     const place = this.#isCounting ? this.#placeOf(path) : undefined;
     if (place === undefined) return;
     const stats = `${place}/${STATS}`;
-    if (this.#drafts.find(stats) === undefined) return;
+    if (this.#drafts.find(nodeKey(stats)) === undefined) return;
     const used = this.#numbers(stats);
     const count = (used.get('count') ?? 0) + more.count;
     this.#write(stats, { count, bytes: (used.get('bytes') ?? 0) + more.bytes });
@@ -90,10 +92,10 @@ export class Quotas {
   /** Where the innermost quota above a path is kept; undefined when there is none. */
   #placeOf(path: ByteString): ByteString | undefined {
     const drafts = this.#drafts;
-    if (drafts.find(QUOTA_PATH)?.children === 0) return undefined;
+    if (drafts.find(QUOTA_KEY)?.children === 0) return undefined;
     for (let at = path; at !== '/'; at = parentPath(at)) {
       const place = `${QUOTA_PATH}${at}`;
-      if (drafts.find(`${place}/${LIMITS}`) !== undefined) return place;
+      if (drafts.find(nodeKey(`${place}/${LIMITS}`)) !== undefined) return place;
     }
     return undefined;
   }

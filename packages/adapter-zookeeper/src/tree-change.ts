@@ -27,10 +27,10 @@ import {
   type DataValue,
   dataKey,
   dataWithin,
-  findNode,
   findRecord,
   NodeMode,
   type NodeValue,
+  nodeAt,
   nodeKey,
   readData,
   statOf,
@@ -64,6 +64,7 @@ export class TreeChange implements Drafts {
   readonly tx: Transaction;
   readonly #requester: Requester;
   readonly #zxid: Revision;
+  /** By `nodeKey`. */
   readonly #drafts = new Map<ByteString, Draft>();
   readonly #events: NodeChanged[] = [];
   readonly #quotas: Quotas;
@@ -95,40 +96,43 @@ export class TreeChange implements Drafts {
 
   /** Removes a childless node without asking anybody (session end, clean-up). */
   remove(path: ByteString): void {
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     invariant(node !== undefined && node.children === 0, () => `${path} cannot be removed`);
-    this.#dropNode(path, node);
+    this.#dropNode(path, key, nodeKey(parentPath(path)), node);
   }
 
   /** Writes what was decided, then tells the door. */
   commit(): void {
-    for (const [path, draft] of this.#drafts) this.#write(path, draft);
+    for (const [key, draft] of this.#drafts) this.#write(key, draft);
     for (const event of this.#events) this.tx.emit(DOOR, event);
   }
 
-  find(path: ByteString): NodeValue | undefined {
-    const draft = this.#drafts.get(path);
-    return draft === undefined ? findNode(this.tx, path) : draft.node;
+  find(key: ByteString): NodeValue | undefined {
+    const draft = this.#drafts.get(key);
+    return draft === undefined ? nodeAt(this.tx, key) : draft.node;
   }
 
   dataOf(path: ByteString): Uint8Array | null {
-    const drafted = this.#drafts.get(path)?.data;
-    return drafted ? drafted.bytes : readData(this.tx, path, this.find(path));
+    const key = nodeKey(path);
+    const drafted = this.#drafts.get(key)?.data;
+    return drafted ? drafted.bytes : readData(this.tx, path, this.find(key));
   }
 
   rewriteData(path: ByteString, bytes: Uint8Array): void {
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     invariant(node !== undefined, () => `${path} has no data to rewrite`);
     const data = dataWithin(this.tx, bytes);
     this.#change(
-      path,
+      key,
       withFields(node, { dataBytes: bytes.length, data }),
       recordOf(bytes, data, node),
     );
   }
 
   *all(): Iterable<readonly [ByteString, NodeValue | undefined]> {
-    for (const [path, { node }] of this.#drafts) yield [path, node];
+    for (const [key, { node }] of this.#drafts) yield [key.slice(1), node];
   }
 
   #allowed(acl: Acl, permission: Permission): boolean {
@@ -136,10 +140,10 @@ export class TreeChange implements Drafts {
   }
 
   /** `data` left out: its record stays as it is. */
-  #change(path: ByteString, node: NodeValue, data?: DataValue | null): void {
-    const draft = this.#drafts.get(path);
+  #change(key: ByteString, node: NodeValue, data?: DataValue | null): void {
+    const draft = this.#drafts.get(key);
     if (draft === undefined) {
-      this.#drafts.set(path, { node, reborn: false, data });
+      this.#drafts.set(key, { node, reborn: false, data });
       return;
     }
     draft.node = node;
@@ -158,21 +162,22 @@ export class TreeChange implements Drafts {
   }
 
   #create(operation: CreateOperation): OperationResult {
-    const parentAt = parentPath(operation.path);
-    const parent = this.find(parentAt);
+    const parentKey = nodeKey(parentPath(operation.path));
+    const parent = this.find(parentKey);
     if (parent === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(parent.acl, Permission.Create)) return fails(ErrorCode.NoAuth);
     const suffix = operation.sequential ? sequenceSuffix(parent.creates) : '';
     const path = operation.path + suffix;
     if (!operation.nameable) return fails(ErrorCode.BadArguments);
-    if (this.find(path) !== undefined) return fails(ErrorCode.NodeExists);
+    const key = nodeKey(path);
+    if (this.find(key) !== undefined) return fails(ErrorCode.NodeExists);
     if (parent.mode === NodeMode.Ephemeral) return fails(ErrorCode.NoChildrenForEphemerals);
     const more = { count: 1, bytes: operation.data?.length ?? 0 };
     if (!this.#quotas.allows(path, more)) return fails(ErrorCode.QuotaExceeded);
     const node = this.#newNode(operation);
     const data = recordOf(operation.data, node.data);
-    this.#drafts.set(path, { node, reborn: true, data });
-    this.#change(parentAt, withChildren(parent, this.#zxid, 1, parent.children + 1));
+    this.#drafts.set(key, { node, reborn: true, data });
+    this.#change(parentKey, withChildren(parent, this.#zxid, 1, parent.children + 1));
     this.#event(EventType.Created, path, node.acl, parent.acl);
     this.#quotas.count(path, more);
     this.#quotas.created(path);
@@ -203,29 +208,31 @@ export class TreeChange implements Drafts {
   }
 
   #delete({ path, version }: DeleteOperation): OperationResult {
-    const parent = this.find(parentPath(path));
+    const parentKey = nodeKey(parentPath(path));
+    const parent = this.find(parentKey);
     if (parent === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(parent.acl, Permission.Delete)) return fails(ErrorCode.NoAuth);
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
     if (node.children > 0) return fails(ErrorCode.NotEmpty);
-    this.#dropNode(path, node);
+    this.#dropNode(path, key, parentKey, node);
     return OK;
   }
 
-  #dropNode(path: ByteString, node: NodeValue): void {
-    const parentAt = parentPath(path);
-    const parent = this.find(parentAt);
+  #dropNode(path: ByteString, key: ByteString, parentKey: ByteString, node: NodeValue): void {
+    const parent = this.find(parentKey);
     invariant(parent !== undefined, () => `${path} has no parent`);
-    this.#drafts.set(path, { node: undefined, reborn: true, data: undefined });
-    this.#change(parentAt, withChildren(parent, this.#zxid, 0, parent.children - 1));
+    this.#drafts.set(key, { node: undefined, reborn: true, data: undefined });
+    this.#change(parentKey, withChildren(parent, this.#zxid, 0, parent.children - 1));
     this.#event(EventType.Deleted, path, node.acl, parent.acl);
     this.#quotas.count(path, { count: -1, bytes: -node.dataBytes });
   }
 
   #setData({ path, version, data }: SetDataOperation): OperationResult {
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(node.acl, Permission.Write)) return fails(ErrorCode.NoAuth);
     const more = { count: 0, bytes: (data?.length ?? 0) - node.dataBytes };
@@ -234,33 +241,35 @@ export class TreeChange implements Drafts {
     const { wall, time } = this.tx;
     const within = dataWithin(this.tx, data);
     const changed = withData(node, this.#zxid, within, data?.length ?? 0, wall, time);
-    this.#change(path, changed, recordOf(data, within, node));
+    this.#change(key, changed, recordOf(data, within, node));
     this.#event(EventType.DataChanged, path, node.acl, OPEN_ACL);
     this.#quotas.count(path, more);
     return this.#result(changed);
   }
 
   #setAcl({ path, version, acl }: SetAclOperation): OperationResult {
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(node.acl, Permission.Admin)) return fails(ErrorCode.NoAuth);
     if (version !== -1 && version !== node.aversion) return fails(ErrorCode.BadVersion);
     const changed = withAcl(node, acl);
-    this.#change(path, changed);
+    this.#change(key, changed);
     return this.#result(changed);
   }
 
   #check({ path, version }: CheckOperation): OperationResult {
-    const node = this.find(path);
+    const key = nodeKey(path);
+    const node = this.find(key);
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(node.acl, Permission.Read)) return fails(ErrorCode.NoAuth);
     if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
     return OK;
   }
 
-  #write(path: ByteString, { node, reborn, data }: Draft): void {
+  #write(key: ByteString, { node, reborn, data }: Draft): void {
     const tx = this.tx;
-    const key = nodeKey(path);
+    const path = key.slice(1);
     const former = reborn ? findRecord(tx, key) : undefined;
     if (former !== undefined) {
       tx.delete(ZOOKEEPER_KEYSPACE, key);

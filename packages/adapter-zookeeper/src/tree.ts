@@ -225,24 +225,29 @@ const systemNode = (children: number, acl: Acl, aversion: number): NodeValue => 
  * of one once it changes; none can be deleted.
  */
 const SYSTEM_NODES: ReadonlyMap<ByteString, NodeValue> = new Map([
-  ['/', systemNode(1, OPEN_ACL, 0)],
-  ['/zookeeper', systemNode(2, OPEN_ACL, 0)],
-  ['/zookeeper/config', systemNode(0, READ_ACL, -1)],
-  ['/zookeeper/quota', systemNode(0, OPEN_ACL, 0)],
+  [nodeKey('/'), systemNode(1, OPEN_ACL, 0)],
+  [nodeKey('/zookeeper'), systemNode(2, OPEN_ACL, 0)],
+  [nodeKey('/zookeeper/config'), systemNode(0, READ_ACL, -1)],
+  [nodeKey('/zookeeper/quota'), systemNode(0, OPEN_ACL, 0)],
 ]);
 
-const SYSTEM_KEYS: readonly ByteString[] = [...SYSTEM_NODES.keys()].map(nodeKey);
+const SYSTEM_KEYS: readonly ByteString[] = [...SYSTEM_NODES.keys()];
 
 /** True for a node that no client may delete. */
 export function isSystemPath(path: ByteString): boolean {
-  return SYSTEM_NODES.has(path);
+  return SYSTEM_NODES.has(nodeKey(path));
 }
 
 // ---- reading -----------------------------------------------------------------------------------
 
 /** The node at a path, undefined when there is none. */
 export function findNode(reader: StateReader, path: ByteString): NodeValue | undefined {
-  return findRecord(reader, nodeKey(path)) ?? SYSTEM_NODES.get(path);
+  return nodeAt(reader, nodeKey(path));
+}
+
+/** The same by its key. A key that is used again is not joined and hashed again. */
+export function nodeAt(reader: StateReader, key: ByteString): NodeValue | undefined {
+  return findRecord(reader, key) ?? SYSTEM_NODES.get(key);
 }
 
 /** The stat record at a key; none for a node that every store has while nothing changed it. */
