@@ -24,6 +24,8 @@ export interface LockEvent {
 const BYTES_MAX = 8 * 1024 * 1024;
 const BYTES_KEPT = BYTES_MAX - 256 * 1024;
 const EVENTS_MAX = 32;
+/** More than are forgotten at once. */
+const SPARE_MAX = 1024;
 /** A lock keeps its place for so many events of all: a Map is slow to find what it often moves. */
 const PLACE_EVENTS = 4096;
 /** An event beside the text of its owner, a lock beside its name. */
@@ -43,9 +45,12 @@ export function ownerOf(record: RedisRecord | undefined): ByteString | undefined
     : undefined;
 }
 
+/** Written over when it is forgotten. */
+type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };
+
 /** Events of one lock, oldest first, and what they take with its name. */
 interface Remembered {
-  readonly events: LockEvent[];
+  readonly events: KeptEvent[];
   bytes: number;
   /** Number of the last of them. */
   at: number;
@@ -66,6 +71,9 @@ interface Flush {
 export class LockHistory {
   /** By database and key, those that changed hands last at the end. */
   readonly #locks = new Map<string, Remembered>();
+  /** Forgotten, and used for other locks. What is remembered lives long enough to grow old: as
+   * garbage it would have the whole heap collected every few seconds. */
+  readonly #spare: Remembered[] = [];
   /** By database. A lock gets its own event of it when it is asked for or changes again: a flush
    * costs the same however many there are. */
   readonly #flushes = new Map<number, Flush>();
@@ -134,10 +142,13 @@ export class LockHistory {
     const at = ++this.#count;
     const lock = this.#locks.get(name);
     if (lock === undefined) {
-      const bytes = LOCK_BYTES + name.length + sizeOf(event);
-      this.#bytes += bytes;
-      // Most have one event for long: a literal of one is far smaller than a list that grew.
-      this.#locks.set(name, { events: [event], bytes, at, placedAt: at });
+      const fresh = this.#spare.pop() ?? { events: [blankEvent()], bytes: 0, at, placedAt: at };
+      overwrite(fresh.events[0]!, event);
+      fresh.bytes = LOCK_BYTES + name.length + sizeOf(event);
+      fresh.at = at;
+      fresh.placedAt = at;
+      this.#bytes += fresh.bytes;
+      this.#locks.set(name, fresh);
     } else {
       const before = lock.bytes;
       addEvent(lock, event);
@@ -154,14 +165,15 @@ export class LockHistory {
 
   /** Some at once: to find the oldest takes long, behind the places that others left empty. */
   #forget(): void {
-    for (const [name, { bytes }] of this.#locks) {
+    for (const [name, lock] of this.#locks) {
       if (this.#bytes <= BYTES_KEPT) return;
       this.#locks.delete(name);
-      this.#bytes -= bytes;
+      this.#bytes -= lock.bytes;
+      if (lock.events.length === 1 && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
     }
   }
 
-  /** Newest first. */
+  /** Newest first; good until the next change of any lock. */
   of(db: number, key: ByteString): readonly LockEvent[] {
     const name = lockName(db, key);
     return [...(this.#locks.get(name)?.events ?? []), ...this.#flushOf(db, name)].reverse();
@@ -179,13 +191,30 @@ const NONE: readonly LockEvent[] = [];
 
 const sizeOf = ({ owner }: LockEvent): number => EVENT_BYTES + owner.length;
 
+const blankEvent = (): KeptEvent => ({
+  name: 'flush',
+  token: 0,
+  owner: '',
+  wallMs: 0,
+  client: null,
+});
+
+function overwrite(kept: KeptEvent, event: LockEvent): KeptEvent {
+  kept.name = event.name;
+  kept.token = event.token;
+  kept.owner = event.owner;
+  kept.wallMs = event.wallMs;
+  kept.client = event.client;
+  return kept;
+}
+
 function addEvent(lock: Remembered, event: LockEvent): void {
   const { events } = lock;
   // One that is extended all the time shows the last time.
   const isRepeated = event.name === 'extend' && events.at(-1)?.name === 'extend';
   const left = isRepeated ? events.pop() : events.length === EVENTS_MAX && events.shift();
   if (left) lock.bytes -= sizeOf(left);
-  events.push(event);
+  events.push(overwrite(left || blankEvent(), event));
   lock.bytes += sizeOf(event);
 }
 
