@@ -17,6 +17,7 @@ import type { Protocol } from './reply-writer.ts';
 import type { LoggedSlot, Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import type { TrackingMode } from './tracking.ts';
+import { catchUp } from './watch-registry.ts';
 import type { WatchedKey } from './watched-key.ts';
 import type { Wire } from './wire.ts';
 
@@ -115,24 +116,15 @@ export abstract class ConnectionState {
     return this.postponed;
   }
 
-  /**
-   * That an absent key was set and deleted again leaves no trace for EXEC to find in the store:
-   * only events tell, and this member may lag behind the one that has answered both.
-   */
   #catchUp(transaction: OpenTransaction): void {
-    if (transaction.caughtUp || transaction.failed || this.dirty || this.pending > 0) return;
-    if (!this.watched.some(({ revision, token }) => revision === 0 && token === undefined)) return;
+    if (transaction.posted || transaction.failed || this.dirty || this.pending > 0) return;
+    const absent = this.watched.filter((one) => one.revision === 0 && one.token === undefined);
+    if (absent.length === 0) return;
     this.postponed = true;
-    this.door.replica.barrier({
-      reached: () => {
-        transaction.caughtUp = true;
-        this.resume();
-      },
-      // In doubt it has changed.
-      failed: () => {
-        this.dirty = true;
-        this.resume();
-      },
+    catchUp(this.door.replica, this, absent, (posted) => {
+      if (posted === undefined) this.dirty = true;
+      else transaction.posted = posted;
+      this.resume();
     });
   }
 

@@ -26,8 +26,9 @@ export interface OpenTransaction {
   sizeBytes: number;
   /** A command was refused when queued: EXEC answers EXECABORT. */
   failed: boolean;
-  /** This member has applied all that was committed when EXEC came. */
-  caughtUp?: true;
+  /** This member has applied all that was committed when EXEC came; with the sentries that
+   * watch from there on. */
+  posted?: readonly number[];
 }
 
 /** A connection as its door commands see it. */

@@ -16,6 +16,7 @@ import {
   type Procedure,
   type Transaction,
 } from '@lockstep/state-machine';
+import { postSentries, sentries } from './absent-watch.ts';
 import { permissionLost } from './acl/access.ts';
 import { userKeyspace } from './acl/user-table.ts';
 import { popWaiterKinds } from './blocking.ts';
@@ -58,6 +59,8 @@ export interface QueuedCommand {
 export interface TransactionArguments {
   readonly client: ClientIdentity | undefined;
   readonly watched: readonly WatchedKey[];
+  /** Waiters that stand at the absent ones among them, while these stay unchanged. */
+  readonly posted?: readonly number[] | undefined;
   readonly commands: readonly QueuedCommand[];
 }
 
@@ -79,9 +82,10 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
+  // The next is that of `postSentries`.
 } as const;
 const VERSION = 1;
-/** Of a transaction: it depends on locks as well. */
+/** Of a transaction: it depends on locks or sentries as well. */
 const UNDER_LOCKS = 2;
 const NO_CLIENT = 0;
 const HAS_CLIENT = 1;
@@ -151,10 +155,13 @@ export function encodeTransaction(
 ): Uint8Array {
   const locks = args.watched.filter(({ token }) => token !== undefined);
   const keys = args.watched.filter(({ token }) => token === undefined);
-  const version = locks.length === 0 ? VERSION : UNDER_LOCKS;
+  const { posted = [] } = args;
+  const version = locks.length + posted.length === 0 ? VERSION : UNDER_LOCKS;
   writeCommandHead(writer, ProcedureNumber.transaction, version, principal);
   if (version === UNDER_LOCKS) writer.varint(locks.length);
   for (const { db, key, token } of locks) writer.u8(db).byteString(key).varint(token!);
+  if (version === UNDER_LOCKS) writer.varint(posted.length);
+  for (const sentry of posted) writer.varint(sentry);
   writeClient(writer, args.client);
   writer.varint(keys.length);
   for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
@@ -249,9 +256,9 @@ const transaction: Procedure<TransactionArguments, Reply> = {
   },
 };
 
-/** The same behind LOCK WATCH: void as well unless each lock is held under its token. */
+/** The same, void as well unless each lock is held under its token and each sentry stands. */
 const transactionUnderLocks: Procedure<
-  readonly [locks: readonly HeldLock[], args: TransactionArguments],
+  readonly [locks: readonly HeldLock[], posted: readonly number[], args: TransactionArguments],
   Reply
 > = {
   id: ProcedureNumber.transaction,
@@ -264,9 +271,13 @@ const transactionUnderLocks: Procedure<
     for (let left = reader.varint(); left > 0; left--) {
       locks.push({ db: reader.u8(), key: reader.byteString(), token: reader.varint() });
     }
-    return [locks, transaction.decode(reader)];
+    const posted: number[] = [];
+    for (let left = reader.varint(); left > 0; left--) posted.push(reader.varint());
+    return [locks, posted, transaction.decode(reader)];
   },
-  run(tx, [locks, args]) {
+  run(tx, [locks, posted, args]) {
+    const stood = posted.map((sentry) => tx.removeWaiter(sentry));
+    if (stood.includes(false)) return NULL_ARRAY;
     const isHeld = ({ db, key, token }: HeldLock) =>
       tx.get(keyspaceOf(db), key)?.token === token && !isClosed(tx, keyspaceOf(db), key);
     return locks.every(isHeld) ? transaction.run(tx, args) : NULL_ARRAY;
@@ -299,13 +310,14 @@ export const redisExtension: Extension = {
     functionKeyspace,
     userKeyspace,
   ],
-  procedures: [command, read, transaction, transactionUnderLocks, endConnection],
+  procedures: [command, read, transaction, transactionUnderLocks, endConnection, postSentries],
   waiters: [
     ...popWaiterKinds(blockingPops, (tx, db) => {
       const { time, wall, principal } = tx;
       return new CommandExecution({ reader: tx, tx, time, wall, principal, db, nested: true });
     }),
     streamReaders,
+    sentries,
   ],
   options: [
     notifyKeyspaceEvents,

@@ -5,7 +5,7 @@ import { isProtocolError, type Request, RequestParser } from './codec.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 import { ConnectionState } from './connection-state.ts';
 import type { RedisDoorCore } from './door.ts';
-import type { DoorSession, HeldCommand } from './door-session.ts';
+import type { DoorSession, OpenTransaction } from './door-session.ts';
 import { LOGIN_LATER, OVER_BUDGET, replyOf, tooLarge, WRONG_PASSWORD } from './errors.ts';
 import { CommandExecution, performRead } from './execution.ts';
 import {
@@ -248,23 +248,22 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     this.door.watches.clear(this);
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
     else if (dirty) this.#answer(spec, NULL_ARRAY, size);
-    else if (hasData) this.#submitTransaction(spec, held, watched, transaction.sizeBytes);
+    else if (hasData) this.#submitTransaction(spec, transaction, watched);
     else this.#answer(spec, mergeReplies(this, held, [], this.db), size);
     return true;
   }
 
   #submitTransaction(
     spec: CommandSpec,
-    held: readonly HeldCommand[],
+    { held, posted, sizeBytes: size }: OpenTransaction,
     watched: readonly WatchedKey[],
-    size: number,
   ): void {
     const commands = loggedCommands(this, held);
     const client = held.some((one) => one.spec.identified === true) ? this.identity : undefined;
     const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, held);
     // What EXEC does to the connection itself must be done before anything behind it starts.
     if (commands.length < held.length) this.#blocking = slot;
-    const args = { client, watched, commands };
+    const args = { client, watched, posted, commands };
     this.#enter(slot, encodeTransaction(this.#core.encoder, this.principal, args));
   }
 

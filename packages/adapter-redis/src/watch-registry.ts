@@ -1,4 +1,7 @@
 import type { ByteString } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { encodeReleaseWaiter } from '@lockstep/state-machine';
+import { encodeSentries, SENTRY_LEVEL } from './absent-watch.ts';
 import type { WatchingSession, WatchRegistry } from './door-session.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -53,4 +56,30 @@ export class WatchTable implements WatchRegistry {
 
 function nameOf(db: number, key: ByteString): string {
   return `${db}/${key}`;
+}
+
+/**
+ * Before an EXEC that watches absent keys: waits for the events that this member may lag behind
+ * with. `done` gets the sentries, or nothing when a key has changed or may have.
+ */
+export function catchUp(
+  replica: Replica,
+  session: { readonly dirty: boolean; readonly closed: boolean },
+  absent: readonly WatchedKey[],
+  done: (posted?: readonly number[]) => void,
+): void {
+  const failed = () => done();
+  if (replica.state.featureLevel < SENTRY_LEVEL) {
+    replica.barrier({ reached: () => done([]), failed });
+    return;
+  }
+  const sequence = replica.submit(encodeSentries(absent), {
+    applied(outcome) {
+      const posted = outcome.kind === 'void' ? [] : (outcome.result as readonly number[]);
+      if (posted.length === 0) return done();
+      if (session.dirty || session.closed) replica.submit(encodeReleaseWaiter(sequence));
+      return done(posted);
+    },
+    failed,
+  });
 }

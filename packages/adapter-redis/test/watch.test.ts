@@ -1,9 +1,9 @@
-import { BinaryWriter } from '@lockstep/model';
+import { BinaryWriter, decodeCommand } from '@lockstep/model';
 import { expect, it } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
 import { keyspaceOf } from '../src/keyspaces.ts';
-import { encodeWords } from '../src/procedures.ts';
-import { openDoor } from './open-door.ts';
+import { encodeWords, redisExtension } from '../src/procedures.ts';
+import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
 it('watches no more than fits into the entry of EXEC, which then does nothing', async () => {
@@ -35,10 +35,12 @@ it('holds nothing under the token of a closed lock, which is nobody’s', async 
 });
 
 it.each([
-  ['watched', '*-1\r\n'],
-  ['other', '*1\r\n:1\r\n'],
-])('catches up before EXEC: the absent key %s was set and deleted', async (key, reply) => {
-  const door = await openDoor();
+  [1, 'watched', '*-1\r\n'],
+  [1, 'other', '*1\r\n:1\r\n'],
+  [2, 'watched', '*-1\r\n'],
+  [2, 'other', '*1\r\n:1\r\n'],
+])('catches up before EXEC at level %i: %s was set and deleted', async (level, key, reply) => {
+  const door = await openDoor({}, undefined, level);
   const client = await RawClient.open(door.port);
   await client.call('WATCH', 'watched');
   await client.call('MULTI');
@@ -51,6 +53,42 @@ it.each([
   expect(await client.next()).toBe('+QUEUED\r\n');
   door.replica.setContact(true);
   expect(await client.next()).toBe(reply);
+  client.close();
+  await door.close();
+});
+
+/** Commands of another member's client that get into the log just ahead of a procedure. */
+function overtake({ replica }: OpenDoor, procedure: string, db: number, commands: string): void {
+  const { id } = redisExtension.procedures!.find(({ name }) => name === procedure)!;
+  const submit = replica.submit.bind(replica);
+  const origin = { principal: MEMBER, db, client: undefined };
+  replica.submit = (command, waiter) => {
+    for (const line of decodeCommand(command).procedure === id ? commands.split(', ') : []) {
+      submit(encodeWords(new BinaryWriter(64), origin, line.split(' ')));
+    }
+    return submit(command, waiter);
+  };
+}
+
+// An EXEC that counts to 2 stands behind the other's INCR, and so behind what came before that.
+it.each([
+  ['redis.transaction', 0, 'SET a 1, INCR n, DEL a', '*-1\r\n'],
+  ['redis.transaction', 1, 'RPUSH b 1, FLUSHDB', '*-1\r\n'],
+  ['redis.transaction', 0, "EVAL redis.call('set','a',1);redis.call('del','a') 0", '*-1\r\n'],
+  ['redis.transaction', 0, 'SET b 1, INCR n, DEL b, DEL a', '*1\r\n:2\r\n'],
+  ['redis.transaction', 0, 'SET present 2', '*-1\r\n'],
+  ['redis.watch', 0, 'SET a 1, DEL a', '*-1\r\n'],
+  ['redis.watch', 0, 'SET a 1', '*-1\r\n'],
+])('EXEC whose %s is overtaken in database %i by %s', async (procedure, db, commands, reply) => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  const lines = 'SET present 1, SELECT 1, WATCH b, SELECT 0, WATCH a present, MULTI, INCR n';
+  for (const line of lines.split(', ')) await client.call(...line.split(' '));
+  overtake(door, procedure, db, commands);
+  expect(await client.call('EXEC')).toBe(reply);
+  await client.call('DEL', 'n');
+  expect(door.replica.state.waiterCount(keyspaceOf(0), 'a')).toBe(0);
+  expect(door.replica.state.waiterCount(keyspaceOf(1), 'b')).toBe(0);
   client.close();
   await door.close();
 });

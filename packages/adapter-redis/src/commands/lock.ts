@@ -10,6 +10,7 @@ import {
   lockQueue,
   releaseLock,
 } from '@lockstep/state-machine';
+import { isNoSentry } from '../absent-watch.ts';
 import { getText, writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
@@ -86,7 +87,8 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
       return { kind: 'queued', waiter: outcome.waiter.id };
     case 'granted': {
       execution.notify('$', 'set', key);
-      const queued = tx.waiterCount(keyspace, key);
+      // Sentries leave at the end of this transaction.
+      const queued = options.withInfo ? tx.waiters(keyspace, key).filter(isNoSentry).length : 0;
       return grantReply(owner, options, outcome.token, queued, outcome.holds);
     }
   }
