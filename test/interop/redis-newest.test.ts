@@ -25,7 +25,7 @@ const NEWER = new URL('./redis/newer-commands/', import.meta.url);
 
 /** Replies that differ for a reason; with a program, only from its replies. */
 const DIFFERENT: readonly (readonly [pattern: RegExp, why: string, server?: string])[] = [
-  [/^HELLO( 2| 3)?$/, 'version and connection id'],
+  [/^(t> )?HELLO( 2| 3)?$/, 'version and connection id'],
   [/^WAIT(AOF 0)? 0 0$/, 'a majority has it already, and has synced it'],
   [/^SET .* IF(EQ|NE) \w [NX]X$/, 'refused in either order, as by Valkey', 'redis-server'],
   [/^SET .* IFEQ \w IFEQ \w$/, 'the last one counts, as in Redis', 'valkey-server'],

@@ -122,6 +122,15 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     expect(await counts(ours[0]!)).toEqual(await counts(reference));
   });
 
+  it('for HELLO inside MULTI', async () => {
+    const input = 'MULTI, GET no, HELLO 3, GET no, HELLO 2, GET no, HELLO 3, EXEC, GET no, QUIT, ';
+    const replies = async (target: RedisTarget) => {
+      const text = await converse(target, input.replaceAll(', ', '\r\n'));
+      return text.replace(/version\r\n.*\r\n.*|id\r\n.*/g, '');
+    };
+    expect(await replies(ours[0]!)).toBe(await replies(reference));
+  });
+
   it('for requests that break the protocol', async () => {
     for (const input of BROKEN) {
       const [expected, actual] = await Promise.all([

@@ -91,6 +91,8 @@ export interface ClientIdentity {
   readonly address: ByteString;
   /** As its library calls itself (CLIENT SETINFO); since feature level 2. */
   readonly library?: ByteString;
+  /** What this command reads is remembered (CLIENT TRACKING); since feature level 2. */
+  readonly tracked?: true;
 }
 
 /** Where one command runs: the state it sees, the time that counts, how it calls others. */
@@ -113,6 +115,8 @@ export interface Execution {
   resolve(argv: readonly ByteString[]): CommandSpec | ErrorReply;
   /** Why its user may not run a command here; undefined when he may. */
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined;
+  /** Whether its user may read any key with that command. */
+  mayReadAll(argv: readonly ByteString[]): boolean;
   /** Runs a command inside another one (EVAL, GUARD); errors are replies. */
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply;
   get(key: ByteString): RedisRecord | undefined;

@@ -1,3 +1,5 @@
+import { TRACKED_LEVEL, TrackedExecution } from './tracked-execution.ts';
+import type { ExecutionOptions } from './execution.ts';
 import { ANONYMOUS, type ByteString, type Principal, type Timer } from '@lockstep/model';
 import type { Refusal } from './acl/access.ts';
 import type { DeniedContext } from './acl/denied-log.ts';
@@ -66,6 +68,8 @@ export abstract class ConnectionState {
     shard: new Set(),
   };
   #renewal: Timer | undefined;
+  /** The log tells what its scripts and transactions read. */
+  #isToldReads = false;
 
   constructor(door: Door, wire: Wire, id: number) {
     this.door = door;
@@ -260,6 +264,7 @@ export abstract class ConnectionState {
 
   setTracking(mode: TrackingMode | undefined): void {
     this.tracking = mode;
+    this.#isToldReads = this.door.replica.state.featureLevel >= TRACKED_LEVEL;
     this.caching = undefined;
     this.door.tracking.changedMode(this);
   }
@@ -272,16 +277,28 @@ export abstract class ConnectionState {
   /** Whether what the next command reads is to be remembered; CLIENT CACHING counts once. */
   protected takeCaching(): boolean {
     const { tracking, caching } = this;
-    if (tracking === undefined) return false;
+    if (tracking === undefined || this.transaction !== undefined) return false;
     this.caching = undefined;
     if (tracking.prefixes !== undefined) return false;
     return tracking.remembers === 'optin' ? caching === true : caching !== false;
   }
 
+  /** Who sent a command whose reads are to be remembered. */
+  protected get trackedIdentity(): ClientIdentity {
+    return this.#isToldReads ? { ...this.identity, tracked: true } : this.identity;
+  }
+
+  protected trackedExecution(options: ExecutionOptions): TrackedExecution {
+    return new TrackedExecution(options, (keys) => {
+      if (!this.closed) this.door.tracking.remember(this, keys);
+    });
+  }
+
   /** A command was evaluated: from now on this connection hears when what it read changes. */
-  protected remember(spec: CommandSpec, argv: readonly ByteString[]): void {
-    // What a script reads it has declared.
-    if (this.closed || (!hasFlag(spec, 'readonly') && spec.keysOf === undefined)) return;
+  #remember(spec: CommandSpec, argv: readonly ByteString[]): void {
+    // Where the log does not tell, a script is taken to read what it has declared.
+    const reads = hasFlag(spec, 'noscript') ? spec.keysOf !== undefined : hasFlag(spec, 'readonly');
+    if (this.closed || !reads) return;
     const level = this.door.replica.state.featureLevel;
     this.door.tracking.remember(
       this,
@@ -290,8 +307,9 @@ export abstract class ConnectionState {
   }
 
   protected rememberLogged({ spec, argv, held }: LoggedSlot): void {
-    if (argv !== undefined) this.remember(spec, argv);
-    for (const one of held ?? []) this.remember(one.spec, one.argv);
+    if (this.#isToldReads && (spec.identified === true || held !== undefined)) return;
+    if (argv !== undefined) this.#remember(spec, argv);
+    for (const one of held ?? []) this.#remember(one.spec, one.argv);
   }
 
   // ---- the lease of SESSION locks ---------------------------------------------------------

@@ -239,6 +239,14 @@ export class RedisDoorCore implements EventSink {
       case 'notification':
         this.#notify(event);
         return;
+      case 'read': {
+        const session = own ? this.#sessions.get(event.connection) : undefined;
+        if (session !== undefined) this.#tracking.remember(session, event.keys);
+        return;
+      }
+      case 'flushed':
+        this.#tracking.changedAll();
+        return;
       case 'script-log':
         if (own) this.#options.log(event.level, event.text);
         return;

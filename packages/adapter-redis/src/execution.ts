@@ -99,6 +99,11 @@ export class CommandExecution implements Execution {
     return access?.refuses(spec, argv, (words) => this.resolve(words));
   }
 
+  mayReadAll(argv: readonly ByteString[]): boolean {
+    const access = usersOf(this.reader).accessOf(this.#principal);
+    return access?.allowsReadingAll(argv, (words) => this.resolve(words)) ?? true;
+  }
+
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     if (spec.run === undefined) throw new CommandError('ERR command has no place in a transaction');
     if (this.tx?.outOfSpace === true && spec.flags.includes('denyoom')) return error(OUT_OF_MEMORY);

@@ -2,7 +2,7 @@ import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
 import { permissionLost } from './acl/access.ts';
 import { forbids, refuse } from './admission.ts';
 import type { Request } from './codec.ts';
-import type { CommandSpec } from './command.ts';
+import type { ClientIdentity, CommandSpec } from './command.ts';
 import type { DoorSession, HeldCommand, OpenTransaction } from './door-session.ts';
 import { CommandError, tooLarge } from './errors.ts';
 import { DATABASES } from './keyspace-numbers.ts';
@@ -90,7 +90,8 @@ export function loggedCommands(
 
 /** A command as the log gets it: the request's own bytes, unless the door has to change words. */
 export function encodeCommand(
-  { principal, db, identity, lockInterest }: DoorSession,
+  { principal, db, lockInterest }: DoorSession,
+  identity: ClientIdentity,
   encoder: BinaryWriter,
   readOnly: boolean,
   spec: CommandSpec,
@@ -113,11 +114,16 @@ export function mergeReplies(
 ): Reply {
   const databases = databasesOf(held, first);
   let at = 0;
-  return held.map(({ spec, argv }, i) => {
+  const replyTo = ({ spec, argv }: HeldCommand, i: number): Reply => {
     if (spec.door !== undefined) return runHeld(session, spec, argv);
     const reply = results[at++]!;
     if (spec.completed === undefined || isError(reply)) return reply;
     return spec.completed(session, argv, reply, databases[i]!);
+  };
+  if (!held.some(({ spec }) => spec.name === 'hello')) return held.map(replyTo);
+  return held.map((one, i): Reply => {
+    const items = [replyTo(one, i)];
+    return { kind: 'many', items, protocol: session.protocol };
   });
 }
 

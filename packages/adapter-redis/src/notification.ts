@@ -12,6 +12,8 @@ export type RedisDoorEvent =
   | ScriptLogEvent
   | DeniedEvent
   | ForcedEvent
+  | ReadEvent
+  | FlushedEvent
   | RefusedOwnerEvent;
 
 /** redis.log of a script; written by the member whose client ran it. */
@@ -31,6 +33,18 @@ export interface DeniedEvent {
 /** LOCK FORCE removes a lock in this transaction: LOCK HISTORY tells it from a release. */
 export interface ForcedEvent {
   readonly kind: 'forced';
+}
+
+/** A script or EXEC of a connection with CLIENT TRACKING has read keys. */
+export interface ReadEvent {
+  readonly kind: 'read';
+  readonly connection: number;
+  readonly keys: readonly ByteString[];
+}
+
+/** FLUSHALL: those who track are told even when there was nothing. */
+export interface FlushedEvent {
+  readonly kind: 'flushed';
 }
 
 /** An owner asked again for a lock that it holds, and was refused. */

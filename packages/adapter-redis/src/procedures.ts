@@ -1,3 +1,4 @@
+import { loggedExecution } from './tracked-execution.ts';
 import { DEFAULT_BUDGET } from '@lockstep/lua';
 import {
   BinaryReader,
@@ -90,6 +91,8 @@ const UNDER_LOCKS = 2;
 const NO_CLIENT = 0;
 const HAS_CLIENT = 1;
 const HAS_LIBRARY = 2;
+/** Stands before either. */
+const IS_TRACKED = 3;
 
 function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): void {
   if (client === undefined) {
@@ -97,6 +100,7 @@ function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): 
     return;
   }
   const { id, address, library } = client;
+  if (client.tracked === true) writer.u8(IS_TRACKED);
   writer
     .u8(library === undefined ? HAS_CLIENT : HAS_LIBRARY)
     .f64(id)
@@ -107,6 +111,11 @@ function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): 
 function readClient(reader: BinaryReader): ClientIdentity | undefined {
   const kind = reader.u8();
   if (kind === NO_CLIENT) return undefined;
+  if (kind === IS_TRACKED) return { ...readIdentity(reader, reader.u8()), tracked: true };
+  return readIdentity(reader, kind);
+}
+
+function readIdentity(reader: BinaryReader, kind: number): ClientIdentity {
   const client = { id: reader.f64(), address: reader.byteString() };
   return kind === HAS_LIBRARY ? { ...client, library: reader.byteString() } : client;
 }
@@ -189,7 +198,7 @@ export function commandWords(command: Uint8Array): readonly ByteString[] {
 function runOne(tx: Transaction, { db, client, argv }: CommandArguments): Reply {
   const { time, wall, principal } = tx;
   const options = { reader: tx, tx, time, wall, principal, db, client };
-  return runCommand(new CommandExecution(options), argv);
+  return runCommand(loggedExecution(options), argv);
 }
 
 const command: Procedure<CommandArguments, Reply> = {
@@ -249,7 +258,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
     const replies = commands.map(({ db, argv }) =>
-      runCommand(new CommandExecution({ ...options, db }), argv, permissionLost),
+      runCommand(loggedExecution({ ...options, db }), argv, permissionLost),
     );
     freeDropped(tx);
     return replies;

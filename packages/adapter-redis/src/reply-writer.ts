@@ -75,7 +75,7 @@ export class ReplyWriter {
         this.#bulk('$', reply.text);
         break;
       case 'many':
-        for (const item of reply.items) this.write(item, 2);
+        for (const item of reply.items) this.write(item, reply.protocol ?? 2);
         break;
       case 'queued':
         throw unanswered();
@@ -118,7 +118,7 @@ export class ReplyWriter {
         this.#bulk('=', `${reply.format}:${reply.text}`);
         break;
       case 'many':
-        for (const item of reply.items) this.write(item, 3);
+        for (const item of reply.items) this.write(item, reply.protocol ?? 3);
         break;
       case 'queued':
         throw unanswered();

@@ -97,6 +97,8 @@ export interface PushReply {
 export interface ManyReplies {
   readonly kind: 'many';
   readonly items: readonly Reply[];
+  /** The version at their place in an EXEC with HELLO; left out: that of the connection. */
+  readonly protocol?: 2 | 3;
 }
 
 /** Never written: the command queued this waiter, and a WaiterEvent brings its reply. */

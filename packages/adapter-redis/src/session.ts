@@ -219,7 +219,8 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
     const slot = new LoggedSlot(this, base, this.db, argv);
-    this.#enter(slot, encodeCommand(this, this.#core.encoder, readOnly, spec, request));
+    const sender = base.tracked ? this.trackedIdentity : this.identity;
+    this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
     return slot;
   }
 
@@ -259,10 +260,11 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     watched: readonly WatchedKey[],
   ): void {
     const commands = loggedCommands(this, held);
-    const client = held.some((one) => one.spec.identified === true) ? this.identity : undefined;
+    const sender = held.some((one) => one.spec.identified === true) ? this.identity : undefined;
     const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, held);
     // What EXEC does to the connection itself must be done before anything behind it starts.
     if (commands.length < held.length) this.#blocking = slot;
+    const client = slot.tracked ? this.trackedIdentity : sender;
     const args = { client, watched, posted, commands };
     this.#enter(slot, encodeTransaction(this.#core.encoder, this.principal, args));
   }
@@ -329,7 +331,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const { spec, argv, db } = slot;
     this.#reading--;
     this.letIn();
-    const execution = new CommandExecution({
+    const options = {
       reader: this.door.replica.state,
       time: times.clusterMs,
       wall: times.wallMs,
@@ -337,9 +339,9 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       principal: this.principal,
       client: this.identity,
       seed: this.#core.nextSeed(),
-    });
+    };
+    const execution = slot.tracked ? this.trackedExecution(options) : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
-    if (slot.tracked) this.remember(spec, argv);
     if (spec.watches) this.#watching--;
     this.#replies.complete(slot, completedReply(this, slot, reply));
   }

@@ -37,6 +37,13 @@ export class Access {
     return furthest;
   }
 
+  /** Whether one selector allows both the command and to read every key. */
+  allowsReadingAll(argv: readonly ByteString[], resolve: Resolve): boolean {
+    const spec = resolve(argv);
+    if ('kind' in spec) return false;
+    return this.#selectors.some((one) => one.readsAll && !one.refuses(spec, argv, resolve));
+  }
+
   /** Whether somebody who listens to that may go on. */
   allowsChannel(channel: ByteString, isPattern: boolean): boolean {
     return this.#selectors.some((selector) => selector.allowsChannel(channel, isPattern));
@@ -62,6 +69,10 @@ class SelectorAccess {
   constructor(selector: Selector) {
     this.#selector = selector;
     this.#allKeys = hasAllKeys(selector);
+  }
+
+  get readsAll(): boolean {
+    return this.#selector.keys.some(({ pattern, read }) => pattern === '*' && read);
   }
 
   refuses(

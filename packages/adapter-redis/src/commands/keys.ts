@@ -1,3 +1,4 @@
+import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { deleteKey, dropFormer, putRecord, writing } from '../access.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../collections.ts';
@@ -13,6 +14,9 @@ import { encoding } from './encoding.ts';
 
 /** Keys one call may look at before it gives way: its budget counts elements touched. */
 const KEYS_PAGE = 1000;
+
+/** Members of the first release tell less of COPY, MOVE and FLUSHALL. */
+const EVENTS_LEVEL = 2;
 
 function countDeleted(execution: Execution, argv: readonly ByteString[]): Reply {
   let count = 0;
@@ -98,7 +102,8 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
   if (record === undefined) return 0;
   if (!replace && execution.reader.get(keyspaceOf(db), target) !== undefined) return 0;
   place(execution, db, target, record, duplicate(execution, record.value, db));
-  execution.notify('g', 'copy_to', target);
+  const tx = writing(execution);
+  notifyKeyspace(tx, tx.featureLevel >= EVENTS_LEVEL ? db : execution.db, 'g', 'copy_to', target);
   return 1;
 }
 
@@ -111,9 +116,11 @@ function moveToDatabase(execution: Execution, argv: readonly ByteString[]): Repl
   const record = execution.get(key);
   if (record === undefined || execution.reader.get(keyspaceOf(db), key) !== undefined) return 0;
   place(execution, db, key, record, duplicate(execution, record.value, db));
-  dropElements(writing(execution), execution.db, record.value);
-  writing(execution).delete(keyspaceOf(execution.db), key);
+  const tx = writing(execution);
+  dropElements(tx, execution.db, record.value);
+  tx.delete(keyspaceOf(execution.db), key);
   execution.notify('g', 'move_from', key);
+  if (tx.featureLevel >= EVENTS_LEVEL) notifyKeyspace(tx, db, 'g', 'move_to', key);
   return 1;
 }
 
@@ -198,6 +205,8 @@ function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
   for (const db of databasesFrom(execution.db)) {
     if (execution.reader.size(keyspaceOf(db)) > 0) clear(execution, db);
   }
+  const tx = writing(execution);
+  if (tx.featureLevel >= EVENTS_LEVEL) tx.emit(DOOR, { kind: 'flushed' } satisfies FlushedEvent);
   return OK;
 }
 

@@ -1,6 +1,5 @@
 import type { ByteString } from '@lockstep/model';
 import { dropFormer, writing } from '../access.ts';
-import { noPermission } from '../acl/access.ts';
 import { collectionCommand, GROW, READ } from '../collection-command.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
@@ -61,7 +60,7 @@ function itemsAt(execution: Execution, key: ByteString): ByteString[] {
 
 /**
  * What a pattern leads to: `#` to the item itself, `weight:*` to the string at that key, and
- * `object:*->field` to a field of the hash there. Its user must be allowed to read that key.
+ * `object:*->field` to a field of the hash there.
  */
 function lookUp(
   execution: Execution,
@@ -75,12 +74,8 @@ function lookUp(
   const isField = arrow > 0 && arrow + 2 < pattern.length;
   const end = isField ? arrow : pattern.length;
   const key = pattern.slice(0, star) + item + pattern.slice(star + 1, end);
-  const words = isField ? ['hget', key, pattern.slice(arrow + 2)] : ['get', key];
-  const spec = execution.resolve(words);
-  const refusal = 'kind' in spec ? undefined : execution.refuses(spec, words);
-  if (refusal !== undefined) throw new CommandError(noPermission(refusal));
   execution.spend(1);
-  return textAt(execution, key, isField ? words[2] : undefined);
+  return textAt(execution, key, isField ? pattern.slice(arrow + 2) : undefined);
 }
 
 function textAt(
@@ -137,6 +132,11 @@ function inOrder(execution: Execution, items: readonly ByteString[], options: Op
 function sort(execution: Execution, argv: readonly ByteString[]): Reply {
   const options = parseOptions(argv);
   const { by, offset, count, target, shown } = options;
+  // Which keys the patterns lead to cannot be told from the words.
+  const option = by?.includes('*') ? 'BY' : shown.length > 0 && 'GET';
+  if (option && !execution.mayReadAll(argv)) {
+    throw new CommandError(`ERR ${option} option of SORT denied due to insufficient ACL permissions.`);
+  }
   const items = itemsAt(execution, argv[1]!);
   // A pattern that is the same for all says: leave them in the order they have.
   const isSorted = by !== undefined && !by.includes('*');
