@@ -5,6 +5,7 @@ import {
   type LockstepError,
   type Random,
   type Scheduler,
+  type Timer,
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
@@ -51,6 +52,7 @@ export interface RedisDoor {
 }
 
 const CLIENTS_MAX = 10_000;
+const PROBE_MS = 1000;
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
 /**
@@ -122,7 +124,7 @@ function openDoor(listener: Listener, core: RedisDoorCore): RedisDoor {
 }
 
 function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | 'home'>): void {
-  const session = core.accept(wireOf(socket, port));
+  const session = core.accept(wireOf(socket, port, core.door.clock));
   if (session === undefined) {
     socket.end('-ERR max number of clients reached\r\n');
     socket.on('error', () => socket.destroy());
@@ -138,7 +140,8 @@ function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | '
 }
 
 /** One literal: objects made by a spread that adds fields each have a shape of their own. */
-function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>): Wire {
+function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clock: Clock): Wire {
+  let probe: Timer | undefined;
   return {
     face,
     home,
@@ -149,10 +152,31 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>): Wi
     },
     end: () => endSocket(socket),
     destroy: () => socket.destroy(),
-    pause: () => socket.pause(),
-    resume: () => socket.resume(),
+    pause() {
+      socket.pause();
+      probe = probeWhileUnread(socket, clock);
+    },
+    resume() {
+      probe?.cancel();
+      socket.resume();
+    },
     unsentBytes: () => socket.writableLength,
   };
+}
+
+/** A socket that is not read does not tell of its end; writing nothing to it does. */
+function probeWhileUnread(socket: Socket, clock: Clock): Timer {
+  const probe = () => {
+    if (socket.writable && socket.writableLength === 0) socket.write('');
+    timer = clock.setTimer(PROBE_MS, probe);
+  };
+  let timer = clock.setTimer(PROBE_MS, probe);
+  const cancel = () => {
+    timer.cancel();
+    socket.off('close', cancel);
+  };
+  socket.on('close', cancel);
+  return { cancel };
 }
 
 function endpoint(address: string | undefined, port: number | undefined): string {

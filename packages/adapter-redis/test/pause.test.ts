@@ -1,3 +1,6 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
@@ -10,5 +13,35 @@ it('holds reads too in a pause of everything', async () => {
   door.clock.advance(5000);
   expect(await client.next()).toContain('uptime_in_seconds:5\r\n');
   client.close();
+  await door.close();
+});
+
+function nextAccepted(): Promise<Socket> {
+  return new Promise((resolve) => {
+    subscribe('net.server.socket', function accepted(message) {
+      unsubscribe('net.server.socket', accepted);
+      resolve((message as { socket: Socket }).socket);
+    });
+  });
+}
+
+it('sees the end of a blocked client that it has stopped reading', async () => {
+  const door = await openDoor();
+  const other = await RawClient.open(door.port);
+  await other.call('PING');
+  const accepted = nextAccepted();
+  const client = connect(door.port, '127.0.0.1').on('error', () => {});
+  const served = await accepted;
+  client.write(`BLPOP list 0\r\n${'PING\r\n'.repeat(400_000)}`);
+  await once(served, 'pause');
+  while (served.readableLength < served.readableHighWaterMark) await other.call('PING');
+  door.clock.advance(1000);
+  expect(await other.call('INFO', 'clients')).toContain('blocked_clients:1');
+  client.resetAndDestroy();
+  while ((await other.call('INFO', 'clients')).includes('blocked_clients:1')) {
+    door.clock.advance(1000);
+  }
+  expect(served.destroyed).toBe(true);
+  other.close();
   await door.close();
 });
