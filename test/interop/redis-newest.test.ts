@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
+import { expectPayloadsToGo } from './redis/payloads.ts';
 import { isAlike, pipeline, transcript } from './redis/transcript.ts';
 import { type RedisTarget, startOurs, startReference } from './redis-targets.ts';
 
@@ -96,6 +97,12 @@ for (const { name, program, lacks } of SERVERS) {
       it.each(known)('for the commands of %s', async (file) => {
         expect(await unexplained(new URL(file, NEWER), protocol)).toEqual([]);
       });
+    });
+
+    it('for what the other has dumped', async () => {
+      await pipeline(newest, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
+      await expectPayloadsToGo(newest, ours[0]!);
+      await expectPayloadsToGo(ours[0]!, newest);
     });
 
     it.runIf(program === 'redis-server')('for digests of every length to 2,100', async () => {

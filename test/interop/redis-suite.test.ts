@@ -19,7 +19,7 @@ const SUITE = join(TOOLS, 'redis-suite');
 const SKIPPED = fileURLToPath(new URL('./redis/suite-skipped.txt', import.meta.url));
 const WITHIN_S = 300;
 
-/** Left out whole: bitops, bitfield, geo, hyperloglog, dump, stream-cgroups (no such commands),
+/** Left out whole: bitops, bitfield, geo, hyperloglog, stream-cgroups (no such commands), dump,
  * cluster, maxmemory, aofrw, shutdown and the like (they need a server of their own). */
 const UNITS = [
   ...['type/string', 'type/incr', 'type/list', 'type/set', 'type/zset', 'type/hash', 'type/stream'],

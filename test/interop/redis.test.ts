@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
+import { expectPayloadsToGo } from './redis/payloads.ts';
 import { randomCommands, randomStreamCommands } from './redis/random-commands.ts';
 import { isAlike, pipeline, transcript } from './redis/transcript.ts';
 import { REDIS_SERVER, type RedisTarget, startOurs, startReference } from './redis-targets.ts';
@@ -120,6 +121,12 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
       return (await send('INFO stats'))[0]!.match(/keyspace_\w+:\d+/g);
     };
     expect(await counts(ours[0]!)).toEqual(await counts(reference));
+  });
+
+  it('for what the other has dumped', async () => {
+    await pipeline(reference, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
+    await expectPayloadsToGo(reference, ours[0]!);
+    await expectPayloadsToGo(ours[0]!, reference);
   });
 
   it('for HELLO inside MULTI', async () => {

@@ -70,7 +70,7 @@ function resolveWords(
   const inner = argv.slice(spec.wraps(argv));
   const wrapped = inner.length > 0 ? resolveWords(inner, level, wrappers + 1) : spec;
   if (isErrorReply(wrapped)) return wrapped;
-  return wrapped.sealed === undefined ? spec : NOT_GUARDED;
+  return wrapped.sealed !== undefined && wrapped.name.startsWith('acl|') ? NOT_GUARDED : spec;
 }
 
 /** Why the connection's user may not run a command now; undefined when he may. */

@@ -7,6 +7,7 @@ import { clientCommands } from './commands/client.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { connectionCommands } from './commands/connection.ts';
 import { diagnosticsCommands } from './commands/diagnostics.ts';
+import { dumpCommands } from './commands/dump.ts';
 import { expireCommands } from './commands/expire.ts';
 import { functionCommands } from './commands/function.ts';
 import { guardCommands } from './commands/guard.ts';
@@ -29,6 +30,7 @@ import { sortedSetRangeCommands } from './commands/sorted-set-range.ts';
 import { streamCommands } from './commands/stream.ts';
 import { streamReadCommands } from './commands/stream-read.ts';
 import { stringCommands } from './commands/string.ts';
+import { swapCommand } from './commands/swap.ts';
 import { transactionCommands } from './commands/transaction.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from './errors.ts';
 import { ofFirstRelease } from './first-release.ts';
@@ -56,6 +58,8 @@ const groups: readonly (readonly CommandSpec[])[] = [
   streamCommands,
   streamReadCommands,
   keyCommands,
+  dumpCommands,
+  [swapCommand],
   expireCommands,
   transactionCommands,
   scriptCommands,

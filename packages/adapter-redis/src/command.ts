@@ -67,7 +67,7 @@ export interface CommandSpec {
   readonly keysOf?: (argv: readonly ByteString[]) => readonly ByteString[] | undefined;
   /** Feature level from which the log may carry it; left out: always. */
   readonly level?: number;
-  /** The words as the log may hold them: passwords become digests at the door. */
+  /** The words as the log may hold them: no passwords, no bad payload of RESTORE. */
   readonly sealed?: (argv: readonly ByteString[]) => ByteString[];
   readonly subcommands?: ReadonlyMap<string, CommandSpec>;
   /** The command inside a wrapper (GUARD): where its name stands. */

@@ -1,5 +1,3 @@
-import { TRACKED_LEVEL, TrackedExecution } from './tracked-execution.ts';
-import type { ExecutionOptions } from './execution.ts';
 import { ANONYMOUS, type ByteString, type Principal, type Timer } from '@lockstep/model';
 import type { Refusal } from './acl/access.ts';
 import type { DeniedContext } from './acl/denied-log.ts';
@@ -10,6 +8,7 @@ import { keysOf } from './command-keys.ts';
 import { commandTable, resolveCommand } from './command-table.ts';
 import { describeClient } from './commands/client.ts';
 import type { Door, DoorSession, OpenTransaction } from './door-session.ts';
+import type { ExecutionOptions } from './execution.ts';
 import type { Face } from './face.ts';
 import { type LockInterest, NO_INTEREST } from './lock-news.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
@@ -18,6 +17,7 @@ import { isError, type PushReply, type Reply, type StatusReply } from './reply.t
 import type { Protocol } from './reply-writer.ts';
 import type { LoggedSlot, Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
+import { TRACKED_LEVEL, TrackedExecution } from './tracked-execution.ts';
 import type { TrackingMode } from './tracking.ts';
 import { catchUp } from './watch-registry.ts';
 import type { WatchedKey } from './watched-key.ts';

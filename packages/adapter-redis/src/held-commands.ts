@@ -98,7 +98,10 @@ export function encodeCommand(
   request: Request,
 ): Uint8Array {
   const origin = { principal, db, client: spec.identified === true ? identity : undefined };
-  if (spec.sealed !== undefined) return encodeWords(encoder, origin, spec.sealed(request.argv()));
+  if (spec.sealed !== undefined) {
+    const words = spec.sealed(request.argv());
+    return encodeWords(encoder, origin, guardedWords(lockInterest, spec, words));
+  }
   if (lockInterest.guard === undefined || readOnly) {
     return encodeRequest(encoder, readOnly, origin, request);
   }

@@ -1,4 +1,3 @@
-import { loggedExecution } from './tracked-execution.ts';
 import { DEFAULT_BUDGET } from '@lockstep/lua';
 import {
   BinaryReader,
@@ -42,6 +41,7 @@ import { lockDelay, loseSessionLocks } from './lock-delay.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
 import { notifyKeyspaceEvents } from './notification.ts';
 import { error, NULL_ARRAY, type Reply } from './reply.ts';
+import { loggedExecution } from './tracked-execution.ts';
 import { fenceKeySuffix } from './virtual-token.ts';
 import type { WatchedKey } from './watched-key.ts';
 

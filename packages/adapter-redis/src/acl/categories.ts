@@ -6,7 +6,7 @@ const NAMED: Readonly<Record<string, string>> = {
   keyspace:
     'del unlink exists touch type rename renamenx copy move keys scan randomkey dbsize flushdb ' +
     'flushall object expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist ' +
-    'delex msetex',
+    'delex msetex dump restore swapdb',
   string:
     'get mget mset msetnx append strlen getrange substr setrange incr decr incrby decrby ' +
     'incrbyfloat set setnx setex psetex getset getdel getex digest delex delifeq msetex increx',
@@ -34,7 +34,7 @@ const NAMED: Readonly<Record<string, string>> = {
     'client|list client|kill client|unblock client|no-evict role config slowlog latency monitor ' +
     'debug acl|setuser acl|getuser acl|deluser acl|list acl|users acl|log acl|dryrun acl|save ' +
     'acl|load lock|force lock|delay lock|unfence client|pause client|unpause',
-  dangerous: 'info keys flushdb flushall sentinel sort sort_ro',
+  dangerous: 'info keys flushdb flushall sentinel sort sort_ro restore swapdb',
 };
 
 /** Their flags say how they reach the log, not what they do to data. */

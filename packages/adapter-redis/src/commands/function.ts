@@ -2,8 +2,8 @@ import type { ByteString } from '@lockstep/model';
 import { writing } from '../access.ts';
 import { GROW, READ, WRITE } from '../collection-command.ts';
 import type { CommandFlag, CommandSpec, DataCommand, Execution } from '../command.ts';
+import { decodeFunctions, encodeFunctions } from '../dump/functions.ts';
 import { CommandError } from '../errors.ts';
-import { decodeFunctions, encodeFunctions } from '../function-dump.ts';
 import {
   callFunction,
   type FunctionLibrary,

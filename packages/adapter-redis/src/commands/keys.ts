@@ -1,4 +1,3 @@
-import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { deleteKey, dropFormer, putRecord, writing } from '../access.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../collections.ts';
@@ -6,6 +5,7 @@ import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../keyspaces.ts';
+import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
 import { error, OK, type Reply, status } from '../reply.ts';
 import type { ScanIndex } from '../scan.ts';
 import { matches, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from '../scan-options.ts';

@@ -135,7 +135,9 @@ function sort(execution: Execution, argv: readonly ByteString[]): Reply {
   // Which keys the patterns lead to cannot be told from the words.
   const option = by?.includes('*') ? 'BY' : shown.length > 0 && 'GET';
   if (option && !execution.mayReadAll(argv)) {
-    throw new CommandError(`ERR ${option} option of SORT denied due to insufficient ACL permissions.`);
+    throw new CommandError(
+      `ERR ${option} option of SORT denied due to insufficient ACL permissions.`,
+    );
   }
   const items = itemsAt(execution, argv[1]!);
   // A pattern that is the same for all says: leave them in the order they have.

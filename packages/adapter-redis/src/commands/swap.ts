@@ -1,0 +1,67 @@
+import type { ByteString } from '@lockstep/model';
+import type { Transaction } from '@lockstep/state-machine';
+import { writing } from '../access.ts';
+import { collectionCommand, WRITE_FAST } from '../collection-command.ts';
+import { dropElements, duplicateElements } from '../collections.ts';
+import type { CommandSpec, Execution } from '../command.ts';
+import { CommandError } from '../errors.ts';
+import { parseInteger } from '../integer.ts';
+import { databaseFrom, keyspaceOf } from '../keyspaces.ts';
+import { OK, type Reply } from '../reply.ts';
+import { everyKey, type ScanIndex } from '../scan.ts';
+import { elementBytes, type LargeCollection, type RedisValue, writtenBytes } from '../value.ts';
+
+/** Records of both databases: keys, and the elements of large collections. */
+const RECORDS_MAX = 4000;
+/** Each key is deleted and written. */
+const KEY_STEPS = 160;
+const TOO_LARGE = `ERR SWAPDB would hold up others while it moves more than ${RECORDS_MAX} keys and elements: use SCAN and MOVE`;
+
+function parseIndex(text: ByteString, which: string): number {
+  const index = parseInteger(text);
+  if (typeof index === 'number' && index === (index | 0)) return index;
+  throw new CommandError(`ERR invalid ${which} DB index`);
+}
+
+const isLarge = (value: RedisValue): value is LargeCollection =>
+  value.kind !== 'string' && value.elements === undefined;
+
+function movesOf(tx: Transaction, from: number, to: number) {
+  return Array.from(everyKey(tx.index<ScanIndex>(keyspaceOf(from))), (key) => {
+    const { value, deadline, lease } = tx.get(keyspaceOf(from), key)!;
+    return { from, to, key, value, deadline, lease };
+  });
+}
+
+/** Key by key, since each needs a new token: that of a name must never go back. */
+function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
+  const [first, second] = [parseIndex(argv[1]!, 'first'), parseIndex(argv[2]!, 'second')];
+  const [a, b] = [databaseFrom(execution.db, first), databaseFrom(execution.db, second)];
+  if (a === b) return OK;
+  const tx = writing(execution);
+  const keys = tx.size(keyspaceOf(a)) + tx.size(keyspaceOf(b));
+  if (keys > RECORDS_MAX) throw new CommandError(TOO_LARGE);
+  tx.spend(KEY_STEPS * keys);
+  const moves = [...movesOf(tx, a, b), ...movesOf(tx, b, a)];
+  const records = moves.reduce((sum, { value }) => sum + (isLarge(value) ? value.size : 0), keys);
+  if (records > RECORDS_MAX) throw new CommandError(TOO_LARGE);
+  for (const { key, value } of moves) execution.spendBytes(key.length + writtenBytes(value));
+  for (const { from, key } of moves) tx.delete(keyspaceOf(from), key);
+  for (const { from, to, key, value, deadline, lease } of moves) {
+    const moved = isLarge(value)
+      ? duplicateElements(tx, from, to, value, (one) => execution.spendBytes(elementBytes(one)))
+      : value;
+    dropElements(tx, from, value);
+    tx.put(keyspaceOf(to), key, moved, { deadline, lease, token: 'new' });
+  }
+  return OK;
+}
+
+export const swapCommand: CommandSpec = collectionCommand(
+  'swapdb',
+  3,
+  WRITE_FAST,
+  [0, 0, 0],
+  'Exchanges the keys of two databases.',
+  swapdb,
+);

@@ -1,0 +1,85 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { encodeListpack } from '../src/dump/packed-lists.ts';
+import { encodeLength, encodeString, PayloadReader, withFooter } from '../src/dump/payload.ts';
+import { readValue } from '../src/dump/values.ts';
+import { CommandError } from '../src/errors.ts';
+import { type OpenDoor, openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+let door: OpenDoor;
+let client: RawClient;
+const call = (line: string) => client.call(...line.split(' '));
+const token = async (key: string) => Number((await call(`FENCE ${key}`)).slice(1));
+
+beforeEach(async () => {
+  door = await openDoor();
+  client = await RawClient.open(door.port);
+});
+
+afterEach(async () => {
+  client.close();
+  await door.close();
+});
+
+const FILLER = '\0'.repeat(100_001);
+
+it.each([
+  ['checksum are wrong', `${FILLER}x`],
+  ['Bad data format', withFooter(`\x02\x02${FILLER}`)],
+  ['longer than 4 MiB', withFooter(`\0\xc3\x01${encodeLength(2 ** 40)}${FILLER}`)],
+  ['more than 100000 items', withFooter(`\x01${encodeLength(2 ** 40)}${FILLER}`)],
+  ['consumer groups', withFooter(`\x0f\0\0\0\0\x01${FILLER}`)],
+])('keeps a payload out of the log: %s', async (text, payload) => {
+  const submit = vi.spyOn(door.replica, 'submit');
+  expect(await client.call('RESTORE', 'k', '0', payload)).toContain(text);
+  expect(submit.mock.calls[0]![0].length).toBeLessThan(100);
+});
+
+it('reads a damaged body or refuses it, and fails in no other way', async () => {
+  await call('XADD s 1-1 f v');
+  await call('XADD s 2-1 g w');
+  const stream = (await call('DUMP s')).replace(/^.*\r\n/, '').slice(0, -12);
+  for (const body of [stream, `\x11${encodeString(encodeListpack(['a', 1, 'b', 300]))}`]) {
+    for (let i = 0; i < body.length; i++) {
+      expect(() => readValue(new PayloadReader(withFooter(body.slice(0, i))))).toThrow('Bad data');
+      for (const byte of '\0\x0b\x0d\x7f\x81\xc3\xdf\xf4\xff') {
+        try {
+          readValue(new PayloadReader(withFooter(body.slice(0, i) + byte + body.slice(i + 1))));
+        } catch (failure) {
+          if (!(failure instanceof CommandError)) throw failure;
+        }
+      }
+    }
+  }
+});
+
+it('keeps the former value when there is too much to restore', async () => {
+  await call('SET k v');
+  const payload = withFooter(`\x01${encodeLength(20_000)}${FILLER.slice(0, 20_000)}`);
+  expect(await client.call('RESTORE', 'k', '0', payload, 'REPLACE')).toContain('budget');
+  expect(await call('GET k')).toBe('$1\r\nv\r\n');
+});
+
+it('guards RESTORE like any write', async () => {
+  await call('SET lock ann');
+  const held = await token('lock');
+  const restore = ['RESTORE', 'k', '0', withFooter('\0\x01v'), 'REPLACE'];
+  expect(await client.call('GUARD', 'lock', `${held}`, ...restore)).toBe('+OK\r\n');
+  await call(`CLIENT FENCE lock ${held}`);
+  await call('DEL lock');
+  expect(await client.call(...restore)).toMatch(/^-FENCED/);
+});
+
+it('lets no token go back by SWAPDB', async () => {
+  for (const line of ['LOCK ACQUIRE l ann SESSION', 'SELECT 1', 'SET l bob']) await call(line);
+  const before = await token('l');
+  await call('SWAPDB 0 1');
+  expect(await call('GET l')).toBe('$3\r\nann\r\n');
+  expect(await token('l')).toBeGreaterThan(before);
+});
+
+it.each(['MSET', 'HSET h'])('refuses SWAPDB of too much from %s', async (command) => {
+  await call(`${command} ${Array.from({ length: 4001 }, (_, i) => `${i} v`).join(' ')}`);
+  expect(await call('SWAPDB 0 1')).toContain('more than 4000 keys and elements');
+  expect(await call('EXISTS h 0')).toBe(':1\r\n');
+});
