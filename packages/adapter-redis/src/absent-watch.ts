@@ -5,8 +5,8 @@ import type { WatchedKey } from './watched-key.ts';
 
 /**
  * That an absent key was set and deleted again leaves no trace in the store. So an EXEC that
- * watches one first posts a sentry there: a waiter that leaves at any change of its keys. Up to that
- * place in the log the member's events tell, from there on the sentry does, and nobody else pays.
+ * watches one first posts a sentry there: a waiter that leaves at any change of its keys. Up to
+ * that place in the log the member's events tell, from there on the sentry does.
  */
 export const sentries: WaiterKind = { name: 'redis.sentry', serve: () => true };
 

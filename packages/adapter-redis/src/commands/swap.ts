@@ -15,7 +15,9 @@ import { elementBytes, type LargeCollection, type RedisValue, writtenBytes } fro
 const RECORDS_MAX = 4000;
 /** Each key is deleted and written. */
 const KEY_STEPS = 160;
-const TOO_LARGE = `ERR SWAPDB would hold up others while it moves more than ${RECORDS_MAX} keys and elements: use SCAN and MOVE`;
+const TOO_LARGE =
+  `ERR SWAPDB would hold up others while it moves more than ${RECORDS_MAX} keys and elements: ` +
+  'use SCAN and MOVE';
 
 function parseIndex(text: ByteString, which: string): number {
   const index = parseInteger(text);
