@@ -1,4 +1,5 @@
 import { checkAssumptions } from './assumptions.ts';
+import { checkEphemerals } from './ephemerals.ts';
 import { checkLeases } from './leases.ts';
 import { checkLinearizability } from './linearizability.ts';
 import { checkLocks } from './locks.ts';
@@ -21,6 +22,7 @@ export function checkHistory(operations: readonly Operation[]): Verdict[] {
     checkLocks(operations),
     checkWatches(operations),
     checkLeases(operations),
+    checkEphemerals(operations),
   ];
 }
 

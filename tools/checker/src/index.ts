@@ -1,5 +1,6 @@
 export * from './assumptions.ts';
 export * from './check.ts';
+export * from './ephemerals.ts';
 export * from './file.ts';
 export * from './history.ts';
 export * from './lease-time.ts';
