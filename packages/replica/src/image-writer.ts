@@ -68,6 +68,8 @@ export interface ImageWriterOptions {
   readonly flushBytes: number;
   readonly syncMs: number;
   readonly syncBytes: number;
+  /** A batch that will be synced is cut: it ends with the state as it is now. */
+  syncing?(): void;
   /** A batch ended: there is room again, and perhaps a durable position. */
   written(durable: ImagePosition | undefined): void;
   failed(error: FileError): void;
@@ -213,6 +215,7 @@ export class ImageWriter implements ImageSink {
     this.#gatheredBytes = 0;
     this.#busy = true;
     this.#syncWanted = false;
+    if (sync) this.#options.syncing?.();
     this.#store.write(batchOf(this.#writing, position), sync, (error) => {
       this.#written(error, position, sync);
     });

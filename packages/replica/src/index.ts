@@ -16,6 +16,7 @@ export {
   type MembershipResult,
   newEtcdId,
 } from './membership-change.ts';
+export type { ReplicaObserver } from './meter.ts';
 export {
   DEFAULT_TUNING,
   type MemberDirectory,

@@ -24,6 +24,7 @@ import { LogAppender } from './log-appender.ts';
 import { LogCompaction } from './log-compaction.ts';
 import { LogRepair } from './log-repair.ts';
 import { MembershipKeeper } from './membership.ts';
+import type { Meter } from './meter.ts';
 import type { ReplicaOptions, Settings } from './options.ts';
 import { PeerInput } from './peer-input.ts';
 import { PeerOutbox } from './peer-outbox.ts';
@@ -64,6 +65,7 @@ export class Loop implements NetworkHandler {
   machine: StateMachine;
   writer: ImageWriter;
   snapshots: SnapshotTransfer | undefined;
+  meter: Meter | undefined;
   /** Called at the end of each turn: serving, contact or leader may have changed. */
   afterTurn: () => void = () => {};
   /** This incarnation is void. */
@@ -295,8 +297,7 @@ export class Loop implements NetworkHandler {
   }
 
   #turn(): void {
-    const { raft } = this;
-    const nowMs = this.nowMs;
+    const { raft, nowMs } = this;
     this.#stepAppended();
     this.#input.step(nowMs);
     if (this.repair.pending) {
@@ -312,7 +313,7 @@ export class Loop implements NetworkHandler {
     this.#gatherer.followLeader(nowMs);
     this.#gatherer.gather(nowMs);
     this.reader.ask(raft);
-    while (raft.hasReady()) this.#work(raft.ready());
+    while (raft.hasReady()) this.#work(raft.ready(), nowMs);
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
     this.#appender.write();
@@ -332,6 +333,7 @@ export class Loop implements NetworkHandler {
   #stepAppended(): void {
     for (const { sequence, after } of this.#appender.take()) {
       this.raft.appendDone(sequence);
+      this.meter?.logged(sequence);
       for (const message of after) {
         if (message.to === this.settings.member) this.raft.step(message);
         else this.outbox.add(message.to, message);
@@ -356,18 +358,17 @@ export class Loop implements NetworkHandler {
     if (!this.leads) return;
     this.membership.tick(nowMs);
     const { incarnation } = this.forwarder;
-    const clusterMs = this.clusterClock.now;
-    const { machine, contact } = this;
-    this.#duties.tick(raft, machine, this.#proposer, contact, incarnation, clusterMs, nowMs);
+    const { machine, contact, clusterClock } = this;
+    this.#duties.tick(raft, machine, this.#proposer, contact, incarnation, clusterClock.now, nowMs);
   }
 
-  #work(ready: Ready): void {
+  #work(ready: Ready, nowMs: number): void {
+    this.meter?.work(ready, nowMs);
     let timesTold: MemberId = NO_MEMBER;
     for (const message of ready.messages) {
       if (message.kind === 'read-index-response' && message.to !== timesTold) {
         timesTold = message.to;
-        const { clusterMs, wallMs } = this.leaderTimes;
-        this.outbox.add(message.to, { kind: 'times', clusterMs, wallMs });
+        this.outbox.add(message.to, { kind: 'times', ...this.leaderTimes });
       }
       this.outbox.add(message.to, message);
     }
@@ -379,8 +380,7 @@ export class Loop implements NetworkHandler {
       if (this.snapshots === undefined) this.raft.reportSnapshot(member, false);
       else this.snapshots.needed(member);
     }
-    if (ready.soft === undefined) return;
-    if (ready.soft.leader !== NO_MEMBER) this.reader.retry();
+    if (ready.soft !== undefined && ready.soft.leader !== NO_MEMBER) this.reader.retry();
   }
 
   #flush(nowMs: number): void {

@@ -13,6 +13,7 @@ import type {
 import type { Configuration } from '@lockstep/raft';
 import type { ImageSink, StateMachine } from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
+import type { ReplicaObserver } from './meter.ts';
 
 /** What a member's data directory remembers beside log and images. */
 export interface MemberDirectory {
@@ -66,6 +67,7 @@ export interface ReplicaOptions {
   /** The member has stopped itself: a broken invariant, or a device that failed. */
   readonly onFatal: (error: Error) => void;
   readonly log?: (text: string) => void;
+  readonly observer?: ReplicaObserver | undefined;
 }
 
 /** Sizes and intervals with their defaults. */

@@ -29,6 +29,7 @@ export interface Trust {
 
 /** Late-bound: the loop exists only after recovery. */
 export interface RecoveryHandlers extends LogStoreHandlers {
+  imageSyncing?(): void;
   imageWritten(durable: ImagePosition | undefined): void;
 }
 
@@ -269,6 +270,7 @@ export function openWriter(
     flushBytes: settings.imageFlushBytes,
     syncMs: settings.imageSyncMs,
     syncBytes: settings.imageSyncBytes,
+    syncing: () => handlers.imageSyncing?.(),
     written: (durable) => handlers.imageWritten(durable),
     failed: (error) => handlers.failed(error),
   });

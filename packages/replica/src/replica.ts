@@ -20,6 +20,7 @@ import { type HistoryDone, HistoryReader } from './history-reader.ts';
 import { type ImageViewDone, ImageViews, NO_VIEW } from './image-views.ts';
 import { IncarnationKeeper } from './incarnation.ts';
 import { Loop } from './loop.ts';
+import { Meter } from './meter.ts';
 import { isOnlyVoter } from './next-configuration.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery.ts';
@@ -61,8 +62,10 @@ export function openReplica(
     },
     space: (outOfSpace) => loop?.fitness.space(outOfSpace),
     damaged: (damage) => loop?.scrubber.logDamaged(damage),
+    imageSyncing: () => loop && options.observer?.imageCut(loop.machine),
     imageWritten(durable) {
       if (loop === undefined) return;
+      if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
       // Any record written before the log is repaired gives up what is good behind the damage.
       if (durable !== undefined && !loop.repair.pending) {
         loop.compaction.advance(durable, loop.snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
@@ -112,6 +115,8 @@ class Member implements MemberReplica {
     });
     this.#views = new ImageViews(loop);
     loop.snapshots = new SnapshotTransfer(loop, handlers);
+    const { observer } = loop.options;
+    loop.meter = observer && new Meter(loop, this, observer);
     loop.afterTurn = () => this.#afterTurn();
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
     // Alone, every local entry will commit, and may have been answered before.
@@ -286,6 +291,7 @@ class Member implements MemberReplica {
     const loop = this.#loop;
     this.#incarnations.afterTurn();
     this.#views.look();
+    loop.meter?.afterTurn();
     const { featureLevel } = loop.machine;
     if (featureLevel !== this.#featureLevel) {
       if (this.#featureLevel !== 0) loop.options.log?.(`feature level is ${featureLevel} now`);

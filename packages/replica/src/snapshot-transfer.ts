@@ -59,6 +59,7 @@ export class SnapshotTransfer {
       return;
     }
     mark('snapshot stream begun');
+    loop.meter?.streaming(member);
     loop.options.log?.(`streaming the state at ${meta.index} to member ${member}`);
     const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = loop.settings;
     const sender = new SnapshotSender(

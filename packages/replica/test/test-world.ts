@@ -128,6 +128,7 @@ export interface WorldOptions {
   readonly featureLevel?: number;
   /** Beside that of the journal. */
   readonly extensions?: readonly Extension[];
+  readonly observer?: (member: MemberId) => ReplicaOptions['observer'];
 }
 
 /** Small segments, so that a short run fills several. */
@@ -333,6 +334,7 @@ export class World {
       incarnation,
       bootstrap: { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
       peers,
+      observer: this.options.observer?.(member.id),
       joins: member.joins,
       clock,
       scheduler,
