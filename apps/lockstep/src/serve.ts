@@ -1,5 +1,5 @@
 import { AutoCompaction } from '@lockstep/adapter-etcd';
-import { Distribution } from '@lockstep/adapter-zookeeper';
+import { Distribution, ReplicationMeasures } from '@lockstep/adapter-zookeeper';
 import { Instruments, Metrics } from '@lockstep/admin';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
@@ -8,6 +8,7 @@ import {
   type MemberReplica,
   openReplica,
   peerRefusal,
+  type ReplicaObserver,
 } from '@lockstep/replica';
 import {
   createStateMachine,
@@ -55,10 +56,7 @@ export async function serve(
   for (const note of notes) log.warn(note);
   const security = openSecurity(settings, log);
   const instruments = new Instruments();
-  const logSyncs = new Distribution();
-  instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
-  const imageWrites = new Distribution();
-  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
+  const measures = zookeeperMeasures(instruments);
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);
   const { formation } = data;
@@ -78,9 +76,8 @@ export async function serve(
     ...{ verify: refusal, describe, credentials: security.peers, traffic: instruments },
   });
   const loadingAtMs = nodeClock.monotonicMs();
-  const replica = await openMember(settings, formation, data, mesh, log);
-  const loads = new Distribution();
-  loads.add(Math.round(nodeClock.monotonicMs() - loadingAtMs));
+  const replica = await openMember(settings, formation, data, mesh, log, measures.replication);
+  measures.loads.add(Math.round(nodeClock.monotonicMs() - loadingAtMs));
   member = replica;
   instruments.labelOf = (peer) => {
     const record = replica.state.members().find(({ id }) => id === peer);
@@ -89,7 +86,7 @@ export async function serve(
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const metrics = new Metrics(replica, instruments);
-  const doorOptions = { ...zoo?.door, logSyncs, imageWrites, loads };
+  const doorOptions = { ...zoo?.door, ...measures };
   const open = await openDoors(settings, security, replica, metrics, log, doorOptions);
   const compaction = new AutoCompaction({ replica, clock: nodeClock });
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
@@ -106,6 +103,17 @@ export async function serve(
   );
   process.on('uncaughtException', (error) => die(error, log));
   announceWhenReady(settings, formation, replica, log);
+}
+
+/** What the ZooKeeper door shows of the member behind it. */
+function zookeeperMeasures(instruments: Instruments) {
+  const logSyncs = new Distribution();
+  instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
+  const imageWrites = new Distribution();
+  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
+  const framesOf = (peer: number) => instruments.framesOf(peer);
+  const replication = new ReplicationMeasures();
+  return { logSyncs, imageWrites, loads: new Distribution(), framesOf, replication };
 }
 
 type Refusal = NonNullable<MeshOptions['verify']>;
@@ -142,6 +150,7 @@ function openMember(
   data: MemberData,
   mesh: Mesh,
   log: Logger,
+  observer: ReplicaObserver,
 ): Promise<MemberReplica> {
   const { self, members, clusterId, ids } = formation;
   const electionMs = electionMsOf(settings);
@@ -190,6 +199,7 @@ function openMember(
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
+        observer,
         onFatal: (error) => die(error, log),
         log: (text) => log.info(text),
       },

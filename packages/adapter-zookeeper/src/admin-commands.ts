@@ -47,8 +47,10 @@ const ALIASES: Readonly<Record<string, string>> = {
   icfg: 'initial_configuration',
   isro: 'is_read_only',
   lead: 'leader',
+  lsnp: 'last_snapshot',
   mntr: 'monitor',
   obsr: 'observers',
+  orst: 'observer_connection_stat_reset',
   srst: 'stat_reset',
   srvr: 'server_stats',
   stat: 'stats',
@@ -167,10 +169,34 @@ function leader({ settings, state }: Door): Answer {
   return { is_leader: id === settings.replica.member, leader_id: id, leader_ip: host };
 }
 
-function observers({ settings }: Door): Answer {
+function observers({ settings, statistics, state }: Door): Answer {
   const { peers, configuration: now } = settings.replica.status();
   const learners = peers.filter(({ id, connected }) => connected && now.learners.includes(id));
-  return { synced_observers: learners.length, observers: learners.map(({ id }) => id) };
+  const rows = learners.map(({ id }) => {
+    const frames = settings.framesOf?.(id);
+    const reset = statistics.observerResets.get(id);
+    return {
+      sid: id,
+      remote_socket_address: state.members().find((member) => member.id === id)?.peerAddress,
+      packets_sent: frames && frames.sent - (reset?.sent ?? 0),
+      packets_received: frames && frames.received - (reset?.received ?? 0),
+    };
+  });
+  return { synced_observers: rows.length, observers: rows };
+}
+
+function resetObservers({ settings, statistics }: Door): Answer {
+  for (const id of settings.replica.status().configuration.learners) {
+    const frames = settings.framesOf?.(id);
+    if (frames !== undefined) statistics.observerResets.set(id, frames);
+  }
+  return {};
+}
+
+/** Both are -1 before the first, as in ZooKeeper. */
+function lastSnapshot({ settings }: Door): Answer {
+  const { zxid = -1, timestamp = -1 } = settings.replication?.lastSnapshot ?? {};
+  return { zxid: BigInt.asUintN(64, BigInt(zxid)).toString(16), timestamp };
 }
 
 const sessionIdOf = (watcher: unknown): bigint =>
@@ -263,8 +289,10 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
     (door) => ({ initial_configuration: door.settings.initialConfiguration }),
   ],
   ['is_read_only', (door) => ({ read_only: door.isReadOnly })],
+  ['last_snapshot', lastSnapshot],
   ['leader', leader],
   ['monitor', (door) => Object.fromEntries(flatMeasures(door))],
+  ['observer_connection_stat_reset', resetObservers],
   ['observers', observers],
   ['ruok', () => ({})],
   ['server_stats', serverStats],

@@ -3,6 +3,7 @@ import { LockstepError } from '@lockstep/model';
 import { ADMIN_COMMANDS, answerCommand } from './admin-commands.ts';
 import type { Door } from './door.ts';
 import { prometheusText } from './measures.ts';
+import { runtimeText } from './runtime-measures.ts';
 import type { HostPort } from './settings.ts';
 
 const PREFIX = '/commands';
@@ -33,7 +34,7 @@ export function startAdminServers(
       if (more === undefined) response.end(text);
       else {
         void more().then(
-          (behind) => response.end(text + behind),
+          (behind) => response.end(text + runtimeText(behind) + behind),
           () => response.end(text),
         );
       }

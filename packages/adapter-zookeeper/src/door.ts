@@ -126,6 +126,7 @@ export class Door implements EventSink {
     if (this.#byLease.get(session.lease) === session) this.#byLease.delete(session.lease);
     this.#catchingUp.get(session)?.timer.cancel();
     this.#catchingUp.delete(session);
+    if (this.watches.bytesOf(session) > 0) this.statistics.deadWatchers++;
     this.watches.dropWatcher(session);
     this.renewals.forget(session);
   }
@@ -234,6 +235,7 @@ export class Door implements EventSink {
       this.watches.fire(payload);
       return;
     }
+    if (this.availability.leadsSinceMs !== undefined) this.statistics.revalidationsLed++;
     const stale = this.#byLease.get(payload.lease);
     if (stale !== undefined && stale.epoch < payload.epoch) stale.close();
   }

@@ -21,5 +21,6 @@ export {
   type SessionResult,
 } from './procedures/sessions.ts';
 export { enforceQuota } from './quotas.ts';
+export { ReplicationMeasures } from './replication-measures.ts';
 export { type HostPort, resolveSettings, type ZooKeeperDoorOptions } from './settings.ts';
 export { NodeMode, type TreeValue, ZOOKEEPER_KEYSPACE } from './tree.ts';

@@ -75,9 +75,10 @@ export class JuteReader {
     return count;
   }
 
+  /** Any negative count is an empty list, as in ZooKeeper. */
   strings(): ByteString[] {
     const list: ByteString[] = [];
-    for (let left = this.count(); left > 0; left--) list.push(this.string() ?? '');
+    for (let left = this.int(); left > 0; left--) list.push(this.string() ?? '');
     return list;
   }
 }

@@ -110,6 +110,8 @@ function leaderGauges(door: Door): Record<string, number> {
 }
 
 function counters({ statistics, settings, availability }: Door): Record<string, number> {
+  const { commitIndex, scrub } = settings.replica.status();
+  const answered = statistics.readLatency.count + statistics.updateLatency.count;
   return {
     connection_request_count: statistics.connectionRequests,
     connection_revalidate_count: statistics.revalidations,
@@ -128,7 +130,15 @@ function counters({ statistics, settings, availability }: Door): Record<string, 
     throttled_ops: statistics.requestsThrottled,
     looking_count: availability.lookingCount,
     proposal_count: statistics.proposalSizes.count,
-    commit_count: settings.replica.status().commitIndex,
+    commit_count: commitIndex,
+    revalidate_count: statistics.revalidationsLed,
+    // Their watches go at once.
+    dead_watchers_queued: statistics.deadWatchers,
+    dead_watchers_cleared: statistics.deadWatchers,
+    request_throttle_wait_count: statistics.throttleWaits,
+    prep_processor_request_queued: answered + statistics.outstanding + statistics.requestsOrphaned,
+    ...(scrub !== undefined && { digest_mismatches_count: scrub.damages }),
+    ...settings.replication?.counters,
   };
 }
 
@@ -140,8 +150,10 @@ function summaries({ statistics, availability, settings }: Door): Measure[] {
     values,
     isLatency,
   });
-  const { logSyncs, imageWrites, loads } = settings;
+  const { logSyncs, imageWrites, loads, replication } = settings;
   return [
+    ...Object.entries(replication?.latencies ?? {}).map((row) => summary(...row, true)),
+    ...Object.entries(replication?.summaries ?? {}).map((row) => summary(...row)),
     ...(logSyncs === undefined ? [] : [summary('fsynctime', logSyncs)]),
     ...(imageWrites === undefined ? [] : [summary('snapshottime', imageWrites)]),
     ...(loads === undefined ? [] : [summary('dbinittime', loads)]),

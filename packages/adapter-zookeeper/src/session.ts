@@ -207,6 +207,7 @@ export class Session implements Watcher, AclAuthor {
     const blocked = this.#isBlocked() && !isReadOn;
     if (this.#isOver || blocked === this.#paused) return;
     this.#paused = blocked;
+    if (blocked && this.door.isCrowded) this.door.statistics.throttleWaits++;
     if (blocked) this.wire.pause();
     else this.wire.resume();
   }

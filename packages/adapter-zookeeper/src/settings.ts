@@ -4,6 +4,8 @@ import type { Replica } from '@lockstep/replica';
 import type { AuthenticationOptions } from './authentication.ts';
 import type { ConnectionThrottle } from './connection-tokens.ts';
 import type { Distribution } from './distribution.ts';
+import type { ReplicationMeasures } from './replication-measures.ts';
+import type { PeerFrames } from './statistics.ts';
 
 export interface HostPort {
   readonly host: string;
@@ -66,6 +68,9 @@ export interface ZooKeeperDoorOptions {
   /** Milliseconds that a batch took into the state image, and the state out of it at the start. */
   readonly imageWrites?: Distribution;
   readonly loads?: Distribution;
+  /** The observer that the replica was opened with. */
+  readonly replication?: ReplicationMeasures;
+  readonly framesOf?: (peer: number) => PeerFrames;
   /** Text of the `zoo.cfg` that the member was started with; anybody may ask for it. */
   readonly initialConfiguration?: string;
   /** What Prometheus is told of the whole member, behind what the door measures. */
@@ -103,6 +108,8 @@ export interface DoorSettings {
   readonly logSyncs: Distribution | undefined;
   readonly imageWrites: Distribution | undefined;
   readonly loads: Distribution | undefined;
+  readonly replication: ReplicationMeasures | undefined;
+  readonly framesOf: ((peer: number) => PeerFrames) | undefined;
   readonly initialConfiguration: string;
   readonly memberMetrics: (() => Promise<string>) | undefined;
   /** Shown by `conf`; -1 for none. */
@@ -162,6 +169,8 @@ export function resolveSettings(
     logSyncs: options.logSyncs,
     imageWrites: options.imageWrites,
     loads: options.loads,
+    replication: options.replication,
+    framesOf: options.framesOf,
     initialConfiguration: options.initialConfiguration ?? '',
     memberMetrics: options.memberMetrics,
     clientPort,

@@ -23,6 +23,12 @@ export class Sizes {
   }
 }
 
+/** Frames to and from another member since this one started. */
+export interface PeerFrames {
+  readonly sent: number;
+  readonly received: number;
+}
+
 /** What a member's connections did since it started, or since `srst`. Latencies in ms. */
 export class Statistics {
   received = 0;
@@ -32,6 +38,14 @@ export class Statistics {
   /** Sessions opened, and those attached again. */
   connectionRequests = 0;
   revalidations = 0;
+  /** Sessions attached again at any member while this one led. */
+  revalidationsLed = 0;
+  /** Connections that ended with watches set. */
+  deadWatchers = 0;
+  /** Times that a connection was not read on while too many requests waited at this member. */
+  throttleWaits = 0;
+  /** Where the frames of each observer stood when their count was reset. */
+  readonly observerResets = new Map<number, PeerFrames>();
   /** Connections turned away, and those that never finished their handshake. */
   connectionsRejected = 0;
   /** Connections that are over, whoever ended them. */

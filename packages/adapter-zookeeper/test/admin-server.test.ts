@@ -8,6 +8,11 @@ import { SocketClient } from './socket-client.ts';
 
 /** Paths are bytes on the wire. */
 const PATH = Buffer.from('/höhe').toString('latin1');
+const MEMBER_METRICS = `process_open_fds 7
+nodejs_heap_size_used_bytes 11
+nodejs_heap_space_size_used_bytes{space="old"} 9
+nodejs_gc_duration_seconds_count{kind="minor"} 4
+`;
 
 let door: OpenDoor;
 let client: SocketClient;
@@ -18,7 +23,7 @@ beforeEach(async () => {
   port = await freePort();
   const logSyncs = new Distribution();
   logSyncs.add(3);
-  const memberMetrics = async () => 'process_open_fds 7\n';
+  const memberMetrics = async () => MEMBER_METRICS;
   const adminAddresses = [{ host: '127.0.0.1', port }];
   door = await openDoor({ adminAddresses, logSyncs, memberMetrics, initialConfiguration: 'a=b' });
   client = await SocketClient.dial(door.address);
@@ -79,4 +84,7 @@ test('Prometheus finds the names of the original', async () => {
   expect(text).toMatch(/^fsynctime_sum 3$/m);
   expect(text).toMatch(/^looking_count 0$/m);
   expect(text).toMatch(/^process_open_fds 7$/m);
+  expect(text).toContain('\njvm_memory_bytes_used{area="heap"} 11\n');
+  expect(text).toContain('\njvm_memory_pool_bytes_used{pool="old"} 9\n');
+  expect(text).toContain('\njvm_gc_collection_seconds_count{gc="minor"} 4\n');
 });

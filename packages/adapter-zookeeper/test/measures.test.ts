@@ -26,3 +26,16 @@ test('a connection is certain to be dropped while the throttle has no token', ()
   world.time.advance(1000);
   expect(measured(world).connection_drop_probability).toBe(0);
 });
+
+test('requests, waits of a crowded member and watchers that left are counted', () => {
+  const world = new DoorWorld({ outstandingMax: 1 });
+  const [watcher, writer] = [world.connect(), world.connect()];
+  watcher.ask(OpCode.Exists, body.read('/b', true));
+  writer.ask(OpCode.Create, body.create('/a'));
+  for (const { session } of [watcher, writer]) session.close();
+  expect(measured(world)).toMatchObject({
+    prep_processor_request_queued: 2,
+    request_throttle_wait_count: 1,
+    dead_watchers_cleared: 1,
+  });
+});

@@ -5,6 +5,9 @@ import { Counter, Histogram, type Registry } from 'prom-client';
 const DISK_BUCKETS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 const NETWORK_BUCKETS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i);
 
+/** Bytes to and from a peer, the frames they went in, and frames that could not go. */
+type Traffic = Record<'sent' | 'received' | 'framesSent' | 'framesReceived' | 'failed', number>;
+
 /**
  * What can only be measured while it happens, at disk and network. The names are etcd's, whose
  * dashboards and alerts read them.
@@ -35,7 +38,7 @@ export class Instruments {
     registers: [],
   });
   /** Counted at every frame, so named only when they are shown. */
-  readonly #traffic = new Map<MemberId, { sent: number; failed: number; received: number }>();
+  readonly #traffic = new Map<MemberId, Traffic>();
 
   register(registry: Registry): void {
     registry.registerMetric(this.#logSync);
@@ -59,12 +62,21 @@ export class Instruments {
   /** A frame was given to a peer's socket, or there was none or it was full. */
   sent(peer: MemberId, bytes: number, taken: boolean): void {
     const traffic = this.#trafficOf(peer);
-    if (taken) traffic.sent += bytes;
-    else traffic.failed += 1;
+    if (taken) {
+      traffic.sent += bytes;
+      traffic.framesSent += 1;
+    } else traffic.failed += 1;
   }
 
   received(peer: MemberId, bytes: number): void {
-    this.#trafficOf(peer).received += bytes;
+    const traffic = this.#trafficOf(peer);
+    traffic.received += bytes;
+    traffic.framesReceived += 1;
+  }
+
+  framesOf(peer: MemberId): { readonly sent: number; readonly received: number } {
+    const { framesSent, framesReceived } = this.#trafficOf(peer);
+    return { sent: framesSent, received: framesReceived };
   }
 
   roundTrip(peer: MemberId, seconds: number): void {
@@ -74,7 +86,7 @@ export class Instruments {
   #trafficOf(peer: MemberId) {
     const known = this.#traffic.get(peer);
     if (known !== undefined) return known;
-    const fresh = { sent: 0, failed: 0, received: 0 };
+    const fresh = { sent: 0, failed: 0, received: 0, framesSent: 0, framesReceived: 0 };
     this.#traffic.set(peer, fresh);
     return fresh;
   }

@@ -94,8 +94,6 @@ const FRAMES: Readonly<Record<string, Buffer>> = {
 
 /** Where the answer here is another, on purpose. */
 const DIFFERENT: Readonly<Record<string, string>> = {
-  // Counts as an empty one there.
-  'a negative list': '1: -5, open',
   // What servers tell each other is carried out for anybody there.
   'a session opened by a request': '1: -6, closed',
   'a container deleted by a client': '1: -6, closed',
