@@ -53,6 +53,14 @@ export class SocketClient {
     });
   }
 
+  /** The answer to a four-letter word. */
+  static async word(address: string, word: string | Buffer): Promise<string> {
+    const client = await SocketClient.dial(address);
+    client.socket.write(word);
+    await client.closed;
+    return client.received.toString();
+  }
+
   /** The payload of the next frame. */
   async frame(): Promise<Buffer> {
     for (;;) {

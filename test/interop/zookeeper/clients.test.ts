@@ -11,10 +11,12 @@ import { TOOLS } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
 import { Dialogue } from './dialogue.ts';
 import { COMMAND_LINES, JAVA_CLIENTS, NEWEST_KAZOO } from './real-zookeeper.ts';
+import { Witness } from './witness.ts';
 
 /**
  * Client libraries in programs of their own language, each against a cluster whose leader is killed
- * half-way: locks exclude, numbers are not lost, sessions and their ephemeral nodes live on.
+ * half-way: locks exclude, numbers are not lost, sessions and their ephemeral nodes live on. In
+ * the long run a witness stands between, and the checker judges those too.
  */
 
 const required = process.env.CI !== undefined;
@@ -70,13 +72,18 @@ function historyOf(output: string): Operation[] {
 }
 
 describe('a program whose leader is killed half-way', () => {
+  const witness = isLong ? new Witness() : undefined;
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    cluster = await (witness?.startCluster() ?? Cluster.start());
   });
-  afterAll(() => cluster?.stop());
+  afterAll(() => {
+    witness?.close();
+    return cluster?.stop();
+  });
 
-  const members = () => cluster.members.map(({ ports }) => `127.0.0.1:${ports.zookeeper}`);
+  const members = () =>
+    witness?.addresses ?? cluster.members.map(({ ports }) => `127.0.0.1:${ports.zookeeper}`);
 
   for (const { library, installed, command, hasNoLock } of PROGRAMS) {
     it.runIf(existsSync(installed) || required)(
@@ -87,6 +94,7 @@ describe('a program whose leader is killed half-way', () => {
         const output = await runPastLeader(cluster, leader, commandLine);
         // A virtual machine prints its own warnings there too.
         expect(output).toMatch(/^half\n(.*\n)*ok\n$/m);
+        await witness?.judge(library);
         if (hasNoLock) return;
         const verdict = checkLocks(historyOf(output));
         console.log(`${library}, ${tell(verdict).join('\n')}`);
@@ -110,6 +118,7 @@ describe('a program whose leader is killed half-way', () => {
       leader.start();
       await cluster.allHealthy();
       expect(code, recipes.output).toBe(0);
+      await witness?.judge("kazoo's recipes");
     },
   );
 
@@ -117,7 +126,7 @@ describe('a program whose leader is killed half-way', () => {
     it.runIf(isLong && (isThere || required))(`goes on: zkCli ${version}`, async () => {
       // It knows the leader alone, so that it is certain to lose its connection.
       const leader = await cluster.leader();
-      const server = ['-server', `127.0.0.1:${leader.ports.zookeeper}`, '-timeout', '40000'];
+      const server = ['-server', members()[cluster.members.indexOf(leader)]!, '-timeout', '40000'];
       const cli = new Dialogue([...command, ...server]);
       const [node, connected] = [`/cli-${version}`, /state:SyncConnected type:None/];
       const owner = () => cli.ask(`stat -w ${node}`, /ephemeralOwner = \w+\n|does not exist/);
@@ -133,6 +142,7 @@ describe('a program whose leader is killed half-way', () => {
       await cli.ask(`set ${node} after`, /type:NodeDataChanged/);
       expect(await owner()).toBe(before);
       expect(await cli.end('quit'), cli.output).toBe(0);
+      await witness?.judge(`zkCli ${version}`);
     });
   }
 
@@ -140,10 +150,7 @@ describe('a program whose leader is killed half-way', () => {
     for (const address of members()) {
       let dump = '';
       const isClean = async (): Promise<boolean> => {
-        const client = await SocketClient.dial(address);
-        client.socket.write('dump');
-        await client.closed;
-        dump = client.received.toString();
+        dump = await SocketClient.word(address, 'dump');
         return dump.includes('Sessions with Ephemerals (0):');
       };
       await until(isClean, 60_000, () => dump);

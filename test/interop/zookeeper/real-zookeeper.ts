@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
-import { freePort } from '../../support/ports.ts';
+import { freePort, freePorts } from '../../support/ports.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { TOOLS } from '../../support/tools.ts';
 
@@ -38,7 +38,7 @@ export const COMMAND_LINES = [
   { version: '3.9', isThere: hasJavaClients, command: ZKCLI_39 },
 ];
 
-/** A standalone Apache ZooKeeper on loopback, its data in a temporary directory. */
+/** An Apache ZooKeeper on loopback, its data in a temporary directory. */
 export class RealZooKeeper {
   readonly address: string;
   readonly #directory: string;
@@ -53,9 +53,33 @@ export class RealZooKeeper {
   }
 
   static async start(version: ZooKeeperVersion, heap = '256m'): Promise<RealZooKeeper> {
-    const port = await freePort();
+    return RealZooKeeper.#launch(version, heap, await freePort());
+  }
+
+  /** Three that have found their leader. */
+  static async ensemble(version: ZooKeeperVersion): Promise<RealZooKeeper[]> {
+    const ports = await freePorts(9);
+    const clientPorts = ports.slice(0, 3);
+    const servers = clientPorts.map(
+      (port, i) => `server.${i + 1}=127.0.0.1:${ports[3 + i]}:${ports[6 + i]};127.0.0.1:${port}`,
+    );
+    const lines = ['initLimit=120', 'syncLimit=120', ...servers];
+    return Promise.all(
+      clientPorts.map((port, i) =>
+        RealZooKeeper.#launch(version, '256m', port, { id: i + 1, lines }),
+      ),
+    );
+  }
+
+  static async #launch(
+    version: ZooKeeperVersion,
+    heap: string,
+    port: number,
+    peer?: { readonly id: number; readonly lines: readonly string[] },
+  ): Promise<RealZooKeeper> {
     const directory = mkdtempSync(join(tmpdir(), 'zookeeper-'));
     mkdirSync(join(directory, 'data'));
+    if (peer !== undefined) writeFileSync(join(directory, 'data', 'myid'), String(peer.id));
     const configuration = join(directory, 'zoo.cfg');
     const lines = [
       'tickTime=500',
@@ -66,6 +90,7 @@ export class RealZooKeeper {
       '4lw.commands.whitelist=*',
       'extendedTypesEnabled=true',
       'enforceQuota=true',
+      ...(peer?.lines ?? []),
     ];
     writeFileSync(configuration, `${lines.join('\n')}\n`);
     const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
@@ -91,7 +116,7 @@ export class RealZooKeeper {
         const slow = new Promise((resolve) => setTimeout(resolve, 1000));
         await Promise.race([client.closed, slow]);
         client.socket.destroy();
-        if (client.received.toString().includes('Mode: standalone')) return;
+        if (client.received.toString().includes('Mode: ')) return;
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
     }

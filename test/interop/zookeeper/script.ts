@@ -36,6 +36,14 @@ export async function runScript(address: string, root: string): Promise<Operatio
   return recorder.finish();
 }
 
+/** Only the requests that are sent in one segment. */
+export async function runPipelines(address: string): Promise<Operation[]> {
+  const recorder = new Recorder(address);
+  await recorder.connect('a');
+  await pipelines({ recorder, root: '', at: (path) => path });
+  return recorder.finish();
+}
+
 interface Part {
   readonly recorder: Recorder;
   readonly root: string;

@@ -1,46 +1,82 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { FrameAssembler } from '../../../packages/adapter-zookeeper/src/frame-assembler.ts';
 import { JuteReader } from '../../../packages/adapter-zookeeper/src/jute.ts';
-import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { readConnectRequest } from '../../../packages/adapter-zookeeper/src/records.ts';
+import {
+  type Message,
+  readConnectAnswer,
+  readMessage,
+} from '../../../packages/adapter-zookeeper/test/frames.ts';
+import { monotonicNs } from '../../../tools/checker/src/index.ts';
 
-const NAMES = new Map<number, string>(Object.entries(OpCode).map(([name, code]) => [code, name]));
-const EVENTS = ['', 'created', 'deleted', 'changed', 'children changed'];
-const FLAGS = ['', ' ephemeral', ' sequential', ' ephemeral sequential'];
-const CREATES: ReadonlySet<number> = new Set([OpCode.Create, OpCode.Create2]);
+export const CREATES: ReadonlySet<number> = new Set([
+  ...[OpCode.Create, OpCode.Create2, OpCode.CreateContainer, OpCode.CreateTtl],
+]);
 const READS: ReadonlySet<number> = new Set([
   ...[OpCode.Exists, OpCode.GetData, OpCode.GetChildren, OpCode.GetChildren2],
 ]);
+const VERSIONED: ReadonlySet<number> = new Set([OpCode.SetData, OpCode.Delete, OpCode.Check]);
+const PATHLESS: ReadonlySet<number> = new Set([
+  ...[OpCode.Auth, OpCode.Sasl, OpCode.SetWatches, OpCode.SetWatches2, OpCode.Reconfig],
+]);
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What went over the wire about one path. */
-export interface TappedLine {
+/** A request, or one operation of a multi. */
+export interface Step {
+  readonly type: number;
   readonly path: string;
-  readonly text: string;
+  readonly flags?: number;
+  readonly watch?: boolean;
+  readonly version?: number;
 }
 
-/**
- * Stands between client libraries and a server, and writes down what they say to each other:
- * connections are A, B, C …, requests with the path they are about, replies with the error.
- */
+export interface TappedRequest {
+  /** As ZooKeeper prints its id. */
+  readonly session: string;
+  readonly type: number;
+  readonly steps: readonly Step[];
+  /** When it was handed to the server, in ns. */
+  readonly call: number;
+}
+
+export type Reply = Extract<Message, { kind: 'reply' }>;
+
+export interface TapListener {
+  /** A handshake was answered; a timeout of 0 says that the session is over. */
+  attached?(session: string, timeoutMs: number, call: number): void;
+  /** The request that closes the session waits for this. */
+  closing?(session: string): Promise<void>;
+  asked(request: TappedRequest): void;
+  answered(request: TappedRequest, reply: Reply): void;
+  told?(session: string, type: number, path: string): void;
+}
+
+export const sessionName = (id: bigint): string => `0x${id.toString(16)}`;
+
+/** Stands between client libraries and a server, and tells what they say to each other, but pings. */
 export class WireTap {
-  readonly lines: TappedLine[] = [];
+  /** The server's port. */
+  target = 0;
+  readonly #listeners: readonly TapListener[];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  #connections = 0;
 
-  private constructor(port: number) {
-    this.#server = createServer((client) => this.#join(client, connect(port, '127.0.0.1')));
+  private constructor(listeners: readonly TapListener[]) {
+    this.#listeners = listeners;
+    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (client) =>
+      this.#join(client, connect({ port: this.target, host: '127.0.0.1', noDelay: true })),
+    );
   }
 
-  /** Listens for clients of the server at that port. */
-  static open(port: number): Promise<{ readonly tap: WireTap; readonly port: number }> {
-    const tap = new WireTap(port);
-    return new Promise((resolve) => {
-      tap.#server.listen(0, '127.0.0.1', () => {
-        const address = tap.#server.address();
-        resolve({ tap, port: typeof address === 'object' ? (address?.port ?? 0) : 0 });
-      });
-    });
+  static open(...listeners: readonly TapListener[]): Promise<WireTap> {
+    const tap = new WireTap(listeners);
+    return new Promise((resolve) => tap.#server.listen(0, '127.0.0.1', () => resolve(tap)));
+  }
+
+  get address(): string {
+    const address = this.#server.address();
+    return `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`;
   }
 
   close(): void {
@@ -49,69 +85,132 @@ export class WireTap {
   }
 
   #join(client: Socket, server: Socket): void {
-    const name = String.fromCharCode(65 + this.#connections++);
-    const asked = new Map<number, string>();
-    const say = (path: string, text: string) => this.lines.push({ path, text: `${name} ${text}` });
-    this.#pass(client, server, (frame) => {
-      const [xid, type] = [frame.int(), frame.int()];
-      if (xid === Xid.Ping || type === OpCode.CloseSession) return;
-      const path = type === OpCode.Multi ? pathOfMulti(frame) : textOf(frame);
-      asked.set(xid, path);
-      say(path, `→ ${NAMES.get(type) ?? type} ${path}${detailsOf(type, frame)}`);
+    const connection = new TappedConnection(server, this.#listeners);
+    const [asked, answered] = [
+      new FrameAssembler(FRAME_BYTES_MAX),
+      new FrameAssembler(FRAME_BYTES_MAX),
+    ];
+    let isWord: boolean | undefined;
+    client.on('data', (chunk) => {
+      isWord ??= chunk[0] !== 0;
+      if (isWord) server.write(chunk);
+      else for (const frame of framesOf(asked, chunk)) connection.fromClient(frame);
     });
-    this.#pass(server, client, (frame) => {
-      const xid = frame.int();
-      frame.long();
-      const error = frame.int();
-      if (xid === Xid.Notification) {
-        const event = EVENTS[frame.int()];
-        frame.int();
-        const path = textOf(frame);
-        say(path, `← event: ${event} ${path}`);
-      }
-      const path = asked.get(xid);
-      if (path === undefined) return;
-      asked.delete(xid);
-      say(path, `← ${error === 0 ? 'ok' : error}`);
+    server.on('data', (chunk) => {
+      if (!isWord) for (const frame of framesOf(answered, chunk)) connection.fromServer(frame);
+      client.write(chunk);
     });
-  }
-
-  /** Hands on everything; `read` gets each frame behind the handshake. */
-  #pass(from: Socket, to: Socket, read: (frame: JuteReader) => void): void {
-    const input = new FrameAssembler(FRAME_BYTES_MAX);
-    let handshake = true;
-    this.#sockets.add(from);
-    from.on('data', (chunk) => {
-      to.write(chunk);
-      input.push(Buffer.from(chunk));
-      for (let frame = input.next(); typeof frame !== 'string'; frame = input.next()) {
-        if (handshake) handshake = false;
-        else read(new JuteReader(Buffer.from(frame)));
-      }
-    });
-    from.on('error', () => to.destroy());
-    from.on('close', () => to.end());
+    for (const socket of [client, server]) this.#sockets.add(socket.on('error', () => {}));
+    for (const end of ['end', 'close']) client.on(end, () => connection.clientLeft());
+    server.on('close', () => client.end());
   }
 }
 
-const textOf = (frame: JuteReader): string => frame.string() ?? '';
+class TappedConnection {
+  readonly #server: Socket;
+  readonly #listeners: readonly TapListener[];
+  readonly #asked = new Map<number, TappedRequest>();
+  #handshake: { readonly sessionId: bigint; readonly call: number } | undefined;
+  #session: string | undefined;
+  /** What came before the session was known. */
+  readonly #early: Buffer[] = [];
+  #closing = false;
 
-/** The operations of a multi go by the path of its first. */
-function pathOfMulti(frame: JuteReader): string {
-  frame.int();
-  frame.bool();
-  frame.int();
-  return textOf(frame);
+  constructor(server: Socket, listeners: readonly TapListener[]) {
+    this.#server = server;
+    this.#listeners = listeners;
+  }
+
+  fromClient(frame: Buffer): void {
+    const session = this.#session;
+    if (this.#handshake === undefined) {
+      const { sessionId } = readConnectRequest(new JuteReader(frame));
+      this.#handshake = { sessionId, call: monotonicNs() };
+      this.#send(frame);
+    } else if (session === undefined) this.#early.push(frame);
+    else if (frame.readInt32BE(4) === OpCode.CloseSession) {
+      this.#closing = true;
+      const waits = this.#listeners.map((listener) => listener.closing?.(session));
+      void Promise.all(waits).then(() => this.#ask(session, frame));
+    } else if (!this.#closing) this.#ask(session, frame);
+  }
+
+  /** Not every client waits for the answer to its close; the server hangs up behind it. */
+  clientLeft(): void {
+    if (!this.#closing) this.#server.end();
+  }
+
+  fromServer(frame: Buffer): void {
+    if (this.#session === undefined) {
+      this.#attached(frame);
+      return;
+    }
+    for (const listener of this.#listeners) {
+      // Each reads the body for itself.
+      const message = readMessage(frame);
+      if (message.kind === 'event') listener.told?.(this.#session, message.type, message.path);
+      else if (this.#asked.has(message.xid))
+        listener.answered(this.#asked.get(message.xid)!, message);
+    }
+    this.#asked.delete(frame.readInt32BE(0));
+  }
+
+  #attached(frame: Buffer): void {
+    const { sessionId, timeoutMs } = readConnectAnswer(frame);
+    const { sessionId: wanted, call } = this.#handshake!;
+    this.#session = sessionName(timeoutMs > 0 ? sessionId : wanted);
+    for (const listener of this.#listeners) listener.attached?.(this.#session, timeoutMs, call);
+    for (const early of this.#early.splice(0)) this.fromClient(early);
+  }
+
+  #ask(session: string, frame: Buffer): void {
+    const reader = new JuteReader(frame);
+    const [xid, type] = [reader.int(), reader.int()];
+    if (type !== OpCode.Ping) {
+      const request = { session, type, steps: stepsOf(type, reader), call: monotonicNs() };
+      this.#asked.set(xid, request);
+      for (const listener of this.#listeners) listener.asked(request);
+    }
+    this.#send(frame);
+  }
+
+  #send(frame: Buffer): void {
+    const length = Buffer.alloc(4);
+    length.writeInt32BE(frame.length);
+    this.#server.write(Buffer.concat([length, frame]));
+  }
 }
 
-function detailsOf(type: number, frame: JuteReader): string {
-  if (READS.has(type)) return frame.bool() ? ' watch' : '';
-  if (!CREATES.has(type)) return '';
-  frame.buffer();
-  for (let entries = frame.int(); entries > 0; entries--) {
-    frame.int();
-    frame.string();
-    frame.string();
+function* framesOf(input: FrameAssembler, chunk: Buffer): Generator<Buffer> {
+  input.push(Buffer.from(chunk));
+  for (let frame = input.next(); typeof frame !== 'string'; frame = input.next()) {
+    yield Buffer.from(frame);
   }
-  return FLAGS[frame.int()] ?? '';
+}
+
+function stepsOf(type: number, reader: JuteReader): Step[] {
+  if (type !== OpCode.Multi && type !== OpCode.MultiRead) return [stepOf(type, reader)];
+  const steps: Step[] = [];
+  for (;;) {
+    const [inner, done] = [reader.int(), reader.bool(), reader.int()];
+    if (done) return steps;
+    steps.push(stepOf(inner, reader));
+  }
+}
+
+function stepOf(type: number, reader: JuteReader): Step {
+  const path = PATHLESS.has(type) || reader.remaining === 0 ? '' : (reader.string() ?? '');
+  if (READS.has(type)) return { type, path, watch: reader.bool() };
+  if (type === OpCode.SetData) reader.buffer();
+  if (VERSIONED.has(type)) return { type, path, version: reader.int() };
+  if (!CREATES.has(type)) return { type, path };
+  reader.buffer();
+  for (let entries = reader.int(); entries > 0; entries--) {
+    reader.int();
+    reader.string();
+    reader.string();
+  }
+  const flags = reader.int();
+  if (type === OpCode.CreateTtl) reader.long();
+  return { type, path, flags };
 }

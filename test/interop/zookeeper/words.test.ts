@@ -5,23 +5,10 @@ import { body, requestFrame } from '../../../packages/adapter-zookeeper/test/fra
 import { type OpenDoor, openDoor } from '../../../packages/adapter-zookeeper/test/open-door.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { hasZooKeeper, RealZooKeeper } from './real-zookeeper.ts';
+import { keysOf, shapeOf } from './word-shapes.ts';
 
 /** Where servers are missing this is skipped, but never on CI. */
 const isThere = hasZooKeeper['3.9'] || process.env.CI !== undefined;
-
-/** What a word says, numbers and dates aside; rows of connections come in any order. */
-function shapeOf(text: string): string[] {
-  const shape = text
-    .replace(/^(Zookeeper version: |zookeeper\.version=).*$/gm, '$1VERSION')
-    .replace(/\w{3} \w{3} \d+ [\d:]+ UTC \d{4}/g, 'DATE')
-    .replace(/0x[0-9a-f]+/g, 'HEX')
-    .replace(/-?\d+(\.\d+)?/g, 'N')
-    .split('\n');
-  const connections = shape.filter((line) => /^\s*(ip: )?\/N/.test(line)).sort();
-  const rows = shape.map((line) => (/^\s*(ip: )?\/N/.test(line) ? connections.shift()! : line));
-  // How many moments there are at which something expires is chance.
-  return rows.filter((line) => line !== 'N expire at DATE:');
-}
 
 /** What collectors take from the `mntr` of any server. */
 const SCRAPED = `version server_state avg_latency max_latency min_latency packets_received
@@ -64,21 +51,8 @@ describe.runIf(isThere)('four-letter words beside ZooKeeper 3.9', () => {
     await door?.close();
   });
 
-  async function both(word: string | Buffer): Promise<[theirs: string, ours: string]> {
-    const texts = [real, door].map(async ({ address }) => {
-      const client = await SocketClient.dial(address);
-      client.socket.write(word);
-      await client.closed;
-      return client.received.toString();
-    });
-    return (await Promise.all(texts)) as [string, string];
-  }
-
-  const keysOf = (text: string): string[] =>
-    text
-      .split('\n')
-      .map((line) => line.split(/[=\t]/)[0]!)
-      .filter((key) => key !== '');
+  const both = (word: string | Buffer): Promise<[theirs: string, ours: string]> =>
+    Promise.all([SocketClient.word(real.address, word), SocketClient.word(door.address, word)]);
 
   test('wchs counts no watches of children', async () => {
     const [theirs, ours] = await both('wchs');

@@ -335,6 +335,7 @@ public final class CuratorProgram {
   private void count(int rounds) throws Exception {
     CuratorFramework first = client();
     first.create().creatingParentsIfNeeded().forPath(root + "/turns", "0".getBytes());
+    first.create().withMode(CreateMode.EPHEMERAL).forPath(root + "/mine");
     AtomicInteger begun = new AtomicInteger();
     AtomicInteger unknown = new AtomicInteger();
     ExecutorService threads = Executors.newFixedThreadPool(3);

@@ -4,13 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import type { Cluster } from '../../../support/cluster.ts';
 import { freePorts } from '../../../support/ports.ts';
 import { runToHalf } from '../../../support/programs.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { TOOLS } from '../../../support/tools.ts';
 import { pass, until } from '../../../support/until.ts';
 import { ZooKeeper } from '../../../support/zookeeper.ts';
+import { Witness } from '../witness.ts';
 
 const JARS = join(TOOLS, 'kafka', 'lib', '*');
 const isInstalled = existsSync(join(TOOLS, 'kafka', 'lib'));
@@ -52,17 +53,19 @@ class Broker {
 
 describe.runIf(isLong && (isInstalled || process.env.CI !== undefined))('Kafka 3.9', () => {
   const directory = mkdtempSync(join(tmpdir(), 'kafka-'));
+  const witness = new Witness();
   let cluster: Cluster;
   let brokers: Broker[] = [];
 
   beforeAll(async () => {
-    cluster = await Cluster.start();
-    const members = cluster.members.map(({ ports }) => `127.0.0.1:${ports.zookeeper}`).join(',');
+    cluster = await witness.startCluster();
+    const members = witness.addresses.join(',');
     const ports = await freePorts(2);
     brokers = ports.map((port, i) => new Broker(i + 1, port, directory, members));
   });
   afterAll(async () => {
     await Promise.all(brokers.map((broker) => broker.kill()));
+    witness.close();
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   });
@@ -100,5 +103,18 @@ describe.runIf(isLong && (isInstalled || process.env.CI !== undefined))('Kafka 3
     await killed;
     expect(said, output()).toBe('half\nok\n');
     expect(await controller()).toBe(3 - (first ?? 0));
+    await witness.judge('Kafka');
+    witness.transcript.show('Kafka', {
+      'broker registration': [
+        /brokers\/ids/,
+        /Multi \[Create \S+ ephemeral, SetData \S+ version 0/,
+      ],
+      'controller election': [
+        /\/controller\b/,
+        /Multi \[Create \S+ ephemeral, SetData \S+_epoch version/,
+        /event: deleted/,
+      ],
+      'fenced write': [/Check \S+controller_epoch/],
+    });
   }, 900_000);
 });
