@@ -17,6 +17,7 @@ import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 import { until } from '../support/until.ts';
+import { Witness } from './zookeeper/witness.ts';
 
 /**
  * Patroni with two PostgreSQL servers, whose primary is whoever holds the leader key in Lockstep,
@@ -120,17 +121,19 @@ class Node {
 }
 
 describe.runIf(isLong).each(['etcd', 'zookeeper'] as const)('Patroni by %s', (door) => {
+  const witness = door === 'zookeeper' ? new Witness() : undefined;
   let cluster: Cluster;
   let directory = '';
   let nodes: [Node, Node];
 
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    cluster = await (witness?.startCluster() ?? Cluster.start());
     directory = mkdtempSync(join(tmpdir(), 'lockstep-patroni-'));
     // Where it was installed only this user may look.
     cpSync(PATRONI, join(directory, 'patroni'), { recursive: true });
     const ports = await freePorts(4);
-    const hosts = cluster.members.map((member) => `127.0.0.1:${member.ports[door]}`);
+    const hosts =
+      witness?.addresses ?? cluster.members.map((member) => `127.0.0.1:${member.ports[door]}`);
     const store = { [SECTIONS[door]]: { hosts } };
     nodes = [
       new Node('first', directory, store, ports.slice(0, 2)),
@@ -141,6 +144,7 @@ describe.runIf(isLong).each(['etcd', 'zookeeper'] as const)('Patroni by %s', (do
 
   afterAll(async () => {
     await Promise.all((nodes ?? []).map((node) => node.kill()));
+    witness?.close();
     await cluster?.stop();
     if (directory !== '') rmSync(directory, { recursive: true, force: true });
   });
@@ -170,5 +174,10 @@ describe.runIf(isLong).each(['etcd', 'zookeeper'] as const)('Patroni by %s', (do
     first.start();
     await first.is('replica');
     await until(() => first.query('SELECT sum(number) FROM orders') === '6', 60_000);
+    await witness?.judge('Patroni');
+    witness?.transcript.show('Patroni', {
+      'leader key': [/^(?!Get).*\/leader\b/, /Create \S+ ephemeral/],
+      members: [/^(?!Get).*\/members\//, /Create \S+ ephemeral/, /SetData/],
+    });
   }, 900_000);
 });

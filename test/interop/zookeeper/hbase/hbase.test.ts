@@ -4,12 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import type { Cluster } from '../../../support/cluster.ts';
 import { freePorts } from '../../../support/ports.ts';
 import { spawnTied } from '../../../support/processes.ts';
 import { runPastLeader } from '../../../support/programs.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { TOOLS } from '../../../support/tools.ts';
+import { Witness } from '../witness.ts';
 
 const JARS = join(TOOLS, 'hbase', 'lib');
 const PROGRAM = fileURLToPath(new URL('./HBaseProgram.java', import.meta.url));
@@ -22,12 +23,13 @@ const SERVERS = ['master.HMaster', 'regionserver.HRegionServer'];
 describe.runIf(isLong && (existsSync(JARS) || process.env.CI !== undefined))('HBase 2.5', () => {
   const directory = mkdtempSync(join(tmpdir(), 'hbase-'));
   const classPath = `${directory}:${join(JARS, '*')}`;
+  const witness = new Witness();
   let cluster: Cluster;
   let servers: ChildProcess[] = [];
 
   /** Files of its own instead of a distributed file system. */
   async function configure(): Promise<void> {
-    const members = cluster.members.map(({ ports }) => `127.0.0.1:${ports.zookeeper}`);
+    const members = witness.addresses;
     const [masterPort, regionPort] = await freePorts(2);
     const settings = {
       'hbase.rootdir': `file://${directory}/data`,
@@ -51,7 +53,7 @@ describe.runIf(isLong && (existsSync(JARS) || process.env.CI !== undefined))('HB
   }
 
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    cluster = await witness.startCluster();
     await configure();
     servers = SERVERS.map((name) => {
       const command = ['-cp', classPath, `org.apache.hadoop.hbase.${name}`, 'start'];
@@ -62,6 +64,7 @@ describe.runIf(isLong && (existsSync(JARS) || process.env.CI !== undefined))('HB
     const gone = servers.map((server) => new Promise((resolve) => server.once('exit', resolve)));
     for (const server of servers) server.kill('SIGKILL');
     await Promise.all(gone);
+    witness.close();
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   });
@@ -71,5 +74,10 @@ describe.runIf(isLong && (existsSync(JARS) || process.env.CI !== undefined))('HB
     const said = await runPastLeader(cluster, await cluster.leader(), command);
     expect(said).toBe('half\nok\n');
     expect(servers.map(({ exitCode }) => exitCode)).toEqual([null, null]);
+    await witness.judge('HBase');
+    witness.transcript.show('HBase', {
+      'active master': [/\/hbase\/master( |$)/, /ephemeral/],
+      'region servers': [/\/hbase\/rs/, /ephemeral/, /watch/],
+    });
   }, 600_000);
 });

@@ -4,12 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import type { Cluster } from '../../../support/cluster.ts';
 import { freePorts } from '../../../support/ports.ts';
 import { spawnTied } from '../../../support/processes.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { TOOLS } from '../../../support/tools.ts';
 import { pass, until } from '../../../support/until.ts';
+import { Witness } from '../witness.ts';
 
 const JARS = join(TOOLS, 'solr', 'lib', '*');
 const isInstalled = existsSync(join(TOOLS, 'solr', 'lib'));
@@ -82,18 +83,20 @@ class SolrNode {
 
 describe.runIf(isLong && (isInstalled || process.env.CI !== undefined))('Solr cloud 9', () => {
   const directory = mkdtempSync(join(tmpdir(), 'solr-'));
+  const witness = new Witness();
   let cluster: Cluster;
   let nodes: SolrNode[] = [];
 
   beforeAll(async () => {
-    cluster = await Cluster.start();
-    const members = cluster.members.map(({ ports }) => `127.0.0.1:${ports.zookeeper}`).join(',');
+    cluster = await witness.startCluster();
+    const members = witness.addresses.join(',');
     const ports = await freePorts(2);
     nodes = ports.map((port, i) => new SolrNode(port, join(directory, `home-${i}`), members));
     await Promise.all(nodes.map((node) => node.start()));
   }, 400_000);
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.kill()));
+    witness.close();
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   });
@@ -132,5 +135,11 @@ describe.runIf(isLong && (isInstalled || process.env.CI !== undefined))('Solr cl
 
     await lost?.start();
     await until(async () => (await lost?.orders()) === 3, 120_000);
+    await witness.judge('Solr');
+    witness.transcript.show('Solr', {
+      'live nodes': [/\/live_nodes/, /ephemeral/],
+      election: [/\/election/, /-n_ ephemeral sequential/, /event: deleted/],
+      'state of a collection': [/state\.json/, /SetData \S+ version/],
+    });
   }, 900_000);
 });
