@@ -368,7 +368,8 @@ export class Loop implements NetworkHandler {
     for (const message of ready.messages) {
       if (message.kind === 'read-index-response' && message.to !== timesTold) {
         timesTold = message.to;
-        this.outbox.add(message.to, { kind: 'times', ...this.leaderTimes });
+        const { clusterMs, wallMs } = this.leaderTimes;
+        this.outbox.add(message.to, { kind: 'times', clusterMs, wallMs });
       }
       this.outbox.add(message.to, message);
     }
