@@ -44,20 +44,28 @@ export function encodePosition({ index, term, configuration }: ImagePosition): U
   return bytes;
 }
 
-/** Throws BinaryFormatError when malformed. */
+/**
+ * Throws BinaryFormatError when malformed, UnknownFormatError for a later format. Each of those
+ * must end with the checksum, too: nothing else tells it from a first byte that has rotted.
+ */
 export function decodePosition(bytes: Uint8Array): ImagePosition {
   const reader = new BinaryReader(bytes);
   const format = reader.u8();
   if (format !== POSITION_FORMAT) {
+    verifyChecksum(bytes);
     throw new UnknownFormatError(`image position format ${format} is unknown`);
   }
   const [index, term] = [reader.varint(), reader.varint()];
   const configuration = readConfiguration(reader);
   // Release 0.1.0 wrote none, and passes over it.
-  if (reader.remaining > 0 && reader.u32() !== crc32(bytes.subarray(0, -4))) {
+  if (reader.remaining > 0) verifyChecksum(bytes);
+  return { index, term, configuration };
+}
+
+function verifyChecksum(bytes: Uint8Array): void {
+  if (new BinaryReader(bytes.subarray(-4)).u32() !== crc32(bytes.subarray(0, -4))) {
     throw new BinaryFormatError('the position of the image fails its checksum');
   }
-  return { index, term, configuration };
 }
 
 type Changes = Map<ByteString, Uint8Array | undefined>;

@@ -1,6 +1,7 @@
-import type { Done, ImageStore } from '@lockstep/model';
+import { crc32 } from 'node:zlib';
+import { BinaryFormatError, type Done, type ImageStore, UnknownFormatError } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { ImageWriter } from '../src/image-writer.ts';
+import { decodePosition, encodePosition, ImageWriter } from '../src/image-writer.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 /** A store whose writes end when the test says so. */
@@ -31,6 +32,25 @@ function writerOf(store: ImageStore, said: string[]): ImageWriter {
     failed: () => said.push('failed'),
   });
 }
+
+describe('the position of an image', () => {
+  const encoded = () => Buffer.from(encodePosition({ index: 300, term: 7, configuration }));
+
+  it('is damaged, and not newer, whichever bit is flipped', () => {
+    for (let bit = 0; bit < 8 * encoded().length; bit++) {
+      const bytes = encoded();
+      bytes[bit >> 3]! ^= 1 << (bit & 7);
+      expect(() => decodePosition(bytes), `bit ${bit}`).toThrow(BinaryFormatError);
+    }
+  });
+
+  it('is newer when the checksum vouches for another format', () => {
+    const bytes = encoded();
+    bytes[0] = 2;
+    bytes.writeUInt32LE(crc32(bytes.subarray(0, -4)), bytes.length - 4);
+    expect(() => decodePosition(bytes)).toThrow(UnknownFormatError);
+  });
+});
 
 describe('the image writer', () => {
   it('lets a drain end when the member stops in the middle of a write', () => {
