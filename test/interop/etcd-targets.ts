@@ -49,13 +49,14 @@ export function etcdctls(): string[] {
   return [ETCDCTL, ETCDCTL_NEWEST].filter((found) => found !== undefined);
 }
 
-/** Starts a fresh one-member etcd. */
+/** Starts a fresh etcd: the only member, unless `flags`, which have the last word, say otherwise. */
 export async function startReference(
   program = ETCD,
   flags: readonly string[] = [],
+  port?: number,
 ): Promise<EtcdTarget> {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-reference-'));
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${port ?? (await freePort())}`;
   const peer = `http://127.0.0.1:${await freePort()}`;
   const child = spawnTied(program!, [
     ...['--name', 'n1', '--data-dir', join(directory, 'data')],
@@ -64,12 +65,13 @@ export async function startReference(
     ...['--initial-cluster', `n1=${peer}`, '--logger', 'zap'],
     ...flags,
   ]);
-  await healthy(child, client);
+  const ended = new Promise((resolve) => child.once('close', resolve));
+  // A learner answers nothing but what it knows itself.
+  await healthy(child, `${client}/health${flags.includes('existing') ? '?serializable=true' : ''}`);
   return {
     endpoints: client.slice('http://'.length),
     pid: child.pid,
     async close() {
-      const ended = new Promise((resolve) => child.once('close', resolve));
       child.kill('SIGKILL');
       await ended;
       rmSync(directory, { recursive: true, force: true });
@@ -83,7 +85,7 @@ async function healthy(child: ChildProcess, url: string): Promise<void> {
     log += bytes;
   });
   while (child.exitCode === null) {
-    const answer = await fetch(`${url}/health`).catch(() => undefined);
+    const answer = await fetch(url).catch(() => undefined);
     if (answer?.ok) return;
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
