@@ -13,6 +13,8 @@ export const sentries: WaiterKind = { name: 'redis.sentry', serve: () => true };
 export const isNoSentry = ({ kind }: Waiter): boolean => kind !== sentries.name;
 
 export const SENTRY_LEVEL = 2;
+/** To post at more would hold up others: their EXEC relies on the member's events alone. */
+export const SENTRY_KEYS_MAX = 10_000;
 /** A sentry whose EXEC never comes leaves after this time. */
 const SENTRY_MS = 60_000;
 /** A queue is made for each key. */

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
-import { encodeSentries, SENTRY_LEVEL } from './absent-watch.ts';
+import { encodeSentries, SENTRY_KEYS_MAX, SENTRY_LEVEL } from './absent-watch.ts';
 import type { WatchingSession, WatchRegistry } from './door-session.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -69,7 +69,7 @@ export function catchUp(
   done: (posted?: readonly number[]) => void,
 ): void {
   const failed = () => done();
-  if (replica.state.featureLevel < SENTRY_LEVEL) {
+  if (replica.state.featureLevel < SENTRY_LEVEL || absent.length > SENTRY_KEYS_MAX) {
     replica.barrier({ reached: () => done([]), failed });
     return;
   }

@@ -1,3 +1,4 @@
+import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { encodeListpack } from '../src/dump/packed-lists.ts';
 import { encodeLength, encodeString, PayloadReader, withFooter } from '../src/dump/payload.ts';
@@ -82,4 +83,50 @@ it.each(['MSET', 'HSET h'])('refuses SWAPDB of too much from %s', async (command
   await call(`${command} ${Array.from({ length: 4001 }, (_, i) => `${i} v`).join(' ')}`);
   expect(await call('SWAPDB 0 1')).toContain('more than 4000 keys and elements');
   expect(await call('EXISTS h 0')).toBe(':1\r\n');
+});
+
+const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `${from + i}`);
+
+const RUNS = '\xe0\xff\0'.repeat(4000);
+/** A compressed string of a megabyte. */
+const PACKED = `\xc3${encodeLength(12_002)}${encodeLength(1_056_001)}\0a${RUNS}`;
+
+it('leaves what unpacks to far more than was sent to the budget of its transaction', async () => {
+  const submit = vi.spyOn(door.replica, 'submit');
+  expect(await client.call('RESTORE', 'k', '0', withFooter(`\x0b${PACKED}`))).toContain('Bad data');
+  expect(submit.mock.calls[0]![0].length).toBeGreaterThan(PACKED.length);
+  expect(await client.call('RESTORE', 'k', '0', withFooter(`\0${PACKED}`))).toBe('+OK\r\n');
+});
+
+it('counts what FUNCTION RESTORE unpacks, also in vain', async () => {
+  await call('MULTI');
+  const payload = withFooter(`\xf5${PACKED}?`);
+  for (let i = 0; i < 10; i++) await client.call('FUNCTION', 'RESTORE', payload);
+  expect(await call('EXEC')).toContain('budget');
+});
+
+it('refuses to restore a stream of 3000 entries', async () => {
+  const entries = numbers(3000, 1).flatMap((ms) => [2, ms, 0, 'v', 4]);
+  const node = encodeString(encodeListpack([3000, 0, 1, 'f', 0, ...entries]));
+  const body = `\x0f\x01\x10${'\0'.repeat(16)}${node}${encodeLength(3000).repeat(2)}\0\0`;
+  expect(await client.call('RESTORE', 'k', '0', withFooter(body))).toContain('budget');
+});
+
+it('refuses to dump 18,000 elements', async () => {
+  for (const from of [0, 9000]) await client.call('SADD', 'k', ...numbers(9000, from));
+  expect((await call('DUMP k')).slice(0, 100)).toContain('budget');
+});
+
+it('counts the elements of small collections for SWAPDB', async () => {
+  await client.call('RPUSH', 'k', ...numbers(128));
+  await client.call('EVAL', "for i = 1, 2000 do redis.call('COPY', 'k', i) end", '0');
+  expect(await call('SWAPDB 0 1')).toContain('budget');
+});
+
+it.each(['SWAPDB 0 1', 'MOVE k 1'])('%s copies no elements beyond the quota', async (line) => {
+  await client.call('SADD', 'k', ...numbers(500));
+  door.replica.submit(encodeSetOption(QUOTA_OPTION.name, door.replica.state.liveBytes - 1));
+  door.replica.step();
+  expect(await call(line)).toMatch(/^-OOM/);
+  expect(await call('SCARD k')).toBe(':500\r\n');
 });

@@ -1,5 +1,5 @@
 import { BinaryWriter, decodeCommand } from '@lockstep/model';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
 import { keyspaceOf } from '../src/keyspaces.ts';
 import { encodeWords, redisExtension } from '../src/procedures.ts';
@@ -89,6 +89,19 @@ it.each([
   await client.call('DEL', 'n');
   expect(door.replica.state.waiterCount(keyspaceOf(0), 'a')).toBe(0);
   expect(door.replica.state.waiterCount(keyspaceOf(1), 'b')).toBe(0);
+  client.close();
+  await door.close();
+});
+
+it('runs an EXEC that watches too many absent keys for sentries without them', async () => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  await client.call('WATCH', ...Array.from({ length: 10_001 }, (_, i) => `${i}`));
+  await client.call('MULTI');
+  await client.call('INCR', 'n');
+  const submit = vi.spyOn(door.replica, 'submit');
+  expect(await client.call('EXEC')).toBe('*1\r\n:1\r\n');
+  expect(submit.mock.calls.length).toBe(1);
   client.close();
   await door.close();
 });

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { BudgetExceeded } from '@lockstep/state-machine';
 import {
   deleteKey,
   dropFormer,
@@ -33,9 +34,9 @@ import { addEntry, lengthOf, marksOf, NEW_STREAM, showEntries } from '../stream-
 import { HIGHEST_ID, LOWEST_ID, parseId } from '../stream-id.ts';
 import { elementBytes, type RedisValue, sizeOf } from '../value.ts';
 
-/** Steps of the budget for each element, and each entry of a stream, that is dumped. */
-const ELEMENT_STEPS = 20;
-const ENTRY_STEPS = 200;
+/** Steps of the budget for an element that is dumped, and for an entry of a stream either way. */
+const ELEMENT_STEPS = 60;
+const ENTRY_STEPS = 300;
 
 function fetchValue(execution: Execution, value: RedisValue): Dumped {
   if (value.kind === 'string') return value;
@@ -119,6 +120,7 @@ function restore(execution: Execution, argv: readonly ByteString[]): Reply {
     deleteKey(execution, key);
     return OK;
   }
+  if (value.kind === 'stream') execution.spend(ENTRY_STEPS * value.entries.length);
   dropFormer(execution, key);
   writing(execution).delete(keyspaceOf(execution.db), key);
   storeValue(execution, key, value, expiry);
@@ -135,13 +137,20 @@ const STAND_INS = new Map([
 
 /**
  * A bad payload stays out of the log. The door cannot answer by itself, since BUSYKEY goes first
- * and EXEC has the error in its place.
+ * and EXEC has the error in its place. It reads all that came at once without giving way, so it
+ * works no longer than on a payload that is not compressed: the rest is found under a budget.
  */
 function withSoundPayload(argv: readonly ByteString[]): ByteString[] {
+  let stepsLeft = (ITEM_STEPS + 1) * argv[3]!.length;
+  const spend = (steps: number) => {
+    stepsLeft -= steps;
+    if (stepsLeft < 0) throw new BudgetExceeded('a payload unpacks to too much for the door');
+  };
   try {
-    readValue(new PayloadReader(argv[3]!));
+    readValue(new PayloadReader(argv[3]!, spend));
     return [...argv];
   } catch (failure) {
+    if (failure instanceof BudgetExceeded) return [...argv];
     if (!(failure instanceof CommandError)) throw failure;
     return argv.with(3, STAND_INS.get(failure.reply.text) ?? '');
   }

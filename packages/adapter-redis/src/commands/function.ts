@@ -79,8 +79,7 @@ function restore(execution: Execution, argv: readonly ByteString[]): Reply {
       'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
     );
   }
-  execution.spendBytes(argv[2]!.length);
-  const codes = decodeFunctions(argv[2]!);
+  const codes = decodeFunctions(argv[2]!, (steps) => execution.spend(steps));
   const present = policy === 'FLUSH' ? [] : libraries(execution).map(([library]) => library);
   const restored: [FunctionLibrary, ByteString][] = [];
   for (const code of codes) {

@@ -2,7 +2,7 @@ import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { deleteKey, dropFormer, putRecord, writing } from '../access.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../collections.ts';
 import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../errors.ts';
+import { CommandError, NO_SUCH_KEY, OUT_OF_MEMORY, SYNTAX_ERROR } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../keyspaces.ts';
 import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
@@ -51,6 +51,8 @@ function place(
 /** The value for another place, or another database, with elements of its own. */
 function duplicate(execution: Execution, value: RedisValue, db: number): RedisValue {
   if (value.kind === 'string' || value.elements !== undefined) return value;
+  // Also for MOVE: the former elements are freed only by and by.
+  if (writing(execution).outOfSpace) throw new CommandError(OUT_OF_MEMORY);
   return duplicateElements(writing(execution), execution.db, db, value, (element) => {
     execution.spend(1);
     execution.spendBytes(elementBytes(element));

@@ -4,7 +4,7 @@ import { writing } from '../access.ts';
 import { collectionCommand, WRITE_FAST } from '../collection-command.ts';
 import { dropElements, duplicateElements } from '../collections.ts';
 import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, OUT_OF_MEMORY } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { databaseFrom, keyspaceOf } from '../keyspaces.ts';
 import { OK, type Reply } from '../reply.ts';
@@ -15,6 +15,8 @@ import { elementBytes, type LargeCollection, type RedisValue, writtenBytes } fro
 const RECORDS_MAX = 4000;
 /** Each key is deleted and written. */
 const KEY_STEPS = 160;
+/** Each element within the record of a small collection. */
+const SMALL_ELEMENT_STEPS = 4;
 const TOO_LARGE =
   `ERR SWAPDB would hold up others while it moves more than ${RECORDS_MAX} keys and elements: ` +
   'use SCAN and MOVE';
@@ -47,7 +49,12 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const moves = [...movesOf(tx, a, b), ...movesOf(tx, b, a)];
   const records = moves.reduce((sum, { value }) => sum + (isLarge(value) ? value.size : 0), keys);
   if (records > RECORDS_MAX) throw new CommandError(TOO_LARGE);
-  for (const { key, value } of moves) execution.spendBytes(key.length + writtenBytes(value));
+  // Elements are copied, and the former ones freed only by and by.
+  if (records > keys && tx.outOfSpace) throw new CommandError(OUT_OF_MEMORY);
+  for (const { key, value } of moves) {
+    execution.spendBytes(key.length + writtenBytes(value));
+    if (value.kind !== 'string') tx.spend(SMALL_ELEMENT_STEPS * (value.elements?.length ?? 0));
+  }
   for (const { from, key } of moves) tx.delete(keyspaceOf(from), key);
   for (const { from, to, key, value, deadline, lease } of moves) {
     const moved = isLarge(value)

@@ -10,8 +10,11 @@ export function encodeFunctions(codes: readonly ByteString[]): ByteString {
 }
 
 /** Texts of the libraries in a payload; throws Redis' errors. */
-export function decodeFunctions(payload: ByteString): ByteString[] {
-  const reader = new PayloadReader(payload);
+export function decodeFunctions(
+  payload: ByteString,
+  spend?: (steps: number) => void,
+): ByteString[] {
+  const reader = new PayloadReader(payload, spend);
   const codes: ByteString[] = [];
   while (!reader.isAtEnd) {
     if (reader.take(1) !== OPCODE) throw new CommandError('ERR given type is not a function');

@@ -17,7 +17,7 @@ export const PAYLOAD_BYTES_MAX = LIMITS.commandBytesMaxRedis;
 /** Strings and numbers in one payload. */
 const ITEMS_MAX = 100_000;
 /** Steps of the budget. */
-export const ITEM_STEPS = 4;
+export const ITEM_STEPS = 8;
 export const BYTES_PER_STEP = 8;
 
 export const WRONG_FOOTER = 'ERR DUMP payload version or checksum are wrong';
