@@ -13,7 +13,11 @@ export class CommandError extends Error {
   readonly reply: ErrorReply;
 
   constructor(text: ByteString) {
+    // Nobody reads its stack, and taking it costs several times the rest: a script may loop on it.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(text);
+    Error.stackTraceLimit = stackTraceLimit;
     this.reply = error(text);
   }
 }

@@ -160,6 +160,18 @@ export function hostOf(state: LuaState): ScriptRun {
   return state.host as ScriptRun;
 }
 
+/** A call that fails takes microseconds. Members of the level before charge nothing for that. */
+const FAILED_CALL_STEPS = 500;
+const FAILED_CALL_LEVEL = 2;
+
+function performCharged(args: LuaValue[], state: LuaState): Reply {
+  const reply = perform(args, state);
+  if (isError(reply) && hostOf(state).execution.reader.featureLevel >= FAILED_CALL_LEVEL) {
+    state.charge(FAILED_CALL_STEPS);
+  }
+  return reply;
+}
+
 function perform(args: LuaValue[], state: LuaState): Reply {
   const host = hostOf(state);
   if (args.length === 0) {
@@ -242,14 +254,14 @@ function unresolved(reply: ErrorReply): ErrorReply {
 }
 
 function call(args: LuaValue[], state: LuaState): LuaValue[] {
-  const reply = perform(args, state);
+  const reply = performCharged(args, state);
   const value = replyToLua(reply, hostOf(state).protocol);
   if (isError(reply)) throw state.raise(value);
   return [value];
 }
 
 function pcall(args: LuaValue[], state: LuaState): LuaValue[] {
-  return [replyToLua(perform(args, state), hostOf(state).protocol)];
+  return [replyToLua(performCharged(args, state), hostOf(state).protocol)];
 }
 
 function singleField(name: 'ok' | 'err') {

@@ -321,6 +321,17 @@ describe('the door', () => {
     );
   });
 
+  it.each(["'nope'", "'getrange', 'k', 'x', 'y'"])(
+    'charges a script for failing %s',
+    async (words) => {
+      await open();
+      const client = await connect();
+      const loop = (times: number) => `for i = 1, ${times} do redis.pcall(${words}) end return 1`;
+      expect(await client.call('EVAL', loop(5000), '0')).toBe(':1\r\n');
+      expect(await client.call('EVAL', loop(10_000), '0')).toMatch(/exceeds its budget/);
+    },
+  );
+
   it('undoes a script that never ends, and goes on', async () => {
     await open();
     const client = await connect();

@@ -16,7 +16,11 @@ export class LuaError extends Error {
   readonly line: number;
 
   constructor(value: LuaValue, source: ByteString = '', line = 0) {
+    // Nobody reads its stack, and taking it costs several times the rest: a script may loop on it.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(typeof value === 'string' ? value : `(error object is a ${typeof value} value)`);
+    Error.stackTraceLimit = stackTraceLimit;
     this.value = value;
     this.source = source;
     this.line = line;
