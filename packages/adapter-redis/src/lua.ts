@@ -118,6 +118,17 @@ export interface Program {
 /** Before, math.random gave every script the same numbers. */
 const RANDOM_LEVEL = 2;
 
+/** A step is some ten nanoseconds; a call of ours takes microseconds, however little it does. */
+const CALL_STEPS = 320;
+const LOAD_STEPS = 2000;
+/** Members of the level before charge for neither. */
+const CALL_STEPS_LEVEL = 2;
+
+function chargeCall(state: LuaState, bytes = 0): void {
+  if (hostOf(state).execution.reader.featureLevel < CALL_STEPS_LEVEL) return;
+  state.charge(CALL_STEPS + bytes);
+}
+
 /**
  * Runs a script or function. Errors are replies in Redis' form; a budget used up undoes the
  * transaction, so that it leaves as BudgetExceeded.
@@ -131,7 +142,8 @@ export function runProgram(execution: Execution, program: Program): Reply {
   try {
     const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
     const seed = isSeeded ? () => execution.seed() : () => 0;
-    const options = { environment: globals, variables, allowance, seed, host };
+    const loadSteps = execution.reader.featureLevel >= CALL_STEPS_LEVEL ? LOAD_STEPS : 0;
+    const options = { environment: globals, variables, allowance, seed, loadSteps, host };
     const [result] = run(chunk, options);
     return luaToReply(result, host.protocol);
   } catch (failure) {
@@ -160,20 +172,9 @@ export function hostOf(state: LuaState): ScriptRun {
   return state.host as ScriptRun;
 }
 
-/** A call that fails takes microseconds. Members of the level before charge nothing for that. */
-const FAILED_CALL_STEPS = 500;
-const FAILED_CALL_LEVEL = 2;
-
-function performCharged(args: LuaValue[], state: LuaState): Reply {
-  const reply = perform(args, state);
-  if (isError(reply) && hostOf(state).execution.reader.featureLevel >= FAILED_CALL_LEVEL) {
-    state.charge(FAILED_CALL_STEPS);
-  }
-  return reply;
-}
-
 function perform(args: LuaValue[], state: LuaState): Reply {
   const host = hostOf(state);
+  chargeCall(state);
   if (args.length === 0) {
     return error('ERR Please specify at least one argument for this redis lib call');
   }
@@ -221,6 +222,7 @@ function refused(execution: Execution, refusal: Refusal): ErrorReply {
 
 /** redis.acl_check_cmd: whether the user might call that. */
 function checkCommand(args: LuaValue[], state: LuaState): LuaValue[] {
+  chargeCall(state);
   const argv = args.map((value) => argumentText(value) ?? '');
   if (argv.length === 0) {
     throw refusal(state, 'Please specify at least one argument for this redis lib call');
@@ -254,14 +256,14 @@ function unresolved(reply: ErrorReply): ErrorReply {
 }
 
 function call(args: LuaValue[], state: LuaState): LuaValue[] {
-  const reply = performCharged(args, state);
+  const reply = perform(args, state);
   const value = replyToLua(reply, hostOf(state).protocol);
   if (isError(reply)) throw state.raise(value);
   return [value];
 }
 
 function pcall(args: LuaValue[], state: LuaState): LuaValue[] {
-  return [replyToLua(performCharged(args, state), hostOf(state).protocol)];
+  return [replyToLua(perform(args, state), hostOf(state).protocol)];
 }
 
 function singleField(name: 'ok' | 'err') {
@@ -289,6 +291,7 @@ function refusal(state: LuaState, text: ByteString): LuaError {
 function sha1hex(args: LuaValue[], state: LuaState): LuaValue[] {
   const text = argumentText(args[0]);
   if (args.length !== 1 || text === undefined) throw refusal(state, 'wrong number of arguments');
+  chargeCall(state, text.length);
   state.charge(text.length >> 2);
   return [sha1(text)];
 }
@@ -301,6 +304,10 @@ function log(args: LuaValue[], state: LuaState): LuaValue[] {
   }
   if (level < 0 || level > 3) throw refusal(state, 'Invalid debug level.');
   const text = args.slice(1).map((value) => argumentText(value) ?? '');
+  chargeCall(
+    state,
+    text.reduce((bytes, word) => bytes + word.length, 0),
+  );
   const event: ScriptLogEvent = { kind: 'script-log', level, text: text.join(' ') };
   hostOf(state).execution.tx?.emit(DOOR, event);
   return [];

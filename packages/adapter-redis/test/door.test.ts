@@ -321,16 +321,20 @@ describe('the door', () => {
     );
   });
 
-  it.each(["'nope'", "'getrange', 'k', 'x', 'y'"])(
-    'charges a script for failing %s',
-    async (words) => {
-      await open();
-      const client = await connect();
-      const loop = (times: number) => `for i = 1, ${times} do redis.pcall(${words}) end return 1`;
-      expect(await client.call('EVAL', loop(5000), '0')).toBe(':1\r\n');
-      expect(await client.call('EVAL', loop(10_000), '0')).toMatch(/exceeds its budget/);
-    },
-  );
+  it.each([
+    ["redis.pcall('nope')", 10_000],
+    ["redis.pcall('getrange', 'k', 'x', 'y')", 10_000],
+    ["redis.call('hgetall', 'k')", 10_000],
+    ["redis.sha1hex('a')", 10_000],
+    ["redis.log(0, ('x'):rep(100000))", 30],
+    ["loadstring('(')", 1500],
+  ])('lets a script do %s %i times, but not twice as often', async (work, times) => {
+    await open();
+    const client = await connect();
+    const loop = `for i = 1, ARGV[1] do ${work} end return 1`;
+    expect(await client.call('EVAL', loop, '0', `${times}`)).toBe(':1\r\n');
+    expect(await client.call('EVAL', loop, '0', `${2 * times}`)).toMatch(/exceeds its budget/);
+  });
 
   it('undoes a script that never ends, and goes on', async () => {
     await open();

@@ -30,6 +30,8 @@ export interface RunOptions {
   readonly allowance?: Allowance;
   /** Draws the start of math.random's sequence, a 32-bit integer, if it is needed; else it is 0. */
   readonly seed?: () => number;
+  /** Steps for each `load` and `loadstring`, beside those for its bytes. */
+  readonly loadSteps?: number;
   /** What host functions find as `state.host`. */
   readonly host?: unknown;
 }
@@ -49,6 +51,7 @@ export function run(chunk: Chunk, options: RunOptions): LuaValue[] {
     options.allowance ?? options.budget ?? DEFAULT_BUDGET,
     options.host,
   );
+  state.loadSteps = options.loadSteps ?? 0;
   if (options.seed !== undefined) state.random.seedLater(options.seed);
   for (const name of environment.variables) globals.set(name, variables?.[name]);
   environment.isRunning = true;

@@ -16,7 +16,7 @@ const PARSER_DEPTH = 1_200;
 
 /** Compiles source met while a script runs; a syntax error is answered, not raised. */
 function load(state: LuaState, source: ByteString, chunkName: ByteString): LuaValue[] {
-  state.charge(source.length * STEPS_PER_BYTE);
+  state.charge(state.loadSteps + source.length * STEPS_PER_BYTE);
   state.allocate(source.length * STEPS_PER_BYTE);
   if (source.startsWith('\x1b')) return [undefined, 'attempt to load a binary chunk'];
   state.enter(PARSER_DEPTH);

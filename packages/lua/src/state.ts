@@ -31,6 +31,8 @@ const NATIVE_DEPTH_COST = 8;
 export class LuaState {
   steps: number;
   bytes: number;
+  /** As in `RunOptions`. */
+  loadSteps = 0;
   depth = 0;
   nativeDepth = 0;
   top: Frame | null = null;
