@@ -123,6 +123,19 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     expect(await counts(ours[0]!)).toEqual(await counts(reference));
   });
 
+  it('for what MONITOR shows of scripts', async () => {
+    const lines = [
+      'm> MONITOR',
+      `EVAL "redis.call('set', 'k', 1) redis.pcall('nosuch') redis.call('del', 'k')" 0`,
+      `EVAL_RO "return redis.call('get', 'k')" 0`,
+      'PING',
+      ...Array<string>(6).fill('m<'),
+    ];
+    const shown = async (target: RedisTarget) =>
+      (await transcript(target, lines, 2)).map((entry) => entry.replace(/\d+\.[\d.:]+/g, ''));
+    expect(await shown(ours[0]!)).toEqual(await shown(reference));
+  });
+
   it('for what the other has dumped', async () => {
     await pipeline(reference, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
     await expectPayloadsToGo(reference, ours[0]!);

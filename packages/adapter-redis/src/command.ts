@@ -119,6 +119,8 @@ export interface Execution {
   mayReadAll(argv: readonly ByteString[]): boolean;
   /** Runs a command inside another one (EVAL, GUARD); errors are replies. */
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply;
+  /** Tells MONITOR of a command that a script calls. */
+  show(argv: readonly ByteString[]): void;
   get(key: ByteString): RedisRecord | undefined;
   /** Counts work against the budget; throws BudgetExceeded over it. */
   spend(steps: number): void;

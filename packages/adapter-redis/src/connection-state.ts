@@ -12,6 +12,7 @@ import type { ExecutionOptions } from './execution.ts';
 import type { Face } from './face.ts';
 import { type LockInterest, NO_INTEREST } from './lock-news.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
+import { monitorsOfProcess } from './monitored.ts';
 import type { SubscriptionKind } from './pubsub.ts';
 import { isError, type PushReply, type Reply, type StatusReply } from './reply.ts';
 import type { Protocol } from './reply-writer.ts';
@@ -231,8 +232,10 @@ export abstract class ConnectionState {
   }
 
   set monitoring(on: boolean) {
-    if (on) this.door.monitors.add(this);
-    else this.door.monitors.delete(this);
+    for (const monitors of [this.door.monitors, monitorsOfProcess]) {
+      if (on) monitors.add(this);
+      else monitors.delete(this);
+    }
   }
 
   get counts(): Record<SubscriptionKind, number> {

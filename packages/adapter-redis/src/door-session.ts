@@ -119,7 +119,7 @@ export interface WatchRegistry {
 }
 
 export interface Monitor {
-  deliver(message: StatusReply): void;
+  deliver(message: StatusReply, ahead: boolean): void;
 }
 
 export interface DoorStatistics {

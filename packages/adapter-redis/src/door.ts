@@ -19,13 +19,21 @@ import type { CommandSpec } from './command.ts';
 import { CommandLog } from './command-log.ts';
 import { commandsAsTyped } from './command-table.ts';
 import type { Door, DoorStatistics } from './door-session.ts';
+import type { ExecutionOptions } from './execution.ts';
 import { databaseOf } from './keyspaces.ts';
 import { tellFlushed, tellLock } from './lock-channel.ts';
 import { LockHistory } from './lock-history.ts';
 import { LockNews } from './lock-news.ts';
-import { DOOR, type NotificationEvent, type RedisDoorEvent } from './notification.ts';
+import { showCall } from './monitor.ts';
+import {
+  type CalledEvent,
+  DOOR,
+  type NotificationEvent,
+  type RedisDoorEvent,
+} from './notification.ts';
 import { encodeEndConnection } from './procedures.ts';
 import { PubSub } from './pubsub.ts';
+import type { ReadTimes } from './read-queue.ts';
 import { REDLOCK_WARNING, RedlockDetector } from './redlock.ts';
 import { Session } from './session.ts';
 import { initialSettings } from './settings.ts';
@@ -69,6 +77,7 @@ export class RedisDoorCore implements EventSink {
   readonly #pubsub = new PubSub();
   readonly #tracking = new TrackingTable(this.#sessions);
   readonly #unsubscribe: () => void;
+  readonly #called = (event: CalledEvent) => showCall(this.door, event);
   #incarnation: Incarnation;
   #applying: Sequence = 0;
   /** Whose command it is, once somebody asked. */
@@ -149,8 +158,18 @@ export class RedisDoorCore implements EventSink {
     return (member % 512) * 2 ** 44 + (incarnation % 4096) * 2 ** 32 + this.#lastConnection;
   }
 
-  nextSeed(): number {
-    return this.#options.random.u32();
+  /** Where a read behind a barrier runs. */
+  readOptions(session: Session, db: number, times: ReadTimes): ExecutionOptions {
+    return {
+      reader: this.door.replica.state,
+      time: times.clusterMs,
+      wall: times.wallMs,
+      db,
+      principal: session.principal,
+      client: session.identity,
+      seed: this.#options.random.u32(),
+      called: this.#called,
+    };
   }
 
   forget(session: Session, blocking: Slot | undefined): void {
@@ -244,6 +263,9 @@ export class RedisDoorCore implements EventSink {
         if (session !== undefined) this.#tracking.remember(session, event.keys);
         return;
       }
+      case 'called':
+        this.#called(event);
+        return;
       case 'flushed':
         this.#tracking.changedAll();
         return;

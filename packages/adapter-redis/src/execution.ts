@@ -18,7 +18,7 @@ import type { ClientIdentity, CommandSpec, Execution } from './command.ts';
 import { resolveInLog } from './command-table.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from './errors.ts';
 import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
-import { notifyKeyspace } from './notification.ts';
+import { type CalledEvent, DOOR, notifyKeyspace } from './notification.ts';
 import { type ErrorReply, error, type Reply } from './reply.ts';
 import { scanHash } from './scan.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from './virtual-token.ts';
@@ -47,6 +47,8 @@ export interface ExecutionOptions {
   readonly allowance?: Allowance;
   /** Seed of what must look random where no log entry gives one. */
   readonly seed?: number;
+  /** Hears what scripts call where no transaction has events. */
+  readonly called?: (event: CalledEvent) => void;
 }
 
 /** One command, or one transaction's row of commands, on a state. */
@@ -61,6 +63,7 @@ export class CommandExecution implements Execution {
   readonly #principal: Principal;
   #allowance: Allowance | undefined;
   readonly #seed: number | undefined;
+  readonly #called: ExecutionOptions['called'];
   #drawn = 0;
   /** Steps of a read behind a barrier, which has no transaction to count them. */
   #spent = 0;
@@ -75,6 +78,7 @@ export class CommandExecution implements Execution {
     this.client = options.client;
     this.nested = options.nested ?? false;
     this.#allowance = options.allowance;
+    this.#called = options.called;
     this.#seed = options.seed;
   }
 
@@ -121,6 +125,12 @@ export class CommandExecution implements Execution {
       if (failure instanceof CommandError) return failure.reply;
       throw failure;
     }
+  }
+
+  show(argv: readonly ByteString[]): void {
+    const event: CalledEvent = { kind: 'called', db: this.db, argv };
+    if (this.tx?.wanted === true) this.tx.emit(DOOR, event);
+    else this.#called?.(event);
   }
 
   spend(steps: number): void {

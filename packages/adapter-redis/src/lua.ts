@@ -19,6 +19,7 @@ import type { Refusal } from './acl/access.ts';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { raisesFence } from './fence.ts';
 import { argumentText, luaToReply, replyToLua } from './lua-values.ts';
+import { monitorsOfProcess } from './monitored.ts';
 import { type DeniedEvent, DOOR, type ScriptLogEvent } from './notification.ts';
 import { tellRefusedOwner } from './redlock.ts';
 import { type ErrorReply, error, isError, type Reply } from './reply.ts';
@@ -196,6 +197,7 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   if (host.readOnly && changes(host.execution, spec, argv)) {
     return error('ERR Write commands are not allowed from read-only scripts.');
   }
+  if (monitorsOfProcess.size > 0 && !hasFlag(spec, 'admin')) host.execution.show(argv);
   const reply = host.execution.perform(spec, argv);
   // The budget counts what a script makes the store hand over.
   state.charge(8 + argv.length);

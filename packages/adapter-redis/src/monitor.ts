@@ -1,7 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import type { Request } from './codec.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
-import type { DoorSession } from './door-session.ts';
+import type { Door, DoorSession } from './door-session.ts';
+import type { CalledEvent } from './notification.ts';
 import { status } from './reply.ts';
 
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -24,9 +25,17 @@ function quoted(text: ByteString): ByteString {
 /** MONITOR: shows a command to all who watch, as it arrives; never passwords or operators' own. */
 export function showCommand(session: DoorSession, spec: CommandSpec, request: Request): void {
   if (hasFlag(spec, 'no_auth') || hasFlag(spec, 'admin')) return;
-  const { clock, monitors } = session.door;
+  show(session.door, `${session.db} ${session.address}`, request.argv());
+}
+
+/** The same for what a script has called. */
+export function showCall(door: Door, { db, argv }: CalledEvent): void {
+  if (door.monitors.size > 0) show(door, `${db} lua`, argv);
+}
+
+function show({ clock, monitors }: Door, source: string, argv: readonly ByteString[]): void {
   const seconds = (clock.wallMs() / 1000).toFixed(6);
-  const words = request.argv().map(quoted).join(' ');
-  const line = status(`${seconds} [${session.db} ${session.address}] ${words}`);
-  for (const monitor of [...monitors]) monitor.deliver(line);
+  const words = argv.map(quoted).join(' ');
+  const line = status(`${seconds} [${source}] ${words}`);
+  for (const monitor of [...monitors]) monitor.deliver(line, true);
 }

@@ -10,6 +10,7 @@ export type RedisDoorEvent =
   | MessageEvent
   | NotificationEvent
   | ScriptLogEvent
+  | CalledEvent
   | DeniedEvent
   | ForcedEvent
   | ReadEvent
@@ -22,6 +23,13 @@ export interface ScriptLogEvent {
   /** 0 debug … 3 warning. */
   readonly level: number;
   readonly text: ByteString;
+}
+
+/** A script calls a command; told only at the member whose client ran it, for MONITOR. */
+export interface CalledEvent {
+  readonly kind: 'called';
+  readonly db: number;
+  readonly argv: readonly ByteString[];
 }
 
 /** A script called what its user may not; noted by the member whose client ran it. */

@@ -331,15 +331,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const { spec, argv, db } = slot;
     this.#reading--;
     this.letIn();
-    const options = {
-      reader: this.door.replica.state,
-      time: times.clusterMs,
-      wall: times.wallMs,
-      db,
-      principal: this.principal,
-      client: this.identity,
-      seed: this.#core.nextSeed(),
-    };
+    const options = this.#core.readOptions(this, db, times);
     const execution = slot.tracked ? this.trackedExecution(options) : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
     if (spec.watches) this.#watching--;
