@@ -136,6 +136,17 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     expect(await shown(ours[0]!)).toEqual(await shown(reference));
   });
 
+  it('for the buffers of a connection', async () => {
+    const sizes = async (target: RedisTarget) => {
+      const [alone] = await pipeline(target, [['CLIENT', 'INFO']]);
+      const [, behind] = await pipeline(target, [['PING'], ['CLIENT', 'INFO'], ['PING']]);
+      expect(behind).toMatch(/ qbuf=[1-9]/);
+      expect(alone).toMatch(/ rbs=[1-9].* tot-mem=[1-9]/);
+      return [alone!.match(/ (multi-mem|obl|oll|omem)=\d+/g), behind!.match(/ obl=\d+/g)];
+    };
+    expect(await sizes(ours[0]!)).toEqual(await sizes(reference));
+  });
+
   it('for what the other has dumped', async () => {
     await pipeline(reference, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
     await expectPayloadsToGo(reference, ours[0]!);

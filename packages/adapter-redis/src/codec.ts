@@ -73,6 +73,11 @@ export class RequestParser {
     return this.#end - this.#start;
   }
 
+  /** Bytes that fit behind them. */
+  get room(): number {
+    return this.#buffer.length - this.#end;
+  }
+
   /** Takes over the chunk. */
   append(chunk: Buffer): void {
     const kept = this.#end - this.#start;

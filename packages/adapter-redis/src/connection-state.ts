@@ -90,6 +90,7 @@ export abstract class ConnectionState {
   abstract leaveQueue(withError: boolean): boolean;
   abstract end(): void;
   abstract drained(): void;
+  abstract readonly buffers: DoorSession['buffers'];
   abstract readonly pending: number;
   abstract readonly blocked: boolean;
   /** The command that it waits in a queue with. */

@@ -31,6 +31,11 @@ export interface OpenTransaction {
   posted?: readonly number[];
 }
 
+/** What a connection holds, by the names of CLIENT LIST: bytes, but `oll` counts replies. */
+export type BufferSizes = Readonly<
+  Record<'qbuf' | 'qbufFree' | 'argvMem' | 'rbs' | 'rbp' | 'obl' | 'oll' | 'omem', number>
+>;
+
 /** A connection as its door commands see it. */
 export interface DoorSession extends Subscriber {
   readonly id: number;
@@ -75,6 +80,7 @@ export interface DoorSession extends Subscriber {
   readonly connectedMs: number;
   activeMs: number;
   lastCommand: string;
+  readonly buffers: BufferSizes;
   /** Requests received and not yet answered. */
   readonly pending: number;
   /** True while it waits in a queue (LOCK ACQUIRE … BLOCK). */

@@ -1,5 +1,5 @@
 import { LIMITS, type Scheduler } from '@lockstep/model';
-import type { DoorStatistics } from './door-session.ts';
+import type { BufferSizes, DoorStatistics } from './door-session.ts';
 import { isError, type PushReply, type Reply, type StatusReply } from './reply.ts';
 import { type Protocol, ReplyWriter } from './reply-writer.ts';
 import { type Slot, SlotQueue } from './slot.ts';
@@ -72,6 +72,18 @@ export class ReplyQueue {
       this.#bytesInFlight < LIMITS.connectionBytesInFlightMax &&
       !this.#isFull()
     );
+  }
+
+  get buffers(): Omit<BufferSizes, 'qbuf' | 'qbufFree'> {
+    const { chunk, length } = this.#output;
+    return {
+      argvMem: this.#bytesInFlight,
+      rbs: chunk.size,
+      rbp: chunk.filled,
+      obl: length,
+      oll: this.#slots.countAnswered(),
+      omem: this.#wire.unsentBytes(),
+    };
   }
 
   push(slot: Slot): void {

@@ -23,6 +23,11 @@ export class ReplyWriter {
     return this.#at - this.#taken;
   }
 
+  /** Bytes of the present chunk, and how far it has been filled. */
+  get chunk(): { readonly size: number; readonly filled: number } {
+    return { size: this.#buffer.length, filled: this.#at };
+  }
+
   /** The bytes since the last take; the caller owns them. */
   take(): Buffer {
     const bytes = this.#buffer.subarray(this.#taken, this.#at);

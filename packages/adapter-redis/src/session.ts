@@ -67,6 +67,10 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     return this.#replies.length;
   }
 
+  get buffers(): DoorSession['buffers'] {
+    return { qbuf: this.#parser.buffered, qbufFree: this.#parser.room, ...this.#replies.buffers };
+  }
+
   get blocked(): boolean {
     return this.#blocking !== undefined;
   }

@@ -144,6 +144,11 @@ export class SlotQueue {
     return this.#slots[this.#head];
   }
 
+  /** How many have their reply. */
+  countAnswered(): number {
+    return this.#slots.filter((slot) => slot?.reply !== undefined).length;
+  }
+
   push(slot: Slot): void {
     this.#slots.push(slot);
   }

@@ -42,11 +42,13 @@ function flagsOf(session: DoorSession): string {
   return flags === '' ? 'N' : flags;
 }
 
-/** One line of CLIENT LIST. Fields that we do not measure are zero, as on an idle connection. */
+/** One line of CLIENT LIST. Node.js does not tell the `fd` of a socket. */
 export function describeClient(session: DoorSession): ByteString {
   const nowMs = session.door.clock.monotonicMs();
   const seconds = (sinceMs: number) => Math.floor((nowMs - sinceMs) / 1000);
   const flags = flagsOf(session);
+  const { qbuf, qbufFree, argvMem, rbs, rbp, obl, oll, omem } = session.buffers;
+  const multiMem = session.transaction?.sizeBytes ?? 0;
   const fields: readonly [string, string | number][] = [
     ['id', session.id],
     ['addr', session.address],
@@ -61,17 +63,17 @@ export function describeClient(session: DoorSession): ByteString {
     ['psub', session.counts.pattern],
     ['ssub', session.counts.shard],
     ['multi', session.transaction?.held.length ?? -1],
-    ['qbuf', 0],
-    ['qbuf-free', 0],
-    ['argv-mem', 0],
-    ['multi-mem', 0],
-    ['rbs', 0],
-    ['rbp', 0],
-    ['obl', 0],
-    ['oll', 0],
-    ['omem', 0],
-    ['tot-mem', 0],
-    ['events', 'r'],
+    ['qbuf', qbuf],
+    ['qbuf-free', qbufFree],
+    ['argv-mem', argvMem],
+    ['multi-mem', multiMem],
+    ['rbs', rbs],
+    ['rbp', rbp],
+    ['obl', obl],
+    ['oll', oll],
+    ['omem', omem],
+    ['tot-mem', qbuf + qbufFree + argvMem + multiMem + rbs + omem],
+    ['events', omem > 0 ? 'rw' : 'r'],
     ['cmd', session.lastCommand],
     ['user', session.user],
     ['redir', redirectionOf(session)],
