@@ -147,6 +147,18 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     expect(await sizes(ours[0]!)).toEqual(await sizes(reference));
   });
 
+  it('for the count of rejected calls', async () => {
+    const lines = ['TTL', 'CONFIG RESETSTAT', 'GET', 'get a b', 'GET no', 'CLIENT ID x', 'NO'];
+    const counts = async (target: RedisTarget) => {
+      const info = (await transcript(target, [...lines, 'INFO commandstats'], 2)).at(-1)!;
+      return info
+        .replace(/usec\w*=[\d.]+,/g, '')
+        .match(/.*rejected_calls=[1-9].*/g)!
+        .sort();
+    };
+    expect(await counts(ours[0]!)).toEqual(await counts(reference));
+  });
+
   it('for what the other has dumped', async () => {
     await pipeline(reference, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
     await expectPayloadsToGo(reference, ours[0]!);

@@ -4,7 +4,7 @@ import { usersOf } from './acl/user-table.ts';
 import type { Request } from './codec.ts';
 import { arityFits, type CommandSpec, hasFlag } from './command.ts';
 import { WRAPPERS_MAX } from './command-keys.ts';
-import { resolveCommand } from './command-table.ts';
+import { commandTable, resolveCommand } from './command-table.ts';
 import { NOT_GUARDED } from './commands/guard.ts';
 import type { DoorSession } from './door-session.ts';
 import { NO_AUTH } from './errors.ts';
@@ -107,6 +107,16 @@ function refusal(
   if (spec.name === 'watch') return WATCH_IN_MULTI;
   if (!hasFlag(spec, 'no_multi')) return undefined;
   return error('ERR Command not allowed inside a transaction');
+}
+
+/** Refuses a request that was not admitted, and counts it if it names a command. */
+export function reject(session: DoorSession, request: Request, reply: ErrorReply): ErrorReply {
+  const word = (at: number) => request.argument(at).toLowerCase();
+  let spec = commandTable.get(word(0));
+  if (spec?.subcommands !== undefined && request.count > 1) spec = spec.subcommands.get(word(1));
+  const { rejected } = session.door.log;
+  if (spec !== undefined) rejected.set(spec.name, (rejected.get(spec.name) ?? 0) + 1);
+  return refuse(session, reply);
 }
 
 /** What EXEC answers after a refusal. */

@@ -73,6 +73,8 @@ export function excerpts(argv: readonly ByteString[]): readonly ByteString[] {
  */
 export class CommandLog {
   readonly counts = new Map<string, CommandCount>();
+  /** Commands that were refused before they ran, by name. */
+  readonly rejected = new Map<string, number>();
   /** Errors by their code. */
   readonly errors = new Map<string, number>();
   /** Oldest first. */
@@ -146,6 +148,7 @@ export class CommandLog {
 
   reset(): void {
     this.counts.clear();
+    this.rejected.clear();
     this.errors.clear();
   }
 }

@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS, type LockstepError } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { admit, EXEC_ABORT, isErrorReply, RUNS_IN_MULTI, refuse } from './admission.ts';
+import { admit, EXEC_ABORT, isErrorReply, RUNS_IN_MULTI, reject } from './admission.ts';
 import { isProtocolError, type Request, RequestParser } from './codec.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 import { ConnectionState } from './connection-state.ts';
@@ -147,11 +147,11 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       return false;
     }
     if (isErrorReply(spec)) {
-      this.#answer(NO_COMMAND, refuse(this, spec), size);
+      this.#answer(NO_COMMAND, reject(this, request, spec), size);
       return true;
     }
     if (size > LIMITS.commandBytesMaxRedis) {
-      this.#answer(NO_COMMAND, refuse(this, tooLarge(size)), size);
+      this.#answer(NO_COMMAND, reject(this, request, tooLarge(size)), size);
       return true;
     }
     if (this.postpones(spec)) return false;

@@ -109,12 +109,14 @@ const replication: Section = ({ door, face }) => [
 ];
 
 /** Times are those of the client, the commit included. */
-const commands: Section = ({ door }) =>
-  [...door.log.counts].map(([name, { calls, failed, tookMs }]) => {
+const commands: Section = ({ door: { log } }) =>
+  [...new Set([...log.counts.keys(), ...log.rejected.keys()])].map((name) => {
+    const { calls = 0, failed = 0, tookMs = 0 } = log.counts.get(name) ?? {};
+    const rejected = log.rejected.get(name) ?? 0;
     const usec = Math.round(tookMs * 1000);
-    const perCall = ((tookMs * 1000) / calls).toFixed(2);
+    const perCall = ((tookMs * 1000) / Math.max(1, calls)).toFixed(2);
     const times = `calls=${calls},usec=${usec},usec_per_call=${perCall}`;
-    return [`cmdstat_${name}`, `${times},rejected_calls=0,failed_calls=${failed}`];
+    return [`cmdstat_${name}`, `${times},rejected_calls=${rejected},failed_calls=${failed}`];
   });
 
 /** Seconds of this member's whole process, its other doors included. */
