@@ -6,6 +6,7 @@ import type { ClientPause } from './client-pause.ts';
 import type { ClientIdentity, CommandSpec } from './command.ts';
 import type { CommandLog } from './command-log.ts';
 import type { Face } from './face.ts';
+import type { KeyMisses } from './key-miss.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockInterest, LockNews } from './lock-news.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
@@ -162,6 +163,7 @@ export interface Door {
   readonly statistics: DoorStatistics;
   /** Connections that see every command (MONITOR). */
   readonly monitors: Set<Monitor>;
+  readonly keyMisses: KeyMisses;
   readonly pause: ClientPause;
   readonly log: CommandLog;
   readonly lockNews: LockNews;

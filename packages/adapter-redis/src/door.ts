@@ -20,6 +20,7 @@ import { CommandLog } from './command-log.ts';
 import { commandsAsTyped } from './command-table.ts';
 import type { Door, DoorStatistics } from './door-session.ts';
 import type { ExecutionOptions } from './execution.ts';
+import { KeyMisses } from './key-miss.ts';
 import { databaseOf } from './keyspaces.ts';
 import { tellFlushed, tellLock } from './lock-channel.ts';
 import { LockHistory } from './lock-history.ts';
@@ -121,6 +122,7 @@ export class RedisDoorCore implements EventSink {
       tracking: this.#tracking,
       settings,
       statistics,
+      keyMisses: new KeyMisses(replica),
       pause: new ClientPause(clock),
       monitors: new Set(),
       log: new CommandLog(settings),

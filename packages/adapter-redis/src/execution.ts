@@ -15,10 +15,11 @@ import {
 import { noPermission, type Refusal } from './acl/access.ts';
 import { usersOf } from './acl/user-table.ts';
 import type { ClientIdentity, CommandSpec, Execution } from './command.ts';
+import { keysOf } from './command-keys.ts';
 import { resolveInLog } from './command-table.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from './errors.ts';
 import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
-import { type CalledEvent, DOOR, notifyKeyspace } from './notification.ts';
+import { type CalledEvent, DOOR, notifyKeyspace, tellsMisses } from './notification.ts';
 import { type ErrorReply, error, type Reply } from './reply.ts';
 import { scanHash } from './scan.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from './virtual-token.ts';
@@ -30,6 +31,8 @@ const BYTES_PER_STEP = 64;
 const WRITTEN_KEY_STEPS = 80;
 /** Members of the first release count otherwise. */
 const WRITTEN_KEY_LEVEL = 2;
+/** For a notification of a missing key, which every member gives out. */
+const KEY_MISS_STEPS = 40;
 /** What an item of a reply takes beside its own bytes. */
 const ITEM_BYTES = 16;
 
@@ -64,6 +67,8 @@ export class CommandExecution implements Execution {
   #allowance: Allowance | undefined;
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
+  /** A key was not found since the last look at that. */
+  #hasMissed = false;
   #drawn = 0;
   /** Steps of a read behind a barrier, which has no transaction to count them. */
   #spent = 0;
@@ -119,12 +124,25 @@ export class CommandExecution implements Execution {
     }
     try {
       const reply = spec.run(this, argv);
+      if (this.nested && this.#hasMissed) this.#tellMisses(spec, argv);
       this.spendBytes(replyBytes(reply));
       return reply;
     } catch (failure) {
       if (failure instanceof CommandError) return failure.reply;
       throw failure;
     }
+  }
+
+  /** Of a read in MULTI or a script; the door tells those of one that stands alone. */
+  #tellMisses(spec: CommandSpec, argv: readonly ByteString[]): void {
+    if (this.tx !== undefined && tellsMisses(this.reader, spec)) {
+      for (const key of keysOf(spec, argv, (words) => this.resolve(words)) ?? []) {
+        if (this.get(key) !== undefined) continue;
+        this.spend(KEY_MISS_STEPS);
+        this.notify('m', 'keymiss', key);
+      }
+    }
+    this.#hasMissed = false;
   }
 
   show(argv: readonly ByteString[]): void {
@@ -150,7 +168,9 @@ export class CommandExecution implements Execution {
   get(key: ByteString): RedisRecord | undefined {
     const lock = lockOfVirtualKey(this.reader, key);
     if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);
-    return this.reader.get(keyspaceOf(this.db), key);
+    const record = this.reader.get(keyspaceOf(this.db), key);
+    if (record === undefined) this.#hasMissed = true;
+    return record;
   }
 
   notify(letter: string, event: ByteString, key: ByteString): void {

@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClusterOption, Transaction } from '@lockstep/state-machine';
+import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Refusal } from './acl/access.ts';
+import { type CommandSpec, hasFlag } from './command.ts';
 
 /** Name of this door in door events and gossip. */
 export const DOOR = 'redis';
@@ -132,4 +133,14 @@ export function notifyKeyspace(
     keyevent,
   };
   tx.emit(DOOR, payload);
+}
+
+/** Members of the first release tell of no missing key. */
+const KEY_MISS_LEVEL = 2;
+
+/** Whether a key that this command does not find makes a notification `keymiss`. */
+export function tellsMisses(reader: StateReader, spec: CommandSpec): boolean {
+  if (!reader.option(notifyKeyspaceEvents).includes('m')) return false;
+  const reads = hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');
+  return reads && reader.featureLevel >= KEY_MISS_LEVEL && !/^(object|memory)\|/.test(spec.name);
 }
