@@ -15,6 +15,7 @@ import { hashCommands } from './commands/hash.ts';
 import { increxCommand } from './commands/increx.ts';
 import { introspectionCommands } from './commands/introspection.ts';
 import { keyCommands } from './commands/keys.ts';
+import { lcsCommand } from './commands/lcs.ts';
 import { listCommands } from './commands/list.ts';
 import { lockCommands } from './commands/lock.ts';
 import { pubsubCommands } from './commands/pubsub.ts';
@@ -44,7 +45,7 @@ const groups: readonly (readonly CommandSpec[])[] = [
   clusterCommands,
   sentinelCommands,
   stringCommands,
-  [increxCommand],
+  [increxCommand, lcsCommand],
   setCommands,
   setTypeCommands,
   hashCommands,

@@ -3,9 +3,12 @@ import { expect, it } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
 import type { CommandSpec, Execution } from '../src/command.ts';
 import { resolveCommand } from '../src/command-table.ts';
+import { OVER_BUDGET } from '../src/errors.ts';
 import { CommandExecution } from '../src/execution.ts';
 import { OK } from '../src/reply.ts';
 import { stringValue } from '../src/value.ts';
+import { openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
 
 const TEXT = 'x'.repeat(60);
 
@@ -83,4 +86,13 @@ it.each([
   const spec = execution.resolve(argv) as CommandSpec;
   expect(() => execution.perform(spec, argv)).toThrow('too much');
   expect(written).toBe(0);
+});
+
+it('refuses LCS of long strings before it makes their table', async () => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  await client.call('SETRANGE', 'k', '1000000', 'x');
+  expect(await client.call('LCS', 'k', 'k')).toBe(`-${OVER_BUDGET}\r\n`);
+  client.close();
+  await door.close();
 });

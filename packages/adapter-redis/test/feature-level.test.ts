@@ -18,6 +18,7 @@ it.each([
   [1, script("'cluster','other'"), NOT_ALLOWED],
   [1, 'INCRBYFLOAT k 1e-18', '$20\r\n0.000000000000000001'],
   [2, 'INCRBYFLOAT k 1e-18', '$1\r\n0'],
+  [1, script("'lcs','a','b'"), '-ERR Unknown Redis command called from script'],
   [1, 'SLOWLOG RESET', '+OK'],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
   const door = await openDoor({}, undefined, level);

@@ -8,7 +8,7 @@ const NAMED: Readonly<Record<string, string>> = {
     'flushall object expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist ' +
     'delex msetex dump restore swapdb',
   string:
-    'get mget mset msetnx append strlen getrange substr setrange incr decr incrby decrby ' +
+    'get mget mset msetnx append strlen getrange substr setrange incr decr incrby decrby lcs ' +
     'incrbyfloat set setnx setex psetex getset getdel getex digest delex delifeq msetex increx',
   hash:
     'hset hmset hsetnx hget hmget hexists hstrlen hlen hdel hincrby hincrbyfloat hkeys hvals ' +
