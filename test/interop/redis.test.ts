@@ -159,6 +159,23 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
     expect(await counts(ours[0]!)).toEqual(await counts(reference));
   });
 
+  it('for the key specifications of every command that both have', async () => {
+    const [list] = await pipeline(ours[0]!, [['COMMAND', 'LIST']]);
+    const names = list!.match(/^[a-z].*/gm)!.filter((name) => !list!.includes(`\n${name}|`));
+    const commands = names.map((name) => ['COMMAND', 'INFO', name]);
+    const [expected, actual] = await Promise.all([
+      pipeline(reference, commands),
+      pipeline(ours[0]!, commands),
+    ]);
+    const specs = (reply: string) =>
+      /\*6\r\n\$5\r\nflags.*/s.exec(reply.replace(/\*8\r\n\$5\r\nnotes\r\n.*\r\n.*/g, '*6'))?.[0];
+    for (const [i, name] of names.entries()) {
+      // Unknown there, or a shard channel, which has no slot here.
+      if (/^\*1\r\n\$-1|not_key/.test(expected[i]!)) continue;
+      expect({ name, specs: specs(actual[i]!) }).toEqual({ name, specs: specs(expected[i]!) });
+    }
+  });
+
   it('for what the other has dumped', async () => {
     await pipeline(reference, [['CONFIG', 'SET', 'sanitize-dump-payload', 'yes']]);
     await expectPayloadsToGo(reference, ours[0]!);

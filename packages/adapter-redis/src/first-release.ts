@@ -4,7 +4,7 @@ import type { CommandSpec } from './command.ts';
 const LATER: ReadonlySet<string> = new Set([
   ...['acl', 'function', 'latency', 'memory', 'monitor', 'sentinel', 'slowlog', 'lock|history'],
   ...['client|caching', 'client|fence', 'client|fencing', 'client|pause', 'client|tracking'],
-  ...['client|trackinginfo', 'client|unpause'],
+  ...['client|trackinginfo', 'client|unpause', 'command|getkeysandflags'],
 ]);
 
 /** The commands as members of the first release know them. */

@@ -19,6 +19,16 @@ it.each([
   [1, 'INCRBYFLOAT k 1e-18', '$20\r\n0.000000000000000001'],
   [2, 'INCRBYFLOAT k 1e-18', '$1\r\n0'],
   [1, script("'lcs','a','b'"), '-ERR Unknown Redis command called from script'],
+  [
+    1,
+    script("'command','getkeysandflags'"),
+    "-ERR unknown subcommand 'getkeysandflags'. Try COMMAND HELP.",
+  ],
+  [
+    2,
+    'COMMAND GETKEYSANDFLAGS GUARD l 1 GUARD HIGH r 1 TYPE k',
+    '*2 *2 $1 l *2 +RO +access *2 $1 k *1 +RO'.replaceAll(' ', '\r\n'),
+  ],
   [1, 'SLOWLOG RESET', '+OK'],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
   const door = await openDoor({}, undefined, level);

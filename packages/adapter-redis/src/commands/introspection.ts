@@ -4,10 +4,13 @@ import type { CommandSpec } from '../command.ts';
 import { keysOf } from '../command-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { globMatches } from '../glob.ts';
+import { keySpecs, keysWithFlags } from '../key-specs.ts';
 import { type ErrorReply, error, type Reply, status } from '../reply.ts';
 
 /** There are fewer commands, and each takes its time to tell. */
 const NAMES_MAX = 1000;
+/** More than one command may write; the flags make the reply many times the request. */
+const FLAGGED_KEYS_MAX = 20_000;
 
 type Table = ReadonlyMap<string, CommandSpec>;
 type Resolve = (table: Table, argv: readonly ByteString[]) => CommandSpec | ErrorReply;
@@ -41,7 +44,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     subcommand('count', 2, 'Counts commands.', () => table.size),
     subcommand('list', -2, 'Lists commands.', (argv) => list(all(), argv)),
     subcommand('info', -2, 'Describes commands.', (argv) =>
-      chosen(argv).map((spec) => (spec === undefined ? { kind: 'null-array' } : describe(spec))),
+      chosen(argv).map((spec) => (spec === undefined ? null : describe(spec))),
     ),
     subcommand('docs', -2, 'Documents commands.', (argv) => ({
       kind: 'map',
@@ -49,6 +52,9 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     })),
     subcommand('getkeys', -3, 'Finds the keys in a command.', (argv) =>
       getKeys(table, resolve, argv.slice(2)),
+    ),
+    subcommand('getkeysandflags', -3, 'Finds the keys in a command, and their use.', (argv) =>
+      getKeysAndFlags(table, resolve, argv.slice(2)),
     ),
   ]);
   const command: CommandSpec = {
@@ -112,7 +118,10 @@ function describe(spec: CommandSpec): Reply {
     ? ['slow']
     : CATEGORIES.filter((category) => isInCategory(spec, category));
   const acl: Reply = { kind: 'set', items: categories.map((category) => status(`@${category}`)) };
-  const reply = [spec.name, spec.arity, flags, first, last, step, acl, [], [], subcommands];
+  const specs: Reply = { kind: 'set', items: keySpecs(spec) };
+  const none: Reply = { kind: 'set', items: [] };
+  const nested = subcommands.length > 0 ? subcommands : none;
+  const reply = [spec.name, spec.arity, flags, first, last, step, acl, none, specs, nested];
   described.set(spec, reply);
   return reply;
 }
@@ -139,4 +148,12 @@ function getKeys(table: Table, resolve: Resolve, argv: readonly ByteString[]): R
   // One that may have keys elsewhere, such as EVAL, may also have none.
   const mayHaveNone = keys.length > 0 || spec.keysOf !== undefined;
   return mayHaveNone ? keys : error('ERR The command has no key arguments');
+}
+
+function getKeysAndFlags(table: Table, resolve: Resolve, argv: readonly ByteString[]): Reply {
+  const keys = getKeys(table, resolve, argv);
+  const spec = resolve(table, argv);
+  if (!Array.isArray(keys) || 'kind' in spec) return keys;
+  if (keys.length > FLAGGED_KEYS_MAX) return error(`ERR more than ${FLAGGED_KEYS_MAX} keys`);
+  return keysWithFlags(spec, argv, (words) => resolve(table, words));
 }
