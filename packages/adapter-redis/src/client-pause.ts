@@ -1,11 +1,14 @@
 import type { Clock, Timer } from '@lockstep/model';
+import type { StateReader } from '@lockstep/state-machine';
 import { isInCategory } from './acl/categories.ts';
-import { type CommandSpec, hasFlag } from './command.ts';
+import { hasFlag } from './command.ts';
+import type { HeldCommand } from './door-session.ts';
+import { callsNoWrites } from './no-writes.ts';
 
 /** Timers do not take every time that a client may name. */
 const TIMER_MS_MAX = 3_600_000;
 
-/** Nobody knows beforehand whether they write. */
+/** Nobody knows beforehand whether they write, unless a script says so. */
 const MAY_WRITE: ReadonlySet<string> = new Set(['eval', 'evalsha', 'fcall', 'guard']);
 
 /** A connection that waits for the end of a pause. */
@@ -36,10 +39,13 @@ export class ClientPause {
     if (!this.isOn) this.#endWhenDue();
   }
 
-  /** Whether the command has to wait while the pause is on. */
-  stops(spec: CommandSpec): boolean {
-    if (this.#stopsAll || MAY_WRITE.has(spec.name)) return true;
-    return hasFlag(spec, 'may_replicate') || isInCategory(spec, 'write');
+  /** Whether one of the commands has to wait while the pause is on. */
+  stops(state: StateReader, commands: readonly HeldCommand[]): boolean {
+    if (this.#stopsAll) return true;
+    return commands.some(({ spec, argv }) => {
+      if (MAY_WRITE.has(spec.name)) return !callsNoWrites(state, spec, argv);
+      return hasFlag(spec, 'may_replicate') || isInCategory(spec, 'write');
+    });
   }
 
   /** Connections go on in the order in which they were stopped. */

@@ -3,6 +3,7 @@ import type { Refusal } from './acl/access.ts';
 import type { DeniedContext } from './acl/denied-log.ts';
 import { hashPassword } from './acl/password.ts';
 import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from './acl/user-table.ts';
+import type { Request } from './codec.ts';
 import { type ClientIdentity, type CommandSpec, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';
 import { commandTable, resolveCommand } from './command-table.ts';
@@ -112,10 +113,13 @@ export abstract class ConnectionState {
   // ---- what a command waits for before it starts -------------------------------------------
 
   /** True when the command must not start yet; it is tried again at `resume`. */
-  protected postpones(spec: CommandSpec): boolean {
+  protected postpones(spec: CommandSpec, request: Request): boolean {
     const ending = spec.name === 'exec' ? this.transaction : undefined;
-    const { pause } = this.door;
-    if (pause.isOn && (pause.stops(spec) || ending?.held.some((one) => pause.stops(one.spec)))) {
+    const { pause, replica } = this.door;
+    if (
+      pause.isOn &&
+      pause.stops(replica.state, ending?.held ?? [{ spec, argv: request.argv() }])
+    ) {
       this.postponed = true;
       pause.waiting.add(this);
     } else if (ending !== undefined) this.#catchUp(ending);

@@ -68,6 +68,12 @@ export function compileScript(text: ByteString): Script | ErrorReply {
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
 
+/** Whether the first line of a script promises that it does not write. */
+export function declaresNoWrites(text: ByteString): boolean {
+  const head = readShebang(text);
+  return 'readOnly' in head && head.readOnly;
+}
+
 /** `#!lua flags=a,b` on the first line; the line stays, empty, so that numbers are right. */
 function readShebang(text: ByteString): { readOnly: boolean; body: ByteString } | ErrorReply {
   if (!text.startsWith('#!')) return { readOnly: false, body: text };

@@ -154,7 +154,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       this.#answer(NO_COMMAND, reject(this, request, tooLarge(size)), size);
       return true;
     }
-    if (this.postpones(spec)) return false;
+    if (this.postpones(spec, request)) return false;
     if (this.door.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
