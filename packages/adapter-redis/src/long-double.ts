@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Execution } from './command.ts';
-import { parseFloatStrict } from './float.ts';
+import { parseDecimal, splitHexadecimal } from './float.ts';
 
 /**
  * The 80-bit numbers in which Redis adds on x86-64: `mantissa * 2 ** exponent`. They are computed
@@ -62,9 +62,22 @@ function fromDecimal(digits: bigint, power: number): LongDouble {
   return nearest(digits < 0n ? -quotient : quotient, -extra);
 }
 
+function fromHexadecimal(execution: Execution, text: ByteString): LongDouble | undefined {
+  const parts = splitHexadecimal(text);
+  if (parts === undefined) return undefined;
+  execution.spend(OPERAND_STEPS + DIGIT_STEPS * (text.length + DECIMALS));
+  const integer = BigInt(parts.sign) * BigInt(parts.integer);
+  if (integer === 0n) return ZERO;
+  if (Math.abs(parts.exponent) > 2 * EXPONENT_END) return undefined;
+  execution.spend(Math.abs(parts.exponent));
+  const value = nearest(integer, parts.exponent);
+  return value === 'infinite' || value === ZERO ? undefined : value;
+}
+
 /** Undefined for what is no number or out of range. The work is counted. */
 export function parseLongDouble(execution: Execution, text: ByteString): LongDouble | undefined {
-  if (text.length > TEXT_BYTES_MAX || parseFloatStrict(text) === undefined) return undefined;
+  if (text.length > TEXT_BYTES_MAX) return undefined;
+  if (parseDecimal(text) === undefined) return fromHexadecimal(execution, text);
   if (/inf/i.test(text)) return 'infinite';
   const [decimal = '', powerText = '0'] = text.split(/e/i);
   const [whole = '', fraction = ''] = decimal.split('.');

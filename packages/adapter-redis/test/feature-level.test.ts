@@ -29,6 +29,8 @@ it.each([
     'COMMAND GETKEYSANDFLAGS GUARD l 1 GUARD HIGH r 1 TYPE k',
     '*2 *2 $1 l *2 +RO +access *2 $1 k *1 +RO'.replaceAll(' ', '\r\n'),
   ],
+  [1, 'INCRBYFLOAT k 0x10', '-ERR value is not a valid float'],
+  [2, 'INCRBYFLOAT k 0x10', '$2\r\n16'],
   [1, 'SLOWLOG RESET', '+OK'],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
   const door = await openDoor({}, undefined, level);

@@ -2,7 +2,7 @@ import { type ByteString, LIMITS } from '@lockstep/model';
 import { getText, isFree, replaceText, updateText } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, NOT_AN_INTEGER, OVERFLOW, wrongArity } from '../errors.ts';
-import { formatFloat, parseFloatStrict } from '../float.ts';
+import { formatFloat, parseDecimal } from '../float.ts';
 import {
   addIntegers,
   clampInteger,
@@ -106,7 +106,7 @@ function decrby(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function addDoubles(texts: readonly ByteString[]): ByteString | undefined {
-  const [a, b] = texts.map(parseFloatStrict);
+  const [a, b] = texts.map(parseDecimal);
   if (a === undefined || b === undefined) throw new CommandError(NOT_A_FLOAT);
   return Number.isFinite(a + b) ? formatFloat(a + b) : undefined;
 }
