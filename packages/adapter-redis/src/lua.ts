@@ -194,7 +194,7 @@ function perform(args: LuaValue[], state: LuaState): Reply {
     argv.push(text);
   }
   const spec = host.execution.resolve(argv);
-  if (isErrorReply(spec)) return unresolved(spec);
+  if (isErrorReply(spec)) return unresolved(spec, host.execution.reader.featureLevel);
   if (spec.run === undefined || hasFlag(spec, 'noscript')) {
     return error('ERR This Redis command is not allowed from script');
   }
@@ -255,11 +255,14 @@ function isErrorReply(spec: CommandSpec | ErrorReply): spec is ErrorReply {
   return 'kind' in spec;
 }
 
-function unresolved(reply: ErrorReply): ErrorReply {
+/** Before, an unknown subcommand was refused as it is outside of scripts. */
+const SUBCOMMAND_LEVEL = 2;
+
+function unresolved(reply: ErrorReply, level: number): ErrorReply {
   if (reply.text.startsWith('ERR wrong number')) {
     return error('ERR Wrong number of args calling Redis command from script');
   }
-  if (reply.text.startsWith('ERR unknown subcommand')) return reply;
+  if (level < SUBCOMMAND_LEVEL && reply.text.startsWith('ERR unknown subcommand')) return reply;
   return error('ERR Unknown Redis command called from script');
 }
 

@@ -6,6 +6,7 @@ import { keySlot, SLOTS } from '../key-slot.ts';
 import { error, OK, type Reply } from '../reply.ts';
 
 const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
+const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member remove');
 
 interface Shard {
   /** The leader: it has all slots. */
@@ -97,6 +98,7 @@ const rows: readonly Row[] = [
   ['nodes', 2, 'Describes the members.', nodes],
   ['info', 2, 'Describes the state.', info],
   ['myid', 2, 'Identifies this member.', myId],
+  ['reset', -2, 'Refused: `lockstep member` changes the cluster.', () => NO_RESET],
   ['keyslot', 3, 'Slot of a key.', (_, argv) => keySlot(argv[2]!)],
 ];
 
