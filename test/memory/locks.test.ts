@@ -7,11 +7,11 @@ import { pass } from '../support/until.ts';
 const LOCKS = 1_000_000;
 const BATCH = 500;
 const MEBIBYTE = 1024 * 1024;
-/** Nothing expires while it fills, however slow the machine; then all of it within a minute. */
-const FILL_MS = 300_000;
+/** Nothing expires while it fills, which takes half a minute; then all of it within a minute. */
+const FILL_MS = 120_000;
 const EXPIRE_MS = 60_000;
 
-/** Takes minutes: part of the long run. */
+/** Takes minutes: part of the long run, on a machine that does nothing else. */
 describe.runIf(isLong)('a million Redis locks with a time to live', () => {
   let cluster: Cluster;
   beforeAll(async () => {
@@ -61,8 +61,7 @@ describe.runIf(isLong)('a million Redis locks with a time to live', () => {
         `median ${middle.toFixed(0)}, worst ${sorted.at(-1)!.toFixed(0)} ms`,
     );
     expect(left).toBe(0);
-    // Of all seconds the middle one: what else runs on the machine stalls a process too.
-    expect(middle).toBeLessThan(50);
+    expect(sorted.at(-1)).toBeLessThan(50);
     client.close();
   }, 900_000);
 });
