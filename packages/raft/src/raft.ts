@@ -167,7 +167,7 @@ class Member implements Raft {
     const last = entries.at(-1)?.term ?? 0;
     invariant(role === 'follower' && leader === NO_MEMBER, `${role} of ${leader} restores entries`);
     invariant(last <= term, `entry of term ${last} is restored in term ${term}`);
-    log.append(entries);
+    log.appendMissing(entries);
   }
 
   appendDone(sequence: number): void {

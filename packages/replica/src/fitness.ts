@@ -26,8 +26,17 @@ export class Fitness {
 
   /** Nobody was heard to lead for so long that also a member that could not serve may try. */
   get longWithoutLeader(): boolean {
+    return this.#electionsWithoutLeader > LAST_RESORT_ELECTIONS;
+  }
+
+  /** As long again has passed without a leader. */
+  get lastResortFailed(): boolean {
+    return this.#electionsWithoutLeader > 2 * LAST_RESORT_ELECTIONS;
+  }
+
+  get #electionsWithoutLeader(): number {
     const { nowMs, settings } = this.#loop;
-    return nowMs - this.#ledMs > LAST_RESORT_ELECTIONS * settings.electionMs;
+    return (nowMs - this.#ledMs) / settings.electionMs;
   }
 
   /** Log or image cannot grow: leadership moves, nothing more is acknowledged meanwhile. */

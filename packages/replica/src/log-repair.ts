@@ -121,10 +121,16 @@ export class LogRepair {
       this.#abandon(`member ${from} sends the state`);
       return false;
     }
-    const isLeader = message.kind === 'append' || message.kind === 'heartbeat';
-    if (!isLeader || message.term < this.#loop.raft.term || this.#leader === from) return true;
-    this.#leader = from;
-    this.#movedMs = this.#loop.nowMs;
+    if (message.kind !== 'append' && message.kind !== 'heartbeat') return true;
+    const { raft, outbox, nowMs } = this.#loop;
+    if (message.term < raft.term) {
+      // As raft would: a leader that never hears of the later term stays, and is of no use here.
+      const answer = { from: message.to, to: from, term: raft.term, readRound: 0 };
+      outbox.add(from, { kind: 'heartbeat-response', ...answer });
+    } else if (this.#leader !== from) {
+      this.#leader = from;
+      this.#movedMs = nowMs;
+    }
     return true;
   }
 

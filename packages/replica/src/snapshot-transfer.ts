@@ -113,8 +113,7 @@ export class SnapshotTransfer {
         else this.#forgotten(from, message.stream);
         return;
       case 'snapshot-request':
-        // A leader asks when it was elected for its log alone.
-        if (message.from === from && (loop.leads || loop.raft.leader === from)) this.needed(from);
+        if (message.from === from && this.#givesTo(from)) this.needed(from);
         return;
     }
     const sender = this.#senders.get(from);
@@ -152,10 +151,20 @@ export class SnapshotTransfer {
     loop.outbox.add(giver, { kind: 'snapshot-request', from: loop.settings.member });
   }
 
-  /** The leader; a leader itself asks one after the other. */
+  /** A leader asks when it was elected for its log alone; anybody when nobody can be elected. */
+  #givesTo(member: MemberId): boolean {
+    const { leads, raft, imageLost, fitness } = this.#loop;
+    return leads || raft.leader === member || (!imageLost && fitness.longWithoutLeader);
+  }
+
+  /**
+   * The leader; a leader itself asks one after the other. So does a member that the others may be
+   * waiting for: with a change of members in its log it cannot campaign until it has a state.
+   */
   get #giver(): MemberId | undefined {
-    const { raft, settings, configuration } = this.#loop;
-    if (raft.leader !== settings.member) {
+    const { raft, settings, configuration, imageLost, fitness, log } = this.#loop;
+    const isAwaited = imageLost && fitness.lastResortFailed && log.lastIndex() >= log.firstIndex();
+    if (raft.leader !== settings.member && !isAwaited) {
       return this.#loop.isLinked(raft.leader) ? raft.leader : undefined;
     }
     const others = configuration.voters.filter((id) => this.#loop.isLinked(id));
