@@ -21,6 +21,8 @@ export class Membership {
   #settling = false;
   /** Wishes without a certain outcome. */
   #open = 0;
+  /** Members that were asked to become learners: that may take effect at any time. */
+  readonly #demoted = new Set<number>();
   hasShrunk = false;
 
   constructor(
@@ -97,6 +99,7 @@ export class Membership {
   demote(victim: SimNode, forMs: number): void {
     if (!this.#mayLoseVoter(victim, 3)) return;
     this.hasShrunk = true;
+    this.#demoted.add(victim.id);
     this.#setLearner(victim.id, true);
     this.#after(forMs, () => this.#setLearner(victim.id, false));
   }
@@ -106,7 +109,7 @@ export class Membership {
    * refused wherever it knocks; the operator then replaces the member.
    */
   wipe(victim: SimNode, forMs: number): void {
-    if (!this.#mayLoseVoter(victim, 3)) return;
+    if (!this.#mayLoseVoter(victim, 3 + this.#demoted.size)) return;
     if (this.#nodes.some(({ isWiped }) => isWiped)) return;
     // Before everybody knows the first directory, the second cannot be told from it.
     const known = this.#nodes.every((node) => {
