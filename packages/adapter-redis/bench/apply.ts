@@ -1,9 +1,5 @@
-import { BinaryWriter, EntryKind, type LogEntry } from '@lockstep/model';
-import { LocalImage } from '@lockstep/replica';
-import { type ApplySink, createStateMachine } from '@lockstep/state-machine';
-import { redisExtension } from '../src/index.ts';
-import { encodeWords } from '../src/procedures.ts';
 import { sha1 } from '../src/sha1.ts';
+import { apply, reply } from './machine.ts';
 
 /**
  * What commands of lock users cost at apply: entries of 100 commands through the state machine, an
@@ -18,47 +14,6 @@ const RELEASE =
 const EXTEND =
   'if redis.call("get",KEYS[1]) == ARGV[1] then ' +
   'return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end';
-
-const image = new LocalImage();
-const machine = createStateMachine({
-  extensions: [redisExtension],
-  image,
-  bootstrap: {
-    clusterId: 1n,
-    members: [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }],
-    options: {},
-    electionTimeoutMs: 1_000_000_000,
-  },
-});
-const writer = new BinaryWriter(4096);
-const ORIGIN = { principal: 0, db: 0, client: undefined };
-const sink: ApplySink = {
-  wanted: () => true,
-  transaction: () => {},
-  result: (_origin, _incarnation, _sequence, outcome) => {
-    if (outcome.kind !== 'done') throw new Error(JSON.stringify(outcome));
-    reply = outcome.result;
-  },
-  renewed: () => {},
-};
-let reply: unknown;
-let index = 0;
-
-/** Applies the commands as one entry of the leader's own; returns the microseconds of each. */
-function apply(rows: readonly (readonly string[])[]): number {
-  const commands = rows.map((words) => encodeWords(writer, ORIGIN, words));
-  const entry: LogEntry = {
-    kind: EntryKind.Commands,
-    ...{ time: 1000 + index, wall: 1000 + index, renewals: [] },
-    runs: [{ origin: 1, incarnation: 0, first: 0, commands }],
-  };
-  const startMs = performance.now();
-  machine.begin(++index, 1, entry, sink);
-  while (machine.next()) {
-    // Each call is one transaction.
-  }
-  return ((performance.now() - startMs) * 1000) / rows.length;
-}
 
 apply([
   ['SCRIPT', 'LOAD', RELEASE],

@@ -1,10 +1,17 @@
-import { type ByteString, LuaTable, type LuaValue } from '@lockstep/lua';
+import {
+  type Allowance,
+  type ByteString,
+  LuaBudgetError,
+  LuaTable,
+  type LuaValue,
+} from '@lockstep/lua';
 import { error, pairsOf, type Reply, status } from './reply.ts';
 import { doubleText, type Protocol } from './reply-writer.ts';
 
 const INT64_MIN = -(2n ** 63n);
 /** Tables nested deeper than this are refused, as Redis' Lua stack limit does. */
 const DEPTH_MAX = 200;
+const VALUE_STEPS = 12;
 
 /** A Redis reply as a script sees it; errors are tables with `err`. */
 export function replyToLua(reply: Reply, protocol: Protocol): LuaValue {
@@ -60,13 +67,29 @@ function arrayToLua(items: readonly Reply[], protocol: Protocol): LuaTable {
   return LuaTable.fromArray(items.map((item) => replyToLua(item, protocol)));
 }
 
-/** What a script returned, as a reply. `protocol` is what the script chose by setresp. */
-export function luaToReply(value: LuaValue, protocol: Protocol, depth = 0): Reply {
+/** How a script's result is made a reply. */
+export interface Conversion {
+  /** What the script chose by setresp. */
+  readonly protocol: Protocol;
+  /** Pays for each value: a table that holds itself twice makes a reply of 2^200. */
+  readonly allowance: Allowance | undefined;
+}
+
+function pay({ allowance }: Conversion, value: LuaValue): void {
+  if (allowance === undefined) return;
+  allowance.steps -= VALUE_STEPS + (typeof value === 'string' ? value.length >> 4 : 0);
+  if (value instanceof LuaTable) allowance.steps -= VALUE_STEPS + value.slotCount;
+  if (allowance.steps < 0) throw new LuaBudgetError('steps');
+}
+
+/** What a script returned, as a reply. Throws LuaBudgetError. */
+export function luaToReply(value: LuaValue, conversion: Conversion, depth = 0): Reply {
+  pay(conversion, value);
   switch (typeof value) {
     case 'undefined':
       return null;
     case 'boolean':
-      if (protocol === 3) return { kind: 'boolean', value };
+      if (conversion.protocol === 3) return { kind: 'boolean', value };
       return value ? 1 : null;
     case 'number':
       return truncate(value);
@@ -75,7 +98,7 @@ export function luaToReply(value: LuaValue, protocol: Protocol, depth = 0): Repl
     default:
       if (!(value instanceof LuaTable)) return null;
       if (depth >= DEPTH_MAX) return error('ERR reached lua stack limit');
-      return tableToReply(value, protocol, depth);
+      return tableToReply(value, conversion, depth);
   }
 }
 
@@ -86,41 +109,48 @@ function truncate(value: number): number | bigint {
   return Math.abs(whole) < 2 ** 63 ? BigInt(whole) : INT64_MIN;
 }
 
-function tableToReply(table: LuaTable, protocol: Protocol, depth: number): Reply {
-  const err = table.getString('err');
+function field(table: LuaTable, name: string, conversion: Conversion): LuaValue {
+  const value = table.getString(name);
+  if (typeof value === 'string') pay(conversion, value);
+  return value;
+}
+
+function tableToReply(table: LuaTable, conversion: Conversion, depth: number): Reply {
+  const err = field(table, 'err', conversion);
   if (typeof err === 'string') return error(err.startsWith('-') ? err.slice(1) : err);
-  const ok = table.getString('ok');
+  const ok = field(table, 'ok', conversion);
   if (typeof ok === 'string') return status(ok);
   const double = table.getString('double');
   if (typeof double === 'number') return { kind: 'double', value: double };
-  const big = table.getString('big_number');
+  const big = field(table, 'big_number', conversion);
   if (typeof big === 'string') return { kind: 'big-number', text: big };
   const verbatim = table.getString('verbatim_string');
-  if (verbatim instanceof LuaTable) return verbatimToReply(verbatim);
+  if (verbatim instanceof LuaTable) return verbatimToReply(verbatim, conversion);
   const map = table.getString('map');
-  if (map instanceof LuaTable) return { kind: 'map', items: pairs(map, protocol, depth, true) };
+  if (map instanceof LuaTable) return { kind: 'map', items: pairs(map, conversion, depth, true) };
   const set = table.getString('set');
-  if (set instanceof LuaTable) return { kind: 'set', items: pairs(set, protocol, depth, false) };
+  if (set instanceof LuaTable) return { kind: 'set', items: pairs(set, conversion, depth, false) };
   const items: Reply[] = [];
   for (let i = 1; ; i++) {
     const item = table.get(i);
     if (item === undefined) return items;
-    items.push(luaToReply(item, protocol, depth + 1));
+    items.push(luaToReply(item, conversion, depth + 1));
   }
 }
 
-function verbatimToReply(table: LuaTable): Reply {
-  const text = table.getString('string');
+function verbatimToReply(table: LuaTable, conversion: Conversion): Reply {
+  const text = field(table, 'string', conversion);
   const format = table.getString('format');
   if (typeof text !== 'string' || typeof format !== 'string') return null;
   return { kind: 'verbatim', format: format.slice(0, 3), text };
 }
 
-function pairs(table: LuaTable, protocol: Protocol, depth: number, values: boolean): Reply[] {
+function pairs(table: LuaTable, conversion: Conversion, depth: number, values: boolean): Reply[] {
+  pay(conversion, table);
   const items: Reply[] = [];
   for (let entry = table.next(undefined); entry; entry = table.next(entry[0])) {
-    items.push(luaToReply(entry[0], protocol, depth + 1));
-    if (values) items.push(luaToReply(entry[1], protocol, depth + 1));
+    items.push(luaToReply(entry[0], conversion, depth + 1));
+    if (values) items.push(luaToReply(entry[1], conversion, depth + 1));
   }
   return items;
 }

@@ -127,13 +127,14 @@ const RANDOM_LEVEL = 2;
 
 /** A step is some ten nanoseconds; a call of ours takes microseconds, however little it does. */
 const CALL_STEPS = 320;
-const LOAD_STEPS = 2000;
-/** Members of the level before charge for neither. */
-const CALL_STEPS_LEVEL = 2;
+const ITEM_STEPS = 32;
+/** Members of the level before count fewer steps for the same script. */
+const SURCHARGE_LEVEL = 2;
 
-function chargeCall(state: LuaState, bytes = 0): void {
-  if (hostOf(state).execution.reader.featureLevel < CALL_STEPS_LEVEL) return;
-  state.charge(CALL_STEPS + bytes);
+function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
+  let steps = CALL_STEPS;
+  for (const value of args) steps += typeof value === 'string' ? 4 + (value.length >> 2) : 24;
+  state.surcharge(steps);
 }
 
 /**
@@ -149,10 +150,13 @@ export function runProgram(execution: Execution, program: Program): Reply {
   try {
     const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
     const seed = isSeeded ? () => execution.seed() : () => 0;
-    const loadSteps = execution.reader.featureLevel >= CALL_STEPS_LEVEL ? LOAD_STEPS : 0;
-    const options = { environment: globals, variables, allowance, seed, loadSteps, host };
+    const surcharges = execution.reader.featureLevel >= SURCHARGE_LEVEL;
+    const options = { environment: globals, variables, allowance, seed, surcharges, host };
     const [result] = run(chunk, options);
-    return luaToReply(result, host.protocol);
+    return luaToReply(result, {
+      protocol: host.protocol,
+      allowance: surcharges ? allowance : undefined,
+    });
   } catch (failure) {
     if (failure instanceof LuaBudgetError) throw new BudgetExceeded(failure.message);
     if (!(failure instanceof LuaError)) throw failure;
@@ -181,7 +185,7 @@ export function hostOf(state: LuaState): ScriptRun {
 
 function perform(args: LuaValue[], state: LuaState): Reply {
   const host = hostOf(state);
-  chargeCall(state);
+  chargeCall(state, args);
   if (args.length === 0) {
     return error('ERR Please specify at least one argument for this redis lib call');
   }
@@ -207,7 +211,14 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   const reply = host.execution.perform(spec, argv);
   // The budget counts what a script makes the store hand over.
   state.charge(8 + argv.length);
+  state.surcharge(isError(reply) ? CALL_STEPS : ITEM_STEPS * itemsOf(reply));
   return reply;
+}
+
+function itemsOf(reply: Reply): number {
+  if (typeof reply !== 'object' || reply === null) return 0;
+  if ('kind' in reply) return 'items' in reply ? itemsOf(reply.items) : 0;
+  return reply.reduce<number>((count, item) => count + itemsOf(item), reply.length);
 }
 
 const REFUSED: Readonly<Record<Refusal['reason'], ByteString>> = {
@@ -230,7 +241,7 @@ function refused(execution: Execution, refusal: Refusal): ErrorReply {
 
 /** redis.acl_check_cmd: whether the user might call that. */
 function checkCommand(args: LuaValue[], state: LuaState): LuaValue[] {
-  chargeCall(state);
+  chargeCall(state, args);
   const argv = args.map((value) => argumentText(value) ?? '');
   if (argv.length === 0) {
     throw refusal(state, 'Please specify at least one argument for this redis lib call');
@@ -280,6 +291,7 @@ function pcall(args: LuaValue[], state: LuaState): LuaValue[] {
 function singleField(name: 'ok' | 'err') {
   return (args: LuaValue[], state: LuaState): LuaValue[] => {
     const text = args[0];
+    state.surcharge(64);
     if (args.length !== 1 || typeof text !== 'string') {
       return [LuaTable.fromObject({ err: 'ERR wrong number or type of arguments' })];
     }
@@ -302,7 +314,7 @@ function refusal(state: LuaState, text: ByteString): LuaError {
 function sha1hex(args: LuaValue[], state: LuaState): LuaValue[] {
   const text = argumentText(args[0]);
   if (args.length !== 1 || text === undefined) throw refusal(state, 'wrong number of arguments');
-  chargeCall(state, text.length);
+  state.surcharge(CALL_STEPS + text.length);
   state.charge(text.length >> 2);
   return [sha1(text)];
 }
@@ -315,10 +327,7 @@ function log(args: LuaValue[], state: LuaState): LuaValue[] {
   }
   if (level < 0 || level > 3) throw refusal(state, 'Invalid debug level.');
   const text = args.slice(1).map((value) => argumentText(value) ?? '');
-  chargeCall(
-    state,
-    text.reduce((bytes, word) => bytes + word.length, 0),
-  );
+  state.surcharge(text.reduce((steps, word) => steps + 8 + word.length, CALL_STEPS));
   const event: ScriptLogEvent = { kind: 'script-log', level, text: text.join(' ') };
   hostOf(state).execution.tx?.emit(DOOR, event);
   return [];

@@ -323,8 +323,11 @@ describe('the door', () => {
 
   it.each([
     ["redis.pcall('nope')", 10_000],
-    ["redis.pcall('getrange', 'k', 'x', 'y')", 10_000],
-    ["redis.call('hgetall', 'k')", 10_000],
+    ["redis.pcall('getrange', 'k', 'x', 'y')", 5000],
+    ["math.abs(('1'):rep(100000))", 15],
+    ['tostring(i + .1)', 5000],
+    ["cjson.encode(('/'):rep(10000))", 20],
+    ["redis.call('hgetall', 'k')", 9000],
     ["redis.sha1hex('a')", 10_000],
     ["redis.log(0, ('x'):rep(100000))", 30],
     ["loadstring('(')", 1500],
@@ -334,6 +337,20 @@ describe('the door', () => {
     const loop = `for i = 1, ARGV[1] do ${work} end return 1`;
     expect(await client.call('EVAL', loop, '0', `${times}`)).toBe(':1\r\n');
     expect(await client.call('EVAL', loop, '0', `${2 * times}`)).toMatch(/exceeds its budget/);
+  });
+
+  it.each([
+    'local t = {} t[1] = t t[2] = t return t',
+    'local t = {} t.map = { t, t } return t',
+    "local s, t = ('x'):rep(1e7), {} for i = 1, 1e4 do t[i] = s end return t",
+    "local s, t = { ok = ('x'):rep(1e7) }, {} for i = 1, 1e4 do t[i] = s end return t",
+    "local s = ('1'):rep(1e7) while true do local _ = -s end",
+  ])('undoes %s', async (script) => {
+    await open();
+    const client = await connect();
+    const reply = await client.call('EVAL', `redis.call('set', 'k', 1) ${script}`, '0');
+    expect(reply).toMatch(/exceeds its budget/);
+    expect(await client.call('EXISTS', 'k')).toBe(':0\r\n');
   });
 
   it('undoes a script that never ends, and goes on', async () => {

@@ -27,7 +27,7 @@ function typeMismatch(
 export function checkNumber(state: LuaState, args: readonly LuaValue[], n: number): number {
   const value = args[n - 1];
   if (typeof value === 'number') return value;
-  const number = toNumber(value);
+  const number = toNumber(state, value);
   if (number === undefined) throw typeMismatch(state, args, n, 'number');
   return number;
 }
@@ -52,7 +52,7 @@ export function optionalInteger(
 export function checkString(state: LuaState, args: readonly LuaValue[], n: number): ByteString {
   const value = args[n - 1];
   if (typeof value === 'string') return value;
-  const text = toText(value);
+  const text = toText(state, value);
   if (text === undefined) throw typeMismatch(state, args, n, 'string');
   return text;
 }

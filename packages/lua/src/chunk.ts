@@ -30,8 +30,8 @@ export interface RunOptions {
   readonly allowance?: Allowance;
   /** Draws the start of math.random's sequence, a 32-bit integer, if it is needed; else it is 0. */
   readonly seed?: () => number;
-  /** Steps for each `load` and `loadstring`, beside those for its bytes. */
-  readonly loadSteps?: number;
+  /** False: steps are counted as by release 0.1.0, under which some scripts run for hours. */
+  readonly surcharges?: boolean;
   /** What host functions find as `state.host`. */
   readonly host?: unknown;
 }
@@ -51,7 +51,7 @@ export function run(chunk: Chunk, options: RunOptions): LuaValue[] {
     options.allowance ?? options.budget ?? DEFAULT_BUDGET,
     options.host,
   );
-  state.loadSteps = options.loadSteps ?? 0;
+  state.surcharges = options.surcharges ?? true;
   if (options.seed !== undefined) state.random.seedLater(options.seed);
   for (const name of environment.variables) globals.set(name, variables?.[name]);
   environment.isRunning = true;

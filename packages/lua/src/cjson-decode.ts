@@ -60,6 +60,7 @@ export function decodeJson(state: LuaState, text: ByteString): LuaValue {
     throw state.error('JSON parser does not support UTF-16 or UTF-32');
   }
   state.charge(text.length >> 2);
+  state.surcharge(text.length >> 1);
   return new Decoder(state, text).decode();
 }
 
@@ -154,6 +155,7 @@ class Decoder {
   private next(): Token {
     const { text } = this;
     this.state.charge(2);
+    this.state.surcharge(16);
     for (;;) {
       const code = text.charCodeAt(this.at);
       if (code !== 32 && code !== 9 && code !== 10 && code !== 13) break;
@@ -214,6 +216,7 @@ class Decoder {
         at++;
         continue;
       }
+      this.state.surcharge(16);
       pieces.push(text.slice(from, at));
       const letter = text[at + 1] ?? '';
       if (letter === 'u') {

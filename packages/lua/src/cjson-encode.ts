@@ -1,5 +1,7 @@
 import { type CjsonSettings, cjsonSettings } from './cjson-settings.ts';
-import { formatGeneral, numberToString } from './number-text.ts';
+import { escaped } from './escaped.ts';
+import { formatGeneral } from './number-text.ts';
+import { DIGITS_STEPS, toText } from './operations.ts';
 import type { LuaState } from './state.ts';
 import { LuaTable } from './table.ts';
 import { type ByteString, LuaUserdata, type LuaValue, typeName } from './value.ts';
@@ -69,7 +71,7 @@ class Encoder {
 
   private appendString(text: ByteString): void {
     this.state.charge(text.length >> 3);
-    this.write(`"${text.replace(NEEDS_ESCAPE, escapeChar)}"`);
+    this.write(`"${escaped(this.state, text, NEEDS_ESCAPE, escapeChar)}"`);
   }
 
   private appendNumber(number: number, shown: LuaValue): void {
@@ -82,13 +84,17 @@ class Encoder {
       return;
     }
     const { precision } = this.settings;
-    this.write(precision === 14 ? numberToString(number) : formatGeneral(number, precision, false));
+    if (precision !== 14) this.state.surcharge(DIGITS_STEPS);
+    this.write(
+      precision === 14 ? toText(this.state, number)! : formatGeneral(number, precision, false),
+    );
   }
 
   private appendTable(table: LuaTable, depth: number): void {
     if (depth > this.settings.encodeDepthMax) {
       throw this.state.error(`Cannot serialise, excessive nesting (${depth})`);
     }
+    this.state.surcharge(64);
     this.state.enter(LEVEL_DEPTH);
     const length = this.arrayLength(table);
     if (length > 0) this.appendArray(table, length, depth);

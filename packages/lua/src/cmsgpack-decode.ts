@@ -20,6 +20,7 @@ export class MessagePackReader {
 
   read(): LuaValue {
     this.state.charge(2);
+    this.state.surcharge(16);
     const code = this.unsigned(1);
     if (code <= 0x7f) return code;
     if (code >= 0xe0) return code - 256;

@@ -9,6 +9,7 @@ const NESTING_MAX = 16;
 /** MessagePack bytes of a value as lua-cmsgpack writes it; what it cannot write becomes nil. */
 export function encodeMessagePack(state: LuaState, value: LuaValue, level: number): ByteString {
   state.charge(2);
+  state.surcharge(24);
   switch (typeof value) {
     case 'string':
       return withHeader(state, value);

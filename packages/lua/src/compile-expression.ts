@@ -68,6 +68,7 @@ export function compileList(c: Compiler, trees: readonly Expression[]): Evaluate
       for (const head of heads) values.push(head(frame));
       const rest = tail(frame);
       frame.state.charge(rest.length >> 2);
+      frame.state.surcharge(2 * rest.length);
       for (const value of rest) values.push(value);
       return values;
     };

@@ -73,7 +73,7 @@ export function checkRange(
   if (values.length < 3) values.push(1);
   frame.site = tree.site;
   const numbers = values.map((value, i) => {
-    const number = toNumber(value);
+    const number = toNumber(frame.state, value);
     if (number === undefined) {
       throw frame.state.error(`'for' ${RANGE_PARTS[i]} must be a number`);
     }

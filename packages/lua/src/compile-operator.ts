@@ -158,6 +158,7 @@ function compileArithmetic(tree: Binary, left: Evaluate, right: Evaluate): Evalu
         const b = right(frame);
         frame.site = tree.site;
         frame.state.charge(8);
+        frame.state.surcharge(40);
         if (typeof a === 'number' && typeof b === 'number') return power(a, b);
         return slow(frame.state, '__pow', a, b);
       };

@@ -10,7 +10,14 @@ import {
 import { LuaError } from './error.ts';
 import type { LibraryFunctions } from './library.ts';
 import { stringToInteger } from './number-text.ts';
-import { checkWritable, isTruthy, rawSet, toDisplay, toNumber } from './operations.ts';
+import {
+  checkWritable,
+  isTruthy,
+  rawSet,
+  surchargeKey,
+  toDisplay,
+  toNumber,
+} from './operations.ts';
 import type { LuaState } from './state.ts';
 import { LuaTable } from './table.ts';
 import { type LuaValue, NativeFunction, typeName } from './value.ts';
@@ -28,6 +35,7 @@ const ipairsIterator = new NativeFunction('ipairs', (args, state) => {
 
 function next(args: LuaValue[], state: LuaState): LuaValue[] {
   const table = checkTable(state, args, 1);
+  surchargeKey(state, args[1]);
   const entry = table.next(args[1]);
   state.charge(table.skipped);
   if (entry === undefined) throw state.raise("invalid key to 'next'");
@@ -76,11 +84,12 @@ function toNumberWithBase(args: LuaValue[], state: LuaState): LuaValue[] {
   if (base === 10) {
     const value = checkAny(state, args, 1);
     if (typeof value === 'string') state.charge(value.length >> 4);
-    return [toNumber(value)];
+    return [toNumber(state, value)];
   }
   const text = checkString(state, args, 1);
   if (base < 2 || base > 36) throw argumentError(state, 2, 'base out of range');
   state.charge(text.length);
+  state.surcharge(32 + 8 * text.length);
   return [stringToInteger(text, base)];
 }
 
@@ -92,6 +101,7 @@ function unpack(args: LuaValue[], state: LuaState): LuaValue[] {
   const count = to - from + 1;
   if (count + args.length > RESULTS_MAX) throw state.error('too many results to unpack');
   state.charge(count);
+  state.surcharge(5 * count);
   const values: LuaValue[] = [];
   for (let i = from; i <= to; i++) values.push(table.getNumber(i));
   return values;
@@ -152,9 +162,13 @@ export const baseFunctions: LibraryFunctions = {
       (value) => [value],
     );
   },
-  rawequal: (args, state) => [checkAny(state, args, 1) === checkAny(state, args, 2)],
+  rawequal: (args, state) => {
+    surchargeKey(state, args[0]);
+    return [checkAny(state, args, 1) === checkAny(state, args, 2)];
+  },
   rawget: (args, state) => {
     const table = checkTable(state, args, 1);
+    surchargeKey(state, args[1]);
     return [table.get(checkAny(state, args, 2))];
   },
   rawset: (args, state) => {

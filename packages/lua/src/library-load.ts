@@ -13,10 +13,12 @@ import { type ByteString, LuaFunction, type LuaValue } from './value.ts';
 // Reading source costs about this many steps a byte, and the parser this much of the stack.
 const STEPS_PER_BYTE = 4;
 const PARSER_DEPTH = 1_200;
+const LOAD_STEPS = 2000;
 
 /** Compiles source met while a script runs; a syntax error is answered, not raised. */
 function load(state: LuaState, source: ByteString, chunkName: ByteString): LuaValue[] {
-  state.charge(state.loadSteps + source.length * STEPS_PER_BYTE);
+  state.surcharge(LOAD_STEPS + chunkName.length);
+  state.charge(source.length * STEPS_PER_BYTE);
   state.allocate(source.length * STEPS_PER_BYTE);
   if (source.startsWith('\x1b')) return [undefined, 'attempt to load a binary chunk'];
   state.enter(PARSER_DEPTH);

@@ -23,10 +23,13 @@ import type { LuaValue, NativeBody } from './value.ts';
 const RANDOM_RANGE = 0x7fff_ffff;
 // The series of the elementary functions run some twenty turns.
 const SERIES_STEPS = 16;
+// Up to two thousand halvings.
+const SCALING_STEPS = 1000;
 
 function unary(compute: (x: number) => number, steps = 0): NativeBody {
   return (args, state) => {
     state.charge(steps);
+    state.surcharge(2 * steps);
     return [compute(checkNumber(state, args, 1))];
   };
 }
@@ -91,6 +94,7 @@ function integerAndFraction(x: number): LuaValue[] {
 function binary(compute: (a: number, b: number) => number, steps = 0): NativeBody {
   return (args, state) => {
     state.charge(steps);
+    state.surcharge(2 * steps);
     const b = checkNumber(state, args, 2);
     return [compute(checkNumber(state, args, 1), b)];
   };
@@ -115,10 +119,12 @@ export const mathFunctions: LibraryFunctions = {
   fmod: remainder,
   frexp: (args, state) => {
     state.charge(SERIES_STEPS);
+    state.surcharge(SCALING_STEPS);
     return fractionAndExponent(checkNumber(state, args, 1));
   },
   ldexp: (args, state) => {
     state.charge(SERIES_STEPS);
+    state.surcharge(SCALING_STEPS);
     return [scale(checkNumber(state, args, 1), checkInteger(state, args, 2))];
   },
   log: unary(logarithm, SERIES_STEPS),

@@ -48,6 +48,7 @@ function search(args: LuaValue[], state: LuaState, isFind: boolean): LuaValue[] 
   let from = position(optionalInteger(state, args, 3, 1), text.length) - 1;
   if (from < 0) from = 0;
   else if (from > text.length) from = text.length;
+  state.surcharge(pattern.length);
   if (isFind && (isTruthy(args[3]) || !SPECIAL.test(pattern))) {
     const at = findPlain(state, text, pattern, from);
     return at < 0 ? [undefined] : [at + 1, at + pattern.length];
@@ -131,6 +132,7 @@ export const stringFunctions: LibraryFunctions = {
     const text = checkString(state, args, 1);
     state.allocate(text.length);
     state.charge(text.length >> 1);
+    state.surcharge(6 * text.length);
     return [changeCase(text, 65, 90, 32)];
   },
   match: (args, state) => search(args, state, false),
@@ -139,6 +141,7 @@ export const stringFunctions: LibraryFunctions = {
     const text = checkString(state, args, 1);
     state.allocate(text.length);
     state.charge(text.length >> 1);
+    state.surcharge(6 * text.length);
     return [Array.from(text).reverse().join('')];
   },
   sub,
@@ -146,6 +149,7 @@ export const stringFunctions: LibraryFunctions = {
     const text = checkString(state, args, 1);
     state.allocate(text.length);
     state.charge(text.length >> 1);
+    state.surcharge(6 * text.length);
     return [changeCase(text, 97, 122, -32)];
   },
 };

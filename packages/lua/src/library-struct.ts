@@ -47,6 +47,7 @@ class FormatReader {
   next(total: number): Item | null {
     for (;;) {
       this.state.charge(1);
+      this.state.surcharge(32);
       const option = this.format[this.at];
       if (option === undefined) return null;
       this.at++;
@@ -114,7 +115,10 @@ class FormatReader {
 
   private number(fallback: number): number {
     const start = this.at;
-    while (/\d/.test(this.format[this.at] ?? '')) this.at++;
+    while (/\d/.test(this.format[this.at] ?? '')) {
+      this.state.surcharge(8);
+      this.at++;
+    }
     if (this.at === start) return fallback;
     const value = Number(this.format.slice(start, this.at));
     if (value > 0x7fff_ffff) throw this.state.error('integral size overflow');

@@ -20,7 +20,7 @@ function concat(args: LuaValue[], state: LuaState): LuaValue[] {
   const pieces: string[] = [];
   for (let i = from; i <= to; i++) {
     const value = table.getNumber(i);
-    const text = toText(value);
+    const text = toText(state, value);
     if (text === undefined) {
       throw state.error(`invalid value (${typeName(value)}) at index ${i} in table for 'concat'`);
     }
@@ -69,6 +69,7 @@ function maxn(args: LuaValue[], state: LuaState): LuaValue[] {
   const table = checkTable(state, args, 1);
   let max = 0;
   state.charge(table.slotCount);
+  state.surcharge(4 * table.slotCount);
   for (let entry = table.next(undefined); entry; entry = table.next(entry[0])) {
     const key = entry[0];
     if (typeof key === 'number' && key > max) max = key;

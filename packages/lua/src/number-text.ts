@@ -3,9 +3,14 @@ import type { ByteString } from './value.ts';
 // Precision 100 is the most that toExponential offers; a double that ties within it is a tie.
 const DIGITS_MAX = 100;
 
+/** Written with all of its digits and no exponent. */
+export function isPlainInteger(value: number): boolean {
+  return Number.isInteger(value) && value < 1e14 && value > -1e14;
+}
+
 /** `%.14g` of a double, as Lua 5.1 writes numbers (glibc's texts for inf and nan). */
 export function numberToString(value: number): ByteString {
-  if (Number.isInteger(value) && value < 1e14 && value > -1e14) {
+  if (isPlainInteger(value)) {
     return value === 0 && 1 / value < 0 ? '-0' : String(value);
   }
   return formatGeneral(value, 14, false);

@@ -1,4 +1,4 @@
-import { numberToString, stringToNumber } from './number-text.ts';
+import { isPlainInteger, numberToString, stringToNumber } from './number-text.ts';
 import { power } from './power.ts';
 import type { LuaState } from './state.ts';
 import { LuaTable } from './table.ts';
@@ -6,10 +6,14 @@ import { type ByteString, LuaFunction, LuaUserdata, type LuaValue, typeName } fr
 
 // Lua's MAXTAGLOOP: how far a chain of __index or __newindex tables is followed.
 const META_CHAIN_MAX = 100;
-// Fourteen digits of a fraction, in steps.
 const NUMBER_TEXT_STEPS = 24;
+/** Exact decimal digits of a double take big-number work. */
+export const DIGITS_STEPS = 600;
+const HASH_SLOT_STEPS = 64;
 // Strings up to here compare and hash in the time of a step.
 const CHEAP_STRING = 256;
+// V8 hashes longer strings by their length alone: a look-up compares with all of that length.
+const HASHED_STRING = 16_383;
 /** Approximate cost of a table slot and of an empty table, for the byte budget. */
 export const SLOT_BYTES = 32;
 export const TABLE_BYTES = 64;
@@ -17,15 +21,21 @@ export const TABLE_BYTES = 64;
 export type ArithmeticEvent = '__add' | '__sub' | '__mul' | '__div' | '__mod' | '__pow';
 
 /** The number a value stands for in arithmetic: numbers and numeric strings. */
-export function toNumber(value: LuaValue): number | undefined {
+export function toNumber(state: LuaState, value: LuaValue): number | undefined {
   if (typeof value === 'number') return value;
-  return typeof value === 'string' ? stringToNumber(value) : undefined;
+  if (typeof value !== 'string') return undefined;
+  state.surcharge(NUMBER_TEXT_STEPS + 2 * value.length);
+  // A binary exponent is applied bit by bit.
+  if (/p/i.test(value)) state.surcharge(DIGITS_STEPS);
+  return stringToNumber(value);
 }
 
 /** The string a value stands for in concatenation: strings and numbers. */
-export function toText(value: LuaValue): ByteString | undefined {
+export function toText(state: LuaState, value: LuaValue): ByteString | undefined {
   if (typeof value === 'string') return value;
-  return typeof value === 'number' ? numberToString(value) : undefined;
+  if (typeof value !== 'number') return undefined;
+  state.surcharge(isPlainInteger(value) ? NUMBER_TEXT_STEPS : DIGITS_STEPS);
+  return numberToString(value);
 }
 
 /** `tostring(value)`, honouring __tostring. Addresses are small numbers in order of asking. */
@@ -39,7 +49,7 @@ export function toDisplay(state: LuaState, value: LuaValue): LuaValue {
       return value ? 'true' : 'false';
     case 'number':
       state.charge(NUMBER_TEXT_STEPS);
-      return numberToString(value);
+      return toText(state, value);
     case 'string':
       return value;
     default:
@@ -49,7 +59,15 @@ export function toDisplay(state: LuaState, value: LuaValue): LuaValue {
 }
 
 function chargeKey(state: LuaState, key: LuaValue): void {
-  if (typeof key === 'string' && key.length > CHEAP_STRING) state.charge(key.length >> 4);
+  if (typeof key !== 'string' || key.length <= CHEAP_STRING) return;
+  state.charge(key.length >> 4);
+  surchargeKey(state, key);
+}
+
+/** For looking a value up in a table, or comparing it with another. */
+export function surchargeKey(state: LuaState, key: LuaValue): void {
+  if (typeof key !== 'string') return;
+  state.surcharge(key.length > HASHED_STRING ? key.length : key.length >> 4);
 }
 
 /** `object[key]` with metamethods. The running frame's site must be set. */
@@ -74,6 +92,7 @@ export function index(
         throw state.typeError('index', current, i === 0 ? description : '');
     }
     state.charge(1);
+    surchargeKey(state, key);
     if (handler instanceof LuaFunction) return state.callMeta(handler, [current, key])[0];
     current = handler;
   }
@@ -105,6 +124,7 @@ export function setIndex(
         throw state.typeError('index', current, i === 0 ? description : '');
     }
     state.charge(1);
+    surchargeKey(state, key);
     if (handler instanceof LuaFunction) {
       state.callMeta(handler, [current, key, value]);
       return;
@@ -119,7 +139,10 @@ export function rawSet(state: LuaState, table: LuaTable, key: LuaValue, value: L
   checkWritable(state, table);
   if (key === undefined) throw state.error('table index is nil');
   if (typeof key === 'number' && Number.isNaN(key)) throw state.error('table index is NaN');
-  if (table.set(key, value)) state.allocate(SLOT_BYTES);
+  surchargeKey(state, key);
+  if (!table.set(key, value)) return;
+  state.allocate(SLOT_BYTES);
+  if (key !== table.array.length) state.surcharge(HASH_SLOT_STEPS);
 }
 
 /** Redis marks shared tables readonly; the text is the one its users know. */
@@ -138,8 +161,8 @@ export function arithmetic(
 ): LuaValue {
   if (typeof left === 'string') state.charge(left.length >> 4);
   if (typeof right === 'string') state.charge(right.length >> 4);
-  const a = toNumber(left);
-  const b = toNumber(right);
+  const a = toNumber(state, left);
+  const b = toNumber(state, right);
   if (a !== undefined && b !== undefined) return calculate(event, a, b);
   const handler = state.metamethod(left, event) ?? state.metamethod(right, event);
   if (handler !== undefined) return state.callMeta(handler, [left, right])[0];
@@ -169,7 +192,7 @@ function calculate(event: ArithmeticEvent, a: number, b: number): number {
 }
 
 export function negate(state: LuaState, value: LuaValue, name: string): LuaValue {
-  const number = toNumber(value);
+  const number = toNumber(state, value);
   if (number !== undefined) return -number;
   const handler = state.metamethod(value, '__unm');
   if (handler !== undefined) return state.callMeta(handler, [value, value])[0];
@@ -193,8 +216,8 @@ export function concatenate(
   leftName: string,
   rightName: string,
 ): LuaValue {
-  const a = toText(left);
-  const b = toText(right);
+  const a = toText(state, left);
+  const b = toText(state, right);
   if (a !== undefined && b !== undefined) {
     if (typeof left === 'number' || typeof right === 'number') state.charge(NUMBER_TEXT_STEPS);
     state.allocate(a.length + b.length);

@@ -45,6 +45,7 @@ export class PatternMatcher {
 
   /** Matches at `start` the pattern from `from`; returns the end of the match or -1. */
   matchAt(start: number, from: number): number {
+    this.state.surcharge(2);
     this.captureCount = 0;
     this.depth = 0;
     return this.match(start, from);

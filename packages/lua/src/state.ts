@@ -26,13 +26,18 @@ const DEPTH_MAX = 2_400;
 // Lua's LUAI_MAXCCALLS: library functions, metamethods and coroutines nested in each other.
 const NATIVE_DEPTH_MAX = 190;
 const NATIVE_DEPTH_COST = 8;
+// Making and collecting an object, however small.
+const ALLOCATION_STEPS = 8;
+// A JavaScript exception, and each frame that it passes.
+const RAISE_STEPS = 300;
+const UNWIND_STEPS = 24;
 
 /** Everything that belongs to one run of a chunk: budget, call stack, random sequence, host. */
 export class LuaState {
   steps: number;
   bytes: number;
   /** As in `RunOptions`. */
-  loadSteps = 0;
+  surcharges = true;
   depth = 0;
   nativeDepth = 0;
   top: Frame | null = null;
@@ -68,11 +73,17 @@ export class LuaState {
     if (this.steps < 0) throw new LuaBudgetError('steps');
   }
 
+  /** Like `charge`, for work that release 0.1.0 did for nothing or for too little. */
+  surcharge(steps: number): void {
+    if (this.surcharges) this.charge(steps);
+  }
+
   /** Takes memory of `bytes`, and the steps of writing it. Call it before allocating. */
   allocate(bytes: number): void {
     this.bytes -= bytes;
     if (this.bytes < 0) throw new LuaBudgetError('bytes');
     this.charge(Math.floor(bytes / 16));
+    this.surcharge(ALLOCATION_STEPS);
   }
 
   /** Goes `units` deeper, or raises Lua's stack overflow; the caller gives them back. */
@@ -143,6 +154,8 @@ export class LuaState {
 
   /** An error to throw that carries any value, with the innermost Lua position attached. */
   raise(value: LuaValue): LuaError {
+    this.surcharge(this.depth * UNWIND_STEPS + RAISE_STEPS);
+    if (typeof value === 'string') this.surcharge(value.length >> 2);
     let frame = this.top;
     while (frame !== null && frame.closure === null) frame = frame.parent;
     if (frame === null) return new LuaError(value);
@@ -168,6 +181,7 @@ export class LuaState {
   frameAt(level: number): Frame | null {
     let left = level;
     for (let frame = this.top; frame !== null; frame = frame.parent) {
+      this.surcharge(1);
       if (--left === 0) return frame;
       if (frame.isTail && --left === 0) return null;
     }
@@ -177,6 +191,7 @@ export class LuaState {
   /** A small number that stands for an object's address in this run. */
   identity(value: object): number {
     if (this.identities === null) this.identities = new Map();
+    this.surcharge(100);
     let id = this.identities.get(value);
     if (id === undefined) {
       id = this.identities.size + 1;

@@ -1,5 +1,7 @@
 import { argumentError, checkNumber, checkString } from './arguments.ts';
+import { escaped } from './escaped.ts';
 import { formatExponential, formatFixed, formatGeneral } from './number-text.ts';
+import { DIGITS_STEPS } from './operations.ts';
 import type { LuaState } from './state.ts';
 import type { ByteString, LuaValue } from './value.ts';
 
@@ -24,6 +26,7 @@ export function formatString(state: LuaState, args: readonly LuaValue[]): ByteSt
   for (;;) {
     const percent = format.indexOf('%', at);
     if (percent < 0) break;
+    state.surcharge(24);
     result += format.slice(at, percent);
     if (format[percent + 1] === '%') {
       result += '%';
@@ -48,7 +51,7 @@ function parseDirective(
   from: number,
 ): [directive: Directive, end: number] {
   let at = from;
-  while ('-+ #0'.includes(format[at] ?? '!')) at++;
+  while (at - from <= 5 && '-+ #0'.includes(format[at] ?? '!')) at++;
   const flags = format.slice(from, at);
   if (flags.length > 5) throw state.error('invalid format (repeated flags)');
   const digits = (): string => {
@@ -97,8 +100,8 @@ function convert(
     case 'f':
     case 'g':
     case 'G':
-      // Exact decimal digits of a double take big-number work.
       state.charge(REAL_STEPS);
+      state.surcharge(DIGITS_STEPS);
       return formatReal(checkNumber(state, args, n), directive);
     case 'q':
       return quote(state, checkString(state, args, n));
@@ -187,7 +190,7 @@ function formatReal(value: number, directive: Directive): string {
 
 function quote(state: LuaState, text: ByteString): ByteString {
   state.charge(text.length >> 1);
-  return `"${text.replace(/["\\\n\r\0]/g, (char) => {
+  return `"${escaped(state, text, /["\\\n\r\0]/g, (char) => {
     if (char === '\r') return '\\r';
     return char === '\0' ? '\\000' : `\\${char}`;
   })}"`;

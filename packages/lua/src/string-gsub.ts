@@ -23,6 +23,7 @@ export function substitute(state: LuaState, args: readonly LuaValue[]): LuaValue
     const end = matcher.matchAt(at, anchored ? 1 : 0);
     if (end >= 0) {
       count++;
+      state.surcharge(16);
       const value = replace(matcher, at, end);
       if (isTruthy(value)) {
         const piece = typeof value === 'string' ? value : checkReplacement(state, value);
@@ -58,6 +59,7 @@ function replacement(state: LuaState, args: readonly LuaValue[]): Replacement {
     throw argumentError(state, 3, 'string/function/table expected');
   }
   const template = checkString(state, args, 3);
+  state.surcharge(template.length >> 4);
   if (!template.includes('%')) return () => template;
   return (matcher, start, end) => expand(state, template, matcher, start, end);
 }
@@ -71,6 +73,7 @@ function expand(
   end: number,
 ): string {
   state.charge(template.length >> 2);
+  state.surcharge(4 * template.length);
   let result = '';
   for (let i = 0; i < template.length; i++) {
     const char = template[i] as string;

@@ -36,6 +36,7 @@ export class NativeFunction extends LuaFunction {
 
   override call(args: LuaValue[], state: LuaState): LuaValue[] {
     state.charge(4);
+    state.surcharge(16);
     return this.body(args, state);
   }
 }

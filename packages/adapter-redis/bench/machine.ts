@@ -1,0 +1,60 @@
+import { BinaryWriter, EntryKind, invariant, type LogEntry } from '@lockstep/model';
+import { LocalImage } from '@lockstep/replica';
+import {
+  type ApplySink,
+  createStateMachine,
+  encodeHello,
+  encodeRaiseFeatureLevel,
+  FEATURE_LEVEL,
+} from '@lockstep/state-machine';
+import { redisExtension } from '../src/index.ts';
+import { encodeWords } from '../src/procedures.ts';
+
+const image = new LocalImage();
+const machine = createStateMachine({
+  extensions: [redisExtension],
+  image,
+  bootstrap: {
+    clusterId: 1n,
+    members: [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }],
+    options: {},
+    electionTimeoutMs: 1_000_000_000,
+  },
+});
+const writer = new BinaryWriter(4096);
+const ORIGIN = { principal: 0, db: 0, client: undefined };
+const sink: ApplySink = {
+  wanted: () => true,
+  transaction: () => {},
+  result: (_origin, _incarnation, _sequence, outcome) => {
+    reply = outcome.kind === 'done' ? outcome.result : outcome;
+  },
+  renewed: () => {},
+};
+/** Of the last command; its outcome when it was undone. */
+export let reply: unknown;
+let index = 0;
+
+/** Applies the commands as one entry of the leader's own; returns the microseconds of each. */
+export function apply(rows: readonly (readonly string[])[]): number {
+  return applyCommands(rows.map((words) => encodeWords(writer, ORIGIN, words)));
+}
+
+function applyCommands(commands: Uint8Array[], incarnation = 0): number {
+  const entry: LogEntry = {
+    kind: EntryKind.Commands,
+    ...{ time: 1000 + index, wall: 1000 + index, renewals: [] },
+    runs: [{ origin: 1, incarnation, first: incarnation, commands }],
+  };
+  const startMs = performance.now();
+  machine.begin(++index, 1, entry, sink);
+  while (machine.next()) {
+    // Each call is one transaction.
+  }
+  return ((performance.now() - startMs) * 1000) / commands.length;
+}
+
+const hello = { member: 1, incarnation: 1, name: '', version: '', dataDirectory: 'bench' };
+applyCommands([encodeHello({ ...hello, featureLevel: FEATURE_LEVEL, addresses: {} })], 1);
+applyCommands([encodeRaiseFeatureLevel(FEATURE_LEVEL)]);
+invariant(machine.featureLevel === FEATURE_LEVEL, 'the feature level was not raised');
