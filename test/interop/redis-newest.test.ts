@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
-import { isAlike, pipeline, transcript } from './redis/transcript.ts';
+import { isAlike, pipeline, replyOf, transcript } from './redis/transcript.ts';
 import { type RedisTarget, startOurs, startReference } from './redis-targets.ts';
 
 /**
@@ -36,8 +36,7 @@ const DIFFERENT: readonly (readonly [pattern: RegExp, why: string, server?: stri
 const SHOWN_MAX = 160;
 
 /** The reply in an entry of a transcript, on one line. */
-const shown = (entry: string) =>
-  JSON.stringify(entry.slice(entry.indexOf('\n') + 1, -2).slice(0, SHOWN_MAX));
+const shown = (entry: string) => JSON.stringify(replyOf(entry).slice(0, -2).slice(0, SHOWN_MAX));
 
 for (const { name, program, lacks } of SERVERS) {
   const path = join(TOOLS, name, 'bin', program);

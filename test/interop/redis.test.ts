@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
 import { randomCommands, randomStreamCommands } from './redis/random-commands.ts';
-import { isAlike, pipeline, transcript } from './redis/transcript.ts';
+import { isAlike, pipeline, replyOf, transcript } from './redis/transcript.ts';
 import { REDIS_SERVER, type RedisTarget, startOurs, startReference } from './redis-targets.ts';
 
 /**
@@ -16,17 +16,48 @@ const scripts = readdirSync(folder);
 
 const required = process.env.CI !== undefined;
 
-/** Replies that differ for a reason, each with the reason; compared by kind only. */
-const DIFFERENT: readonly (readonly [pattern: RegExp, why: string])[] = [
-  [/^HELLO( 2| 3)?$/, 'version and connection id'],
-  [/^WAIT 0 0$/, 'a majority has it already'],
-  [/^COMMAND GETKEYS \w+$/, 'since 7.2 a command without arguments is looked up'],
+const LOOKED_UP = 'since 7.2 a command without arguments is looked up';
+
+/** Replies that differ for a reason; outside the part that is named they are equal. */
+const DIFFERENT: readonly (readonly [
+  command: RegExp,
+  theirs: RegExp,
+  ours: RegExp,
+  why: string,
+])[] = [
+  [
+    /^HELLO( 2| 3)?$/,
+    /\$\d\r\n7\.0\.\d+|id\r\n:\d+/g,
+    /\$5\r\n7\.2\.4|id\r\n:\d+/g,
+    'version and connection id',
+  ],
+  [/^WAIT 0 0$/, /^:0/g, /^:[1-9]/g, 'a majority has it already'],
+  [/^COMMAND GETKEYS PING$/, /wrong number.*/g, /The command has no key arguments/g, LOOKED_UP],
+  [/^COMMAND GETKEYS NOSUCH$/, /wrong number.*/g, /Invalid command specified/g, LOOKED_UP],
+  [
+    /^COMMAND GETKEYS GET$/,
+    /wrong number.*/g,
+    /Invalid number of arguments specified for command/g,
+    LOOKED_UP,
+  ],
 ];
+
+it.each([
+  ['TTL', 100, 98, true],
+  ['TTL', 100, -1, false],
+  ['TTL', -1, -2, false],
+  ['TTL', 100, 50, false],
+  ['PTTL', 100_000, 98_000, true],
+  ['PTTL', 100_000, 100, false],
+])('%s of %i and of %i count as alike: %s', (command, theirs, ours, alike) => {
+  const entry = (time: number) => `? ${command} k\n:${time}\r\n`;
+  expect(isAlike(entry(theirs), entry(ours))).toBe(alike);
+});
 
 describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of Redis', () => {
   let reference: RedisTarget;
   let ours: RedisTarget[] = [];
-  const tally = { commands: 0, differences: 0 };
+  const tally = { commands: 0, differences: [] as string[] };
 
   beforeAll(async () => {
     expect(REDIS_SERVER).toBeDefined();
@@ -34,7 +65,11 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
   });
 
   afterAll(async () => {
-    console.log(`${tally.commands} commands, ${tally.differences} differences, each with a reason`);
+    const { commands, differences } = tally;
+    const lines = [...new Set(differences)].map(
+      (line) => `${differences.filter((other) => other === line).length} × ${line}`,
+    );
+    console.log([`${commands} commands, ${differences.length} differences`, ...lines].join('\n'));
     await Promise.all([reference, ...ours].map((target) => target?.close()));
   });
 
@@ -51,7 +86,7 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
       ]);
       expect(actual).toEqual(tolerate(expected, actual));
       tally.commands += actual.length;
-      tally.differences += actual.filter((entry, i) => isDifferent(entry, expected[i]!)).length;
+      tally.differences.push(...actual.flatMap((entry, i) => explain(expected[i]!, entry) ?? []));
     }
   });
 
@@ -237,17 +272,22 @@ async function converse(target: RedisTarget, input: string): Promise<string> {
   return client.unread;
 }
 
-/** Another reply than that of Redis, for more than the time that has passed. */
-function isDifferent(entry: string, expected: string): boolean {
-  return entry !== expected && DIFFERENT.some(([pattern]) => pattern.test(entry.split('\n')[0]!));
+/** A difference that is allowed, on one line with its reason; undefined for any other, or none. */
+function explain(expected: string, actual: string): string | undefined {
+  const [command = ''] = expected.split('\n');
+  const known = DIFFERENT.find(([pattern]) => pattern.test(command));
+  if (known === undefined || expected === actual) return undefined;
+  const [, theirPart, ourPart, why] = known;
+  const [theirs, ours] = [replyOf(expected), replyOf(actual)];
+  if (theirs.replace(theirPart, '…') !== ours.replace(ourPart, '…')) return undefined;
+  const shown = (reply: string, part: RegExp) => JSON.stringify(reply.match(part)?.[0]);
+  return `${command}: theirs ${shown(theirs, theirPart)}, ours ${shown(ours, ourPart)} (${why})`;
 }
 
 /** The expected transcript, with the actual reply where a difference is allowed. */
 function tolerate(expected: readonly string[], actual: readonly string[]): string[] {
   return expected.map((entry, i) => {
     const other = actual[i] ?? '';
-    const [command = ''] = entry.split('\n');
-    if (DIFFERENT.some(([pattern]) => pattern.test(command))) return other;
-    return isAlike(entry, other) ? other : entry;
+    return isAlike(entry, other) || explain(entry, other) !== undefined ? other : entry;
   });
 }

@@ -55,12 +55,19 @@ export async function transcript(
   return replies;
 }
 
+/** What a busy machine may take between setting a time and asking for it. */
+const SLACK_SECONDS = 30;
+
 /** Whether two entries of transcripts are equal but for the time that has passed. */
 export function isAlike(expected: string, actual: string): boolean {
   if (expected === actual) return true;
   if (!expected.startsWith('? ')) return false;
-  const numbers = [expected, actual].map((text) => Number(/:(-?\d+)/.exec(text)?.[1]));
-  // A busy machine may take seconds between the two.
-  const slack = Math.max(1000, Math.abs(numbers[0]!) / 2);
-  return Math.abs(numbers[0]! - numbers[1]!) <= slack;
+  // Not -1 or -2, which are no times: an expiry or a key that was lost.
+  const [theirs, ours] = [expected, actual].map((text) => /\n:(\d+)\r\n$/.exec(text)?.[1]);
+  if (theirs === undefined || ours === undefined) return false;
+  const slack = SLACK_SECONDS * (expected.startsWith('? TTL ') ? 1 : 1000);
+  return Math.abs(Number(theirs) - Number(ours)) <= Math.min(slack, Number(theirs) / 2);
 }
+
+/** The reply in an entry of a transcript. */
+export const replyOf = (entry: string): string => entry.slice(entry.indexOf('\n') + 1);
