@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
-import { Redis } from '../support/redis.ts';
-import { rounds } from '../support/rounds.ts';
+import { Redis, type Reply } from '../support/redis.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 
 /** One lock, a long queue, and a leader that is killed again and again while it moves on. */
@@ -48,12 +48,8 @@ it(`${WAITERS} waiters get a lock one by one in their order, while the leader is
       () => undefined,
     );
   }
-  const queue = async (): Promise<string[]> => {
-    const entries = await control.call('LOCK', 'QUEUE', KEY);
-    return Array.isArray(entries) ? entries.map((entry) => (entry as string[])[0]!) : [];
-  };
-  await until(async () => (await queue()).length === WAITERS, 120_000);
-  const order = await queue();
+  await until(async () => (await queue(control)).length === WAITERS, 120_000);
+  const order = await queue(control);
 
   let killing: Promise<void> = Promise.resolve();
   let holder = { owner: 'first', token: Number(first) };
@@ -78,6 +74,61 @@ it(`${WAITERS} waiters get a lock one by one in their order, while the leader is
   await release(home, holder.owner, holder.token);
   expect(new Set(granted.map(({ owner }) => owner)).size).toBe(WAITERS);
 }, 900_000);
+
+it.runIf(isLong)(
+  'waiters at a killed leader lose their places, and may ask again at another member',
+  async () => {
+    const doomed = await cluster.leader();
+    const home = cluster.members.find((member) => member !== doomed)!;
+    const control = await Redis.open(home.ports.redis);
+    clients.push(control);
+    const replies = new Map<string, Promise<Reply>>();
+    const wait = async (owner: string, member: Member): Promise<void> => {
+      const client = await Redis.open(member.ports.redis);
+      clients.push(client);
+      replies.set(owner, client.call('LOCK', 'ACQUIRE', KEY, owner, ...LOCK, 'BLOCK', 0));
+      await until(async () => (await queue(control)).includes(owner), 60_000);
+    };
+    const holding = await Redis.open(doomed.ports.redis);
+    const first = await holding.call('LOCK', 'ACQUIRE', KEY, 'first', ...LOCK);
+    expect(first).toBeTypeOf('number');
+    for (const i of [1, 2, 3]) {
+      await wait(`cut-off${i}`, doomed);
+      await wait(`staying${i}`, home);
+    }
+
+    await doomed.stop('SIGKILL');
+    for (const i of [1, 2, 3]) {
+      await expect(replies.get(`cut-off${i}`)).rejects.toThrow('connection closed');
+    }
+    // One comes back at once, one late, and one never: that holds nobody up.
+    await until(
+      async () => typeof (await control.call('LOCK', 'CANCEL', KEY, 'cut-off3')) === 'number',
+      60_000,
+    );
+    await wait('cut-off3', home);
+    const order = ['staying1', 'staying2', 'staying3', 'cut-off3'];
+    await expect.poll(() => queue(control), { timeout: 60_000 }).toEqual(order);
+    await wait('cut-off1', home);
+
+    let holder = { owner: 'first', token: Number(first) };
+    for (const owner of [...order, 'cut-off1']) {
+      expect(await control.call('FENCE', KEY, holder.owner)).toBe(holder.token);
+      await release(home, holder.owner, holder.token);
+      expect(await control.call('GET', KEY)).toBe(owner);
+      const token = Number(await replies.get(owner));
+      expect(token).toBeGreaterThan(holder.token);
+      holder = { owner, token };
+    }
+    await release(home, holder.owner, holder.token);
+    expect(await control.call('FENCE', KEY)).toBeNull();
+  },
+);
+
+async function queue(client: Redis): Promise<string[]> {
+  const entries = await client.call('LOCK', 'QUEUE', KEY);
+  return Array.isArray(entries) ? entries.map((entry) => (entry as string[])[0]!) : [];
+}
 
 /** Its clients die with a member: the one that is killed has none, and leads again afterwards. */
 async function killLeader(): Promise<void> {

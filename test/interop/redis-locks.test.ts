@@ -45,6 +45,12 @@ describe('lock libraries', () => {
     return Number(await client.call('FENCE', library.keyOf(lockOf(library.name))));
   }
 
+  /** Looks at a lock from now on, and tells when it was first seen free. */
+  async function whenFree(library: LockLibrary): Promise<number> {
+    await until(async () => (await tokenOf(library).catch(() => undefined)) === 0, 50_000);
+    return performance.now();
+  }
+
   /** For what may be asked twice: a connection may have ended with the leader. */
   async function ask(client: LockClient, line: string): Promise<string> {
     let answer = '';
@@ -84,7 +90,7 @@ describe('lock libraries', () => {
   );
 
   describe('after the leader was killed', () => {
-    const takenAt = new Map<string, number>();
+    const heldMs = new Map<string, Promise<number>>();
 
     beforeAll(async () => {
       await leader.stop('SIGKILL');
@@ -100,16 +106,20 @@ describe('lock libraries', () => {
       expect(await ask(one, `acquire ${lock} ${LONG_MS}`)).toBe('no');
       if (library.extends) expect(await ask(other, `extend ${lock} ${LONG_MS}`)).toBe('yes');
       expect(await other.ask(`release ${lock}`)).toBe('yes');
-      takenAt.set(name, performance.now());
+      const askedAt = performance.now();
       expect(await other.ask(`acquire ${lock} ${LEASE_MS}`)).toBe('yes');
       other.kill();
+      // At once: the turn of the next test may come when the lease is over anyway.
+      const held = whenFree(library).then((freeAt) => freeAt - askedAt);
+      held.catch(() => undefined);
+      heldMs.set(name, held);
     });
 
     it.each(names)('%s: its holder was killed, the lock ends by itself', async (name) => {
       const [one] = contenders.get(name)!;
       const lock = lockOf(name);
+      expect(await heldMs.get(name)).toBeGreaterThan(0.9 * LEASE_MS);
       await until(async () => (await one.ask(`acquire ${lock} ${LONG_MS}`)) === 'yes', 50_000);
-      expect(performance.now() - takenAt.get(name)!).toBeGreaterThan(0.9 * LEASE_MS);
       expect(await tokenOf(libraryOf(name))).toBeGreaterThan(tokens.get(name)!);
       expect(await one.ask(`release ${lock}`)).toBe('yes');
       one.kill();
