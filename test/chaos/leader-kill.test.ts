@@ -120,18 +120,29 @@ describe('the leader is killed under load on all doors', () => {
     const leader = await cluster.leader();
     const survivors = cluster.members.filter((member) => member !== leader);
     const redis = await Redis.open(survivors[0]!.ports.redis);
-    expect(await redis.call('MSET', ...keys.flatMap((key) => [key, 'x']))).toBe('OK');
+    const leaving = Array.from({ length: 1000 }, (_, i) => `scanned:leaving:${i}`);
+    expect(await redis.call('MSET', ...[...keys, ...leaving].flatMap((key) => [key, 'x']))).toBe(
+      'OK',
+    );
     redis.close();
     const seen = new Set<string>();
+    const left = new Set(leaving);
     let cursor = '0';
     let page = 0;
     do {
       const from = page < 10 ? cluster.members : survivors;
-      [cursor, page] = [await scan(from[page % from.length]!, cursor, seen), page + 1];
+      // Those that the cursor has just passed, and some wherever they lie.
+      const deleted = [...left].filter((key, i) => seen.has(key) || (page < 20 && i < 25));
+      for (const key of deleted) left.delete(key);
+      cursor = await scan(from[page % from.length]!, cursor, deleted, seen);
+      page++;
       if (page === 10) await leader.stop('SIGKILL');
     } while (cursor !== '0');
     expect(page).toBeGreaterThan(10);
     expect(keys.filter((key) => !seen.has(key))).toEqual([]);
+    // They were there, and went: some before the cursor came.
+    expect(leaving.some((key) => seen.has(key))).toBe(true);
+    expect(leaving.every((key) => seen.has(key))).toBe(false);
     leader.start();
     await cluster.allHealthy();
   }, 120_000);
@@ -171,17 +182,22 @@ function doorsServe(member: Member, key: string): Promise<number>[] {
 }
 
 /** One page, asked for until it is answered; gives the next cursor. */
-async function scan(member: Member, cursor: string, seen: Set<string>): Promise<string> {
+async function scan(
+  member: Member,
+  cursor: string,
+  deleted: readonly string[],
+  seen: Set<string>,
+): Promise<string> {
   let next = '';
   await until(async () => {
     const client = await Redis.open(member.ports.redis);
     // Others come and go meanwhile.
-    const [, , page] = client.pipeline([
+    const replies = client.pipeline([
       ['SET', `scanned:new:${cursor}`, 'x'],
-      ['DEL', `scanned:new:${[...seen].at(-1)}`],
+      ...deleted.map((key) => ['DEL', key]),
       ['SCAN', cursor, 'MATCH', 'scanned:*', 'COUNT', 100],
     ]);
-    const reply = await page!.catch(() => undefined);
+    const reply = await replies.at(-1)!.catch(() => undefined);
     client.close();
     if (!Array.isArray(reply)) return false;
     for (const key of reply[1] as string[]) seen.add(key);

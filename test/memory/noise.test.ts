@@ -1,10 +1,11 @@
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { etcdctls } from '../interop/etcd-targets.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd, type Watch } from '../support/etcd.ts';
 import { Redis, RedisError } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
+import { testsWith } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
@@ -173,17 +174,48 @@ describe('other doors under the noise of Redis', () => {
     return refused;
   };
 
+  /** Asks while the other doors have their kinds of leases: a session, a lock, keys with a time. */
+  const expectOnlyLease = async (lease: bigint): Promise<void> => {
+    const { ports } = cluster.members[1]!;
+    const redis = await Redis.open(ports.redis);
+    expect(await redis.call('SET', 'ttl:lasting', 'x', 'EX', 3600)).toBe('OK');
+    expect(await redis.call('LOCK', 'ACQUIRE', 'bound', 'me', 'SESSION')).toBeTypeOf('number');
+    const session = await ZooKeeper.attach(ports.zookeeper, 30_000);
+    const args = ['--endpoints', `127.0.0.1:${ports.etcd}`, 'lease', 'list'];
+    const { stdout } = await promisify(execFile)('etcdctl', args);
+    expect(stdout).toBe(`found 1 leases\n${lease.toString(16).padStart(16, '0')}\n`);
+    session.close();
+    redis.close();
+  };
+
+  /** With the pinned keys as much history as is kept; gives its oldest revision. */
+  const fillHistory = async (): Promise<number> => {
+    const { header } = await etcd.put('history', 'x');
+    const length = KEPT_REVISIONS - PINNED - 1;
+    await Promise.all(Array.from({ length }, () => etcd.put('history', 'x')));
+    return Number(header?.revision);
+  };
+
+  const isCompacted = (revision: number): Promise<boolean> =>
+    etcd.range({ key: Buffer.from('history'), revision }).then(
+      () => false,
+      (error: Error) => error.message.includes('required revision has been compacted'),
+    );
+
   it(
     'a pinned list, a watcher, sessions and leases go on, and memory stays flat',
     async () => {
       const address = `127.0.0.1:${cluster.members[0]!.ports.admin}`;
       const args = ['--admin', address, 'etcd-auto-compaction-revisions', `${KEPT_REVISIONS}`];
       execFileSync(process.execPath, [MAIN, 'option', ...args]);
+      const oldest = await fillHistory();
       let pinned = 0;
       for (let i = 0; i < PINNED; i++) {
         const name = String(i).padStart(4, '0');
         pinned = Number((await etcd.put(`pinned/${name}`, 'first')).header?.revision);
       }
+      await etcd.put('pinned/0199', 'second');
+      expect(await isCompacted(oldest)).toBe(false);
       const watch = etcd.watch({ key: Buffer.from('watched/key') });
       await until(() => watch.created, 60_000);
       const lease = await etcd.grant(600);
@@ -195,6 +227,7 @@ describe('other doors under the noise of Redis', () => {
       const others = Promise.all([
         pinnedList(pinned, (NOISE_MS * 0.6) / (PINNED / 20)),
         reconnects(),
+        testsWith('etcdctl') && expectOnlyLease(lease),
       ]);
       others.catch(() => undefined);
       const delays: number[] = [];
@@ -210,6 +243,12 @@ describe('other doors under the noise of Redis', () => {
         await pass(NOISE_MS / 200);
       }
       const [rows, refused] = await others;
+      // Long since, unless a busy machine has let too few writes through.
+      await until(
+        () => etcd.put('history', 'x').then(() => isCompacted(oldest)),
+        isLong ? 0 : 60_000,
+        () => 'auto-compaction',
+      );
       await noise.stop();
       const rate = (noise.writes / (performance.now() - startedAt)) * 1000;
 
@@ -246,17 +285,6 @@ describe('other doors under the noise of Redis', () => {
         // The writers are paced at the rate, so the last batches leave them just short of it.
         expect(rate).toBeGreaterThan(0.99 * WRITES_PER_SECOND);
         expect(sorted.at(-1)).toBeLessThan(300);
-      }
-
-      const [etcdctl] = etcdctls();
-      if (etcdctl !== undefined) {
-        const endpoints = `127.0.0.1:${cluster.members[1]!.ports.etcd}`;
-        const args = ['--endpoints', endpoints, 'lease', 'list'];
-        const text = execFileSync(etcdctl, args, { encoding: 'utf8' });
-        expect(text.trim().split('\n')).toEqual([
-          'found 1 leases',
-          lease.toString(16).padStart(16, '0'),
-        ]);
       }
       watch.close();
     },

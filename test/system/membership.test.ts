@@ -88,10 +88,28 @@ function expectDone({ code, text }: Finished): void {
   expect(`${code} ${text}`).toMatch(/^0 /);
 }
 
+/** Waits until each writer was acknowledged a write that it began after now. */
+async function written(writers: readonly Writer[]): Promise<void> {
+  const counts = () => writers.map(({ journal }) => journal.acknowledged.length);
+  const before = counts();
+  await until(
+    // One may be under way.
+    () => counts().every((count, i) => count > before[i]! + 1),
+    90_000,
+    () => `acknowledged writes went from ${before} to ${counts()}`,
+  );
+}
+
 /** Starts a newcomer that was added and waits until it has its vote. */
-async function join(cluster: Cluster, operator: Operator, newcomer: Member): Promise<void> {
+async function join(
+  cluster: Cluster,
+  operator: Operator,
+  newcomer: Member,
+  writers: readonly Writer[] = [],
+): Promise<void> {
   const through = cluster.members.at(-1)!;
   expectDone(await operator.add(through, newcomer));
+  await written(writers);
   const early = await operator.promote(through, newcomer);
   expect(early.code).not.toBe(0);
   newcomer.start();
@@ -106,6 +124,7 @@ async function join(cluster: Cluster, operator: Operator, newcomer: Member): Pro
     return row?.role === 'voter' || row?.role === 'leader';
   }, 60_000);
   cluster.admit(newcomer);
+  await written(writers);
 }
 
 /** Removes a member and waits until its process has ended by itself. */
@@ -129,10 +148,12 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
   let cluster: Cluster;
   const writers: Writer[] = [];
 
+  /** At that member, and at another once it was removed. */
   const write = (member: Member): void => {
+    const home = () => (cluster.members.includes(member) ? member : cluster.members[0]!);
     const doors = { etcd: etcdDoor, zk: zookeeperDoor, redis: redisDoor };
     for (const [door, open] of Object.entries(doors)) {
-      writers.push(startWriter(`${door}-${member.name}`, open(member)));
+      writers.push(startWriter(`${door}-${member.name}`, () => open(home())()));
     }
   };
 
@@ -152,9 +173,10 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
   }, async () => {
     const operatorOf = (step: number): Operator => operators[step % operators.length]!;
     write(cluster.members[0]!);
+    await written(writers);
     for (let step = 0; cluster.members.length < 5; step++) {
       const newcomer = await cluster.newcomer();
-      await join(cluster, operatorOf(step), newcomer);
+      await join(cluster, operatorOf(step), newcomer, writers);
       if (cluster.members.length === 3) write(newcomer);
     }
     await cluster.allHealthy();
@@ -166,6 +188,7 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
     for (let step = 0; cluster.members.length > 1; step++) {
       const gone = step % 2 === 0 ? await cluster.leader() : cluster.members.at(-1)!;
       await leave(cluster, operatorOf(step), gone);
+      await written(writers);
     }
     await Promise.all(writers.map((writer) => writer.stop()));
     await everythingIsThere(cluster.members[0]!, writers);
