@@ -10,6 +10,7 @@ import {
   readHistory,
   summarize,
   tell,
+  type Verdict,
 } from '../../tools/checker/src/index.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
@@ -87,21 +88,22 @@ export async function play(scenario: Scenario): Promise<boolean> {
     const { operations } = readHistory(path);
     const verdicts = checkHistory(operations);
     const failures = cluster.members.reduce((sum, member) => sum + member.failures, 0);
-    const faults = [...nemesis.counts].map(([fault, count]) => `${fault} ${count}`);
     report.push(
-      `faults: ${faults.join(', ')}`,
+      `faults: ${listed(nemesis.counts)}`,
       summarize(operations),
       ...verdicts.flatMap(tell),
       `acknowledged unique keys: ${stage.acknowledged.length}, lost: ${lost}`,
       `members that stopped by themselves: ${failures}`,
       `states: ${hashes.size === 1 ? 'equal' : [...hashes].join(' ')}`,
     );
-    const grants = grantsOf(operations);
-    report.push(`mixed lock: ${[...grants].map(([way, count]) => `${way} ${count}`).join(', ')}`);
+    const untested = untestedBy(scenario, operations, verdicts);
+    report.push(
+      `mixed lock: ${listed(grantsOf(operations))}`,
+      `stale guarded writes refused: ${listed(refusalsOf(operations))}`,
+      ...untested.map((what) => `NOT TESTED: ${what}`),
+    );
     good = holds(verdicts) && lost === 0 && failures === 0 && hashes.size === 1;
-    if (scenario.mixedFleet && scenario.seconds >= WAYS_SECONDS_MIN) {
-      good &&= [...grants.values()].every((count) => count > 0);
-    }
+    good &&= untested.length === 0;
   } finally {
     if (!good) report.push(keep(scenario, cluster, recorder));
     await Promise.all(cluster.members.map((member) => member.stop()));
@@ -170,8 +172,40 @@ function actors(stage: Stage): Actor[] {
   return all;
 }
 
-/** In less time the faults may leave one of the ways without a turn. */
-const WAYS_SECONDS_MIN = 60;
+/** In less time the faults may leave some of the clients without a turn. */
+const TURNS_SECONDS_MIN = 60;
+/** In less time the few holders of one door may all have been punctual. */
+const DOORS_SECONDS_MIN = 600;
+
+/** What a run of that length must have met and has not: a check of nothing holds, too. */
+function untestedBy(
+  { seconds, mixedFleet }: Scenario,
+  operations: readonly Operation[],
+  verdicts: readonly Verdict[],
+): string[] {
+  if (seconds < TURNS_SECONDS_MIN) return [];
+  const refusals = [...refusalsOf(operations)];
+  const counts = new Map(
+    mixedFleet ? grantsOf(operations) : verdicts.map(({ check, judged }) => [check, judged]),
+  );
+  // No client here writes one.
+  counts.delete('ephemerals');
+  counts.set('stale writes', Math.max(...refusals.map(([, count]) => count)));
+  if (!mixedFleet && seconds >= DOORS_SECONDS_MIN) {
+    for (const [door, count] of refusals) counts.set(`stale writes at ${door}`, count);
+  }
+  return [...counts].filter(([, count]) => count === 0).map(([what]) => what);
+}
+
+/** How many guarded writes each door refused; the checker says whether rightly. */
+function refusalsOf(operations: readonly Operation[]): ReadonlyMap<string, number> {
+  const refused = operations.filter((one) => one.op === 'guarded' && one.result === false);
+  const doors = ['etcd', 'zookeeper', 'redis'];
+  return new Map(doors.map((door) => [door, refused.filter((one) => one.door === door).length]));
+}
+
+const listed = (counts: ReadonlyMap<string, number>): string =>
+  [...counts].map(([what, count]) => `${what} ${count}`).join(', ');
 
 const FLEET = { mw: 'LOCK ACQUIRE … BLOCK', mp: 'SET NX PX', mr: 'redlock' } as const;
 

@@ -106,9 +106,7 @@ export abstract class Actor {
   ): Promise<Told | undefined> {
     const call = monotonicNs();
     const record = (outcome: Operation['outcome'], told: Told): void => {
-      const end = monotonicNs();
-      const base = { client, door: this.door, ...request, call, return: end, outcome };
-      this.stage.recorder.record({ ...base, ...told } as Operation);
+      this.record(request, told, { call, return: monotonicNs(), outcome }, client);
     };
     try {
       const told = await within(answer());
@@ -128,8 +126,17 @@ export abstract class Actor {
 
   /** Notes what was seen, or what took more than one request. */
   note(request: Request, told: Told, call = monotonicNs(), client = this.client): void {
+    this.record(request, told, { call, return: monotonicNs(), outcome: 'ok' }, client);
+  }
+
+  /** Puts one operation into the history. */
+  record(
+    request: Request,
+    told: Told,
+    when: Pick<Operation, 'call' | 'return' | 'outcome'>,
+    client = this.client,
+  ): void {
     const base = { client, door: this.door, ...request };
-    const when = { call, return: monotonicNs(), outcome: 'ok' };
     this.stage.recorder.record({ ...base, ...told, ...when } as Operation);
   }
 }

@@ -1,8 +1,10 @@
 import type { Reply } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';
+import { type Actor, Refused } from '../stage.ts';
 import { isFenced, RELEASE_SCRIPT, RedisActor } from './redis-session.ts';
 
-const TTL_MS = 1500;
+/** The time of every lock. */
+export const TTL_MS = 1500;
 
 /** Taken by clients of all kinds at once. */
 export const MIXED_LOCK = 'chaos:mixed';
@@ -15,6 +17,31 @@ const LOCKS = {
   'one who polls': MIXED_LOCK,
 } as const;
 export type Style = keyof typeof LOCKS;
+
+/**
+ * Records that the mixed lock, asked for at `call`, has just been given, whatever comes of asking
+ * for its token. Gives the token; undefined when the lock is lost already.
+ */
+export async function recordGrant(
+  actor: Actor,
+  owner: string,
+  call: number,
+  fence: () => Promise<unknown>,
+): Promise<number | undefined> {
+  const when = { call, return: actor.now(), outcome: 'ok' } as const;
+  let token: unknown;
+  try {
+    token = await fence();
+  } finally {
+    const result = typeof token === 'number' ? token : true;
+    actor.record({ op: 'acquire', key: MIXED_LOCK, owner, ttlMs: TTL_MS }, { result }, when);
+  }
+  if (typeof token === 'number') return token;
+  // As with any lease, nobody may find it ended before its time.
+  actor.record({ op: 'grant', key: owner, ttlMs: TTL_MS }, {}, when, `${actor.name}/lease`);
+  actor.note({ op: 'gone', key: owner }, {}, when.return);
+  return undefined;
+}
 
 /**
  * Takes a lock, through the queue of the LOCK family or as lock libraries do, and writes under its
@@ -56,18 +83,28 @@ export class RedisLock extends RedisActor {
 
   async #acquire(owner: string): Promise<number | undefined> {
     const key = this.#lock;
+    if (this.style === 'one who polls') return this.#poll(key, owner);
     const told = await this.ask({ op: 'acquire', key, owner, ttlMs: TTL_MS }, async () => ({
       result: await this.#take(key, owner),
     }));
     return typeof told?.result === 'number' ? told.result : undefined;
   }
 
+  async #poll(key: string, owner: string): Promise<number | undefined> {
+    const request = { op: 'acquire', key, owner, ttlMs: TTL_MS } as const;
+    const call = this.now();
+    const reply = await this.call('SET', key, owner, 'NX', 'PX', TTL_MS).catch((error: unknown) => {
+      const outcome = error instanceof Refused ? 'fail' : 'unknown';
+      this.record(request, {}, { call, return: this.now(), outcome });
+      throw error;
+    });
+    if (reply === 'OK') return recordGrant(this, owner, call, () => this.call('FENCE', key, owner));
+    this.note(request, { result: null }, call);
+    return undefined;
+  }
+
   async #take(key: string, owner: string): Promise<Reply> {
-    const set = ['SET', key, owner, 'NX', 'PX', TTL_MS];
-    if (this.style === 'SET NX') return this.call(...set, 'FENCE');
-    if (this.style === 'one who polls') {
-      return (await this.call(...set)) === 'OK' ? this.call('FENCE', key, owner) : null;
-    }
+    if (this.style === 'SET NX') return this.call('SET', key, owner, 'NX', 'PX', TTL_MS, 'FENCE');
     return this.call('LOCK', 'ACQUIRE', key, owner, 'PX', TTL_MS, 'BLOCK', 2000);
   }
 

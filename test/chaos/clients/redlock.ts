@@ -2,9 +2,7 @@ import { Redis } from 'ioredis';
 import Redlock, { type Lock } from 'redlock';
 import { monotonicNs } from '../../../tools/checker/src/index.ts';
 import { Actor, within } from '../stage.ts';
-import { MIXED_LOCK } from './redis-lock.ts';
-
-const TTL_MS = 1500;
+import { MIXED_LOCK, recordGrant, TTL_MS } from './redis-lock.ts';
 
 /** The redlock library with one endpoint, on the lock that others take in their own ways. */
 export class RedlockClient extends Actor {
@@ -30,11 +28,9 @@ export class RedlockClient extends Actor {
     // It does not tell a lock that is held from an answer that did not come: neither is a grant.
     const lock = await within(redlock.lock(MIXED_LOCK, TTL_MS)).catch(() => undefined);
     if (lock === undefined) return;
-    const token = await within(redis.call('FENCE', MIXED_LOCK, lock.value));
-    // Lost already: it was paused for longer than the lock.
-    if (typeof token !== 'number') return;
-    const grant = { op: 'acquire', key: MIXED_LOCK, owner: lock.value, ttlMs: TTL_MS } as const;
-    this.note(grant, { result: token }, call);
+    const fence = () => within(redis.call('FENCE', MIXED_LOCK, lock.value));
+    const token = await recordGrant(this, lock.value, call, fence);
+    if (token === undefined) return;
     await this.think();
     const held = this.random.chance(0.3) ? await this.#extend(lock, token) : lock;
     await this.ask({ op: 'release', key: MIXED_LOCK, token }, async () => {

@@ -26,8 +26,17 @@ export function checkHistory(operations: readonly Operation[]): Verdict[] {
   ];
 }
 
+/** Whether no check of the cluster had anything to judge; the first checks the history. */
+const isEmpty = (verdicts: readonly Verdict[]): boolean =>
+  verdicts.slice(1).every(({ judged }) => judged === 0);
+
+/** Whether any check found what no correct cluster could have answered. */
+export const isViolated = (verdicts: readonly Verdict[]): boolean =>
+  verdicts.some(({ violations }) => violations.length > 0);
+
+/** Whether `checkHistory` judged something, and found nothing wrong. */
 export const holds = (verdicts: readonly Verdict[]): boolean =>
-  verdicts.every(({ violations }) => violations.length === 0);
+  !isEmpty(verdicts) && !isViolated(verdicts);
 
 /** How many operations of which door and outcome a history holds, in one line. */
 export function summarize(operations: readonly Operation[]): string {

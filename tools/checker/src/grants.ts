@@ -52,6 +52,17 @@ export function locksOf(
   return new Map([...byLock].map(([lock, grants]) => [lock, historyOf(grants)]));
 }
 
+/** Of a grant, what is known without its token. */
+export type Holding = Pick<Grant, 'acquire' | 'until'>;
+
+/** The times somebody had a lock and never learnt its token. */
+export function tokenlessOf(operations: readonly Operation[]): Holding[] {
+  const leases = new LeaseTable(operations);
+  return operations
+    .filter((one): one is Acquire => one.op === 'acquire' && one.result === true)
+    .map((acquire) => ({ acquire, until: firstEnd(acquire, leases) }));
+}
+
 const nameOf = ({ door, key }: Operation, token: number): string => `${door} ${key} ${token}`;
 
 /** The end that lease and time to live give; without either a lock is held until its release. */

@@ -1,6 +1,6 @@
 import { checkGuard, checkMarks } from './fencing.ts';
-import { type Grant, type LockHistory, locksOf } from './grants.ts';
-import type { GuardedWrite, Operation } from './operation.ts';
+import { type Grant, type Holding, type LockHistory, locksOf, tokenlessOf } from './grants.ts';
+import { type GuardedWrite, type Operation, objectOf } from './operation.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
 /**
@@ -17,6 +17,13 @@ export function checkLocks(operations: readonly Operation[]): Verdict {
     judged += lock.grants.length;
     violations.push(...checkOrder(lock), ...checkOverlap(lock.grants));
   }
+  const tokenless = tokenlessOf(operations);
+  judged += tokenless.length;
+  tokenless.forEach((holding, i) => {
+    const lock = objectOf(holding.acquire);
+    const former = tokenless.slice(0, i).filter(({ acquire }) => objectOf(acquire) === lock);
+    violations.push(...checkAlone(holding, [...former, ...(locks.get(lock)?.grants ?? [])]));
+  });
   const guarded = operations.filter(
     (operation): operation is GuardedWrite =>
       operation.op === 'guarded' && operation.outcome === 'ok',
@@ -43,15 +50,27 @@ function checkOrder({ grants, earliest }: LockHistory): Violation[] {
   return violations;
 }
 
+function twoHolders(one: Holding, other: Holding, ns: number): Violation {
+  const why = `lock ${one.acquire.key} had two holders for ${(ns / 1e6).toFixed(1)} ms or more`;
+  return { why, operations: [one.acquire, other.acquire] };
+}
+
+/** No token says who came first: only the time counts in which both certainly held. */
+function checkAlone(one: Holding, others: readonly Holding[]): Violation[] {
+  return others.flatMap((other) => {
+    const from = Math.max(one.acquire.return, other.acquire.return);
+    const until = Math.min(one.until, other.until);
+    return from < until ? [twoHolders(one, other, until - from)] : [];
+  });
+}
+
 /** A grant that was answered while an earlier one certainly held. */
 function checkOverlap(own: readonly Grant[]): Violation[] {
   const violations: Violation[] = [];
   let longest: Grant | undefined;
   for (const grant of own) {
     if (longest !== undefined && grant.acquire.return < longest.until) {
-      const ms = ((longest.until - grant.acquire.return) / 1e6).toFixed(1);
-      const why = `lock ${grant.acquire.key} had two holders for ${ms} ms or more`;
-      violations.push({ why, operations: [longest.acquire, grant.acquire] });
+      violations.push(twoHolders(longest, grant, longest.until - grant.acquire.return));
     }
     if (longest === undefined || grant.until > longest.until) longest = grant;
   }

@@ -70,7 +70,10 @@ export interface Add extends Base {
   readonly result?: number;
 }
 
-/** Takes a lock, each time for a new owner. Result is the token, null when it was held. */
+/**
+ * Takes a lock, each time for a new owner. Result is the token, null when it was held, true when
+ * it was given but its token never learnt: then it is left to end by itself.
+ */
 export interface Acquire extends Base {
   readonly op: 'acquire';
   readonly owner: string;
@@ -79,7 +82,7 @@ export interface Acquire extends Base {
   readonly ttlMs?: number;
   /** The token is from when it began to wait, not from when it was granted: ZooKeeper's recipe. */
   readonly queued?: boolean;
-  readonly result?: number | null;
+  readonly result?: number | true | null;
 }
 
 /** Sets the remaining time of a lock again; result is whether it was still held. */

@@ -87,6 +87,7 @@ function answer(operation: Operation): string {
     case 'add':
       return ` and got ${operation.result}${where}`;
     case 'acquire':
+      if (operation.result === true) return ' and got it';
       return operation.result == null ? ' and it was held' : ` and got token ${operation.result}`;
     case 'delete':
       return `${operation.result ? '' : ' and it was not there'}${where}`;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkLocks, type Operation } from '../src/index.ts';
+import { checkHistory, checkLocks, holds, type Operation } from '../src/index.ts';
 import { op } from './operations.ts';
 
 const whys = (operations: Operation[]): string[] =>
@@ -8,7 +8,7 @@ const acquire = (
   call: number,
   end: number,
   owner: string,
-  token: number,
+  token: number | true,
   ttlMs = 1000,
 ): Operation => op(call, end, { op: 'acquire', key: 'l', owner, ttlMs, result: token });
 const release = (call: number, end: number, token: number): Operation =>
@@ -44,6 +44,23 @@ describe('locks', () => {
         acquire(1500, 1501, 'c', 20),
       ]),
     ).toEqual([]);
+  });
+
+  it('count a holder that never learnt its token', () => {
+    const two = ['lock l had two holders for 490.0 ms or more'];
+    expect(whys([acquire(0, 5, 'a', true), acquire(495, 500, 'b', 12)])).toEqual(two);
+    expect(whys([acquire(0, 5, 'a', 10), acquire(495, 500, 'b', true)])).toEqual(two);
+    expect(whys([acquire(0, 5, 'a', true), acquire(495, 500, 'b', true)])).toEqual(two);
+    expect(whys([acquire(0, 5, 'a', true), acquire(495, 1000, 'b', 12)])).toEqual([]);
+    // Told so late that it had lost the lock again.
+    expect(whys([acquire(0, 1500, 'a', true), acquire(1100, 1105, 'b', 12)])).toEqual([]);
+  });
+
+  it('are not said to hold when nobody ever had one', () => {
+    const unanswered = op(0, 5, { op: 'acquire', key: 'l', owner: 'a', outcome: 'unknown' });
+    expect(holds(checkHistory([]))).toBe(false);
+    expect(holds(checkHistory([unanswered]))).toBe(false);
+    expect(holds(checkHistory([acquire(0, 5, 'a', 10)]))).toBe(true);
   });
 
   it('notice one token with two owners', () => {
