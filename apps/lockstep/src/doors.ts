@@ -9,7 +9,13 @@ import type { Logger } from 'pino';
 import { etcdAuthOf, wantsLogins } from './etcd-auth.ts';
 import { isUnspecified } from './formation.ts';
 import { doorScheduler, nodeClock, nodeRandom } from './node-ports.ts';
-import { addressesOf, formatAddress, parseAddress, parseDuration } from './option-value.ts';
+import {
+  addressesOf,
+  formatAddress,
+  isSocket,
+  parseAddress,
+  parseDuration,
+} from './option-value.ts';
 import { placesOf, type Security, secureAddress, speaksTls } from './security.ts';
 import type { Settings } from './settings.ts';
 import type { Door } from './shutdown.ts';
@@ -180,8 +186,13 @@ export function publishedAddresses(settings: Settings): Record<string, string> {
     const listened = addressesOf(settings[`listen-${door}`]);
     if (listened.length === 0) continue;
     const advertised = addressesOf(settings[`advertise-${door}`]);
+    // A socket is of no use to other machines: it is told only to whoever wants nothing else told.
+    if (advertised.length > 0 && advertised.every(isSocket)) {
+      addresses[door] = advertised[0]!;
+      continue;
+    }
     const given = [...advertised, ...listened.filter(isElsewhere), ...listened];
-    const text = given.find((one) => !isUnspecified(one));
+    const text = given.find((one) => !isSocket(one) && !isUnspecified(one));
     const address = text === undefined ? undefined : parseAddress(text);
     if (text === undefined || address === undefined) continue;
     const secure =

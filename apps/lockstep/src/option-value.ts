@@ -15,6 +15,8 @@ export type Value =
       readonly optional?: boolean;
       /** Takes more than one, with commas between. */
       readonly several?: boolean;
+      /** Takes `unix://PATH` too. */
+      readonly sockets?: boolean;
     }
   | { readonly kind: 'duration'; readonly min: number; readonly max: number }
   | { readonly kind: 'integer'; readonly min: number; readonly max: number }
@@ -46,7 +48,9 @@ export function accepted(type: Value): string {
       return 'accepts name=host:port pairs separated by commas';
     case 'address':
       return (
-        `accepts host:port with port 0 to 65535${type.several ? ', several with commas' : ''}` +
+        'accepts host:port with port 0 to 65535' +
+        `${type.sockets ? ' or unix://PATH (no TLS there, so no unixs://)' : ''}` +
+        `${type.several ? ', several with commas' : ''}` +
         `${type.closable ? ", or 'none'" : ''}`
       );
     case 'duration':
@@ -81,7 +85,9 @@ function isAccepted(type: Value, text: string): boolean {
     case 'address':
       if (text === '') return type.optional === true;
       if (type.closable === true && text === 'none') return true;
-      return (type.several ? parseList(text) : [text]).every((one) => parseAddress(one));
+      return (type.several ? parseList(text) : [text]).every(
+        (one) => parseAddress(one) || (type.sockets && isSocket(one)),
+      );
     case 'duration': {
       const ms = parseDuration(text);
       return ms !== undefined && ms >= type.min && ms <= type.max;
@@ -108,6 +114,9 @@ export function parseAddress(text: string): Address | undefined {
   if (match?.[1] === undefined || port > 65535) return undefined;
   return { host: match[1].replace(/^\[|\]$/g, ''), port };
 }
+
+/** `unix://PATH`. */
+export const isSocket = (text: string): boolean => /^unix:\/\/.+$/.test(text);
 
 /** The addresses of a listener that may have several, as given; empty when it is closed. */
 export const addressesOf = (text: string): string[] =>

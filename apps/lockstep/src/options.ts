@@ -101,7 +101,7 @@ export const OPTIONS = [
   },
   {
     name: 'listen-etcd',
-    type: { kind: 'address', closable: true, several: true },
+    type: { kind: 'address', closable: true, several: true, sockets: true },
     default: '127.0.0.1:2379',
     scope: 'member',
     doc: 'etcd v3 gRPC, JSON gateway, /health and /metrics; several with commas',
@@ -172,7 +172,7 @@ export const OPTIONS = [
   flag('open-admin', 'it shows other machines everything, also while clients must log in'),
   {
     name: 'listen-metrics',
-    type: { kind: 'address', closable: true, several: true },
+    type: { kind: 'address', closable: true, several: true, sockets: true },
     default: 'none',
     scope: 'member',
     doc: "the etcd port's /metrics, /health, /livez and /readyz alone",
@@ -200,7 +200,12 @@ export const OPTIONS = [
   },
   ...ADVERTISED.map((door) => ({
     name: `advertise-${door}` as const,
-    type: { kind: 'address', optional: true, several: door !== 'peer' } as const,
+    type: {
+      kind: 'address',
+      optional: true,
+      several: door !== 'peer',
+      sockets: door === 'etcd',
+    } as const,
     default: '',
     scope: 'member' as const,
     doc: `address that others are told for ${door}; default: the listener's`,

@@ -3,7 +3,7 @@ import { Credentials, type SecureAddress } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import type { Logger } from 'pino';
 import { cipherSuites } from './cipher-suites.ts';
-import { addressesOf, formatAddress, parseAddress, parseList } from './option-value.ts';
+import { addressesOf, formatAddress, isSocket, parseAddress, parseList } from './option-value.ts';
 import type { OptionName } from './options.ts';
 import type { Settings } from './settings.ts';
 
@@ -97,7 +97,7 @@ function open(settings: Settings, names: Names, log: Logger): Credentials | unde
   }
 }
 
-/** A place to listen at; without credentials it is plain TCP. */
+/** A place to listen at; without credentials it speaks no TLS. */
 export interface Place {
   readonly address: string;
   readonly credentials?: Credentials | undefined;
@@ -112,7 +112,7 @@ type HttpListener = 'listen-etcd' | 'listen-metrics' | 'listen-admin';
 export function speaksTls(settings: Settings, listener: HttpListener, address: string): boolean {
   if (address.startsWith('https://')) return true;
   const isUsual = listener === 'listen-etcd' && settings['cert-file'] !== '';
-  return isUsual && !address.startsWith('http://');
+  return isUsual && !address.startsWith('http://') && !isSocket(address);
 }
 
 /** Where a listener listens; empty when it is closed. Throws INVALID_OPTION. */
@@ -122,7 +122,7 @@ export function placesOf(
   security: Security,
 ): readonly Place[] {
   return addressesOf(settings[listener]).map((given) => ({
-    address: formatAddress(parseAddress(given)!),
+    address: isSocket(given) ? given : formatAddress(parseAddress(given)!),
     credentials: speaksTls(settings, listener, given)
       ? demand(settings, listener, security)
       : undefined,

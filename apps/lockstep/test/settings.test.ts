@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { cipherSuites } from '../src/cipher-suites.ts';
+import { publishedAddresses } from '../src/doors.ts';
 import { parseAddress, parseCluster, parseDuration } from '../src/option-value.ts';
+import { speaksTls } from '../src/security.ts';
 import { readConfigFile, resolveSettings } from '../src/settings.ts';
 import { describeUnknownVariables } from '../src/variables.ts';
 
@@ -35,7 +37,7 @@ describe('settings', () => {
     [
       { 'listen-etcd': '127.0.0.1:99999' },
       "--listen-etcd: '127.0.0.1:99999' is not accepted; " +
-        "accepts host:port with port 0 to 65535, several with commas, or 'none'",
+        "accepts host:port with port 0 to 65535 or unix://PATH (no TLS there, so no unixs://), several with commas, or 'none'",
     ],
     [
       { 'listen-peer': 'none' },
@@ -94,6 +96,21 @@ describe("etcd's settings", () => {
     expect(said).toEqual([]);
   });
 
+  it.each([
+    ['unix://localhost:2379', '', undefined],
+    ['unix://localhost:2379,http://127.0.0.1:1', '', '127.0.0.1:1'],
+    ['unix:///run/etcd', 'unix:///run/etcd,http://10.0.0.1:1', '10.0.0.1:1'],
+    ['unix://localhost:2379', 'unix://localhost:2379', 'unix://localhost:2379'],
+  ])('take sockets, which are never told as ports: %s, advertised %j', (urls, advertised, told) => {
+    const flags = { 'listen-client-urls': urls, 'advertise-client-urls': advertised };
+    expect(publishedAddresses(resolve(flags).settings).etcd).toBe(told);
+  });
+
+  it('leave a socket plain beside a certificate', () => {
+    const settings = { ...resolve({}).settings, 'cert-file': 'cert.pem' };
+    expect(speaksTls(settings, 'listen-etcd', 'unix://localhost:2379')).toBe(false);
+  });
+
   it('count below our own in the same place', () => {
     const flags = { 'listen-client-urls': '127.0.0.1:1', 'listen-etcd': '127.0.0.1:2' };
     const environment = { ETCD_NAME: 'theirs', LOCKSTEP_NAME: 'ours' };
@@ -124,6 +141,8 @@ describe("etcd's settings", () => {
   });
 
   it.each([
+    [{ 'listen-client-urls': 'unixs://x:1' }, /no TLS there, so no unixs:/],
+    [{ 'listen-peer-urls': 'unix://x:1' }, /is not accepted/],
     [{ 'auto-tls': 'true' }, /^--auto-tls: true is not accepted; make certificates/],
     [{ 'listen-client-urls': 'ftp://x' }, /^--listen-client-urls: 'ftp:\/\/x' is not accepted/],
   ])('whose loss would hurt, or that are nonsense, are refused: %j', (flags, message) => {

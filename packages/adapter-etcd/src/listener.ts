@@ -23,7 +23,7 @@ export interface EtcdAddress {
 export interface EtcdDoorOptions {
   readonly replica: Replica;
   readonly ports: DoorPorts;
-  /** `host:port`; port 0 takes a free one. */
+  /** `host:port`, where port 0 takes a free one, or `unix://PATH`. */
   readonly address: string;
   /** Left out: plain TCP. */
   readonly credentials?: Credentials | undefined;

@@ -4,9 +4,10 @@ import { invariant, LockstepError } from '@lockstep/model';
 import { keepFilesFree } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { type OnHandshake, secure, tlsOptions } from './secure-server.ts';
+import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
 
 export interface ListenOptions {
-  /** `host:port`; port 0 takes a free one. */
+  /** `host:port`, where port 0 takes a free one; or, without credentials, `unix://PATH`. */
   readonly address: string;
   /** The flag that sets the address, for errors. */
   readonly flag: string;
@@ -26,8 +27,9 @@ export interface SecureAddress {
 
 /** A port that is listened on. */
 export interface Listener {
+  /** 0 for a Unix socket. */
   readonly port: number;
-  /** `host:port`, the port as chosen. */
+  /** As given, the port as chosen. */
   readonly address: string;
   /** Takes nothing new; done when the last connection is gone. */
   close(done: () => void): void;
@@ -58,28 +60,44 @@ export function bind(
   { address, flag }: Pick<ListenOptions, 'address' | 'flag'>,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const split = address.lastIndexOf(':');
-  const host = address.slice(0, split).replace(/^\[|\]$/g, '');
-  const port = Number(address.slice(split + 1));
-  if (split < 1 || !Number.isInteger(port) || port < 0 || port > 65_535) {
-    done(new LockstepError('INVALID_OPTION', flag, address, 'use HOST:PORT'));
-    return;
-  }
   const failed = (error: NodeJS.ErrnoException): void => {
     if (error.code === 'EADDRINUSE') done(new LockstepError('ADDRESS_IN_USE', address, flag));
     else done(new LockstepError('INVALID_OPTION', flag, address, error.message));
   };
-  server.once('error', failed);
-  server.listen({ port, host, backlog: BACKLOG }, () => {
-    server.off('error', failed);
-    const bound = server.address();
-    const boundPort = typeof bound === 'object' && bound !== null ? bound.port : port;
-    done(undefined, {
-      port: boundPort,
-      address: `${address.slice(0, split)}:${boundPort}`,
-      close: (closed) => void server.close(() => closed()),
+  const place = placeOf(address);
+  if (place instanceof Error) {
+    failed(place);
+    return;
+  }
+  const start = (): void => {
+    server.once('error', failed);
+    server.listen({ ...place, backlog: BACKLOG }, () => {
+      server.off('error', failed);
+      const bound = server.address();
+      const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
+      done(undefined, {
+        port,
+        address: 'path' in place ? address : address.replace(/[^:]*$/, String(port)),
+        close: (closed) => void server.close(() => closed()),
+      });
     });
-  });
+  };
+  if ('path' in place) removeStaleSocket(place.path, start);
+  else start();
+}
+
+/** An address as Node takes it, or what is wrong with it. */
+function placeOf(address: string): { path: string } | { host: string; port: number } | Error {
+  const path = socketPathOf(address);
+  if (path !== undefined) {
+    if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return { path };
+    return new Error(`the path of a socket has at most ${SOCKET_PATH_BYTES_MAX} bytes`);
+  }
+  const split = address.lastIndexOf(':');
+  const host = address.slice(0, split).replace(/^\[|\]$/g, '');
+  const port = Number(address.slice(split + 1));
+  const isValid = split > 0 && Number.isInteger(port) && port >= 0 && port <= 65_535;
+  return isValid ? { host, port } : new Error('use HOST:PORT');
 }
 
 /**

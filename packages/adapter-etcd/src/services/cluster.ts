@@ -35,7 +35,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
   unhealthy: 'UNHEALTHY',
 };
 
-/** A member as etcd shows it. Addresses in its record have a scheme only when behind TLS. */
+/** A member as etcd shows it. Addresses in its record have a scheme unless that is `http`. */
 export function memberMessage(record: MemberRecord, peerScheme = 'http'): Member {
   const client = record.addresses.etcd ?? '';
   const clientScheme = client.includes('://') ? '' : 'http://';
