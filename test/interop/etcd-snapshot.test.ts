@@ -9,8 +9,9 @@ import { freePorts } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
 import { startRestored } from '../support/restore.ts';
+import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
-import { ETCD, etcdctls, startReference } from './etcd-targets.ts';
+import { ETCD, ETCD_NEWEST, etcdctls, startReference } from './etcd-targets.ts';
 
 /** What restores a snapshot: etcdctl itself up to 3.5, etcdutl from then on. */
 function restorers(): string[] {
@@ -21,6 +22,8 @@ function restorers(): string[] {
 
 const clients = etcdctls();
 const available = ETCD !== undefined && clients.length > 0;
+const withNewest = isLong && (ETCD_NEWEST !== undefined || process.env.CI !== undefined);
+const servers = withNewest ? [ETCD, ETCD_NEWEST] : [ETCD];
 const LARGE = 'x'.repeat(300_000);
 
 function run(program: string, ...args: string[]): string {
@@ -73,30 +76,30 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it.each(restorers().map((path, i) => [path, i] as const))(
-    '%s restores it, and etcd goes on where we were',
-    async (restorer, i) => {
-      const saved = file(`${Math.min(i, clients.length - 1)}.db`);
-      const status = JSON.parse(run(restorer, 'snapshot', 'status', saved, '-w', 'json'));
-      expect(status).toMatchObject({ revision });
-      const data = file(`data-${i}`);
-      const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-      const cluster = ['--initial-advertise-peer-urls', peer!, '--initial-cluster', `n1=${peer}`];
-      run(restorer, 'snapshot', 'restore', saved, '--data-dir', data, '--name', 'n1', ...cluster);
-      const server = spawnTied(ETCD!, [
-        ...['--name', 'n1', '--data-dir', data, '--listen-peer-urls', peer!, ...cluster],
-        ...['--listen-client-urls', client!, '--advertise-client-urls', client!],
-      ]);
-      try {
-        await healthy(server, client!);
-        await expectSameData(Number(client!.split(':')[2]));
-      } finally {
-        const ended = new Promise((resolve) => server.once('close', resolve));
-        server.kill('SIGKILL');
-        await ended;
-      }
-    },
-  );
+  const ways = restorers().map((path, i) => [path, ETCD, i] as const);
+  if (withNewest) ways.push([restorers().at(-1)!, ETCD_NEWEST, ways.length]);
+
+  it.each(ways)('%s restores it, and %s goes on where we were', async (restorer, program, i) => {
+    const saved = file(`${Math.min(i, clients.length - 1)}.db`);
+    const status = JSON.parse(run(restorer, 'snapshot', 'status', saved, '-w', 'json'));
+    expect(status).toMatchObject({ revision });
+    const data = file(`data-${i}`);
+    const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+    const cluster = ['--initial-advertise-peer-urls', peer!, '--initial-cluster', `n1=${peer}`];
+    run(restorer, 'snapshot', 'restore', saved, '--data-dir', data, '--name', 'n1', ...cluster);
+    const server = spawnTied(program!, [
+      ...['--name', 'n1', '--data-dir', data, '--listen-peer-urls', peer!, ...cluster],
+      ...['--listen-client-urls', client!, '--advertise-client-urls', client!],
+    ]);
+    try {
+      await healthy(server, client!);
+      await expectSameData(Number(client!.split(':')[2]));
+    } finally {
+      const ended = new Promise((resolve) => server.once('close', resolve));
+      server.kill('SIGKILL');
+      await ended;
+    }
+  });
 
   const expectSameData = async (port: number): Promise<void> => {
     const [theirs, ours] = [new Etcd(port), new Etcd(cluster.members[0]!.ports.etcd)];
@@ -119,10 +122,11 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
 });
 
 describe.runIf(available || process.env.CI !== undefined)('a snapshot of etcd', () => {
-  it('makes a cluster of ours with the same keys and leases', async () => {
+  it.each(servers)('makes a cluster of ours with the same keys and leases: %s', async (program) => {
+    expect(program).toBeDefined();
     const directory = mkdtempSync(join(tmpdir(), 'lockstep-snapshot-'));
     const saved = join(directory, 'etcd.db');
-    const reference = await startReference();
+    const reference = await startReference(program);
     const theirs = new Etcd(Number(reference.endpoints.split(':')[1]));
     const lease = await theirs.grant(500);
     for (let i = 0; i < 300; i++) await theirs.put(`key/${i % 200}`, `value ${i}`);

@@ -4,7 +4,16 @@ import { fromJson } from '../src/gateway/json-codec.ts';
 import { PATHS } from '../src/gateway/paths.ts';
 import * as api from '../src/services/api.ts';
 import type { Rpc } from '../src/services/rpc.ts';
-import { AuthTable, CALLERS, type Caller, judged, REFUSED, ROWS, type Row } from './auth-table.ts';
+import {
+  AuthTable,
+  CALLERS,
+  type Caller,
+  judged,
+  OBSERVERS,
+  REFUSED,
+  ROWS,
+  type Row,
+} from './auth-table.ts';
 import { DoorFixture } from './door-fixture.ts';
 
 const UNARY = new Map<string, Rpc<object, object>>(
@@ -28,16 +37,25 @@ describe('while authentication is on', () => {
   /** The same request over gRPC. */
   const overGrpc = async (caller: Caller, path: string, body: object): Promise<string> => {
     const [, rpcPath, stem] = PATHS.find(([each]) => each === `/v3/${path}`)!;
-    const rpc = UNARY.get(rpcPath);
-    if (rpc === undefined) return 'a stream';
     const type = `${rpcPath.slice(1, rpcPath.lastIndexOf('.'))}.${stem}Request`;
     const metadata = new Metadata();
     const token = table.tokenOf(caller);
     if (token !== undefined) metadata.set('token', token);
+    if (rpcPath === api.ELECTION.observe.path) {
+      const stream = door.stream(api.ELECTION.observe, metadata);
+      stream.send(fromJson(type, body));
+      stream.raw.end();
+      return await stream.next().then(
+        () => 'no error',
+        () => stream.ended,
+      );
+    }
+    const rpc = UNARY.get(rpcPath);
+    if (rpc === undefined) return 'a stream';
     return await door.refusal(rpc, fromJson(type, body), metadata);
   };
 
-  it.each(ROWS)('%s %j', async (...row: Row) => {
+  it.each([...ROWS, ...OBSERVERS])('%s %j', async (...row: Row) => {
     const [path, body, ...expected] = row;
     for (const [at, caller] of CALLERS.entries()) {
       const wanted = expected[at]!;
@@ -50,8 +68,8 @@ describe('while authentication is on', () => {
   });
 
   it('asks for permission at every path of the gateway', () => {
-    const asked = new Set(ROWS.map(([path]) => `/v3/${path}`));
-    const open = ['/v3/auth/disable', '/v3/auth/authenticate', '/v3/election/observe'];
+    const asked = new Set([...ROWS, ...OBSERVERS].map(([path]) => `/v3/${path}`));
+    const open = ['/v3/auth/disable', '/v3/auth/authenticate'];
     const paths = PATHS.map(([path]) => path).filter((path) => !path.startsWith('/v3/kv/lease/'));
     expect(paths.filter((path) => !asked.has(path))).toEqual(open);
   });

@@ -230,6 +230,15 @@ export const ROWS: readonly Row[] = [
   ...recipes,
 ];
 
+/**
+ * Ours alone, after ROWS, which leave both elections a leader: etcd ends the stream of an observer
+ * that may not read, and does not say why. To read the key `r` is not to read those under `r/`.
+ */
+export const OBSERVERS: readonly Row[] = [
+  ['election/observe', { name: k('b') }, ...byAlice],
+  ['election/observe', { name: k('r') }, ...byRoot],
+];
+
 /** A gateway that the table is run against. */
 export class AuthTable {
   readonly #origin: string;

@@ -57,6 +57,23 @@ describe('the lock service', () => {
     expect((await second).key.toString()).toBe('job/b');
   });
 
+  it('hands over with one command, no barrier, and one waiter looking', async () => {
+    const leases = [0xan, 0xbn, 0xcn];
+    const waiters = [];
+    for (const lease of leases) await queued(waiters.push(lock(lease)));
+    const commands = vi.spyOn(door.replica, 'submit');
+    const barriers = vi.spyOn(door.replica, 'barrier');
+    // Whoever is woken in vain watches anew.
+    const watches = vi.spyOn(WatchHub.prototype, 'add');
+    for (const turn of [1, 2]) {
+      await door.call(LEASE.revoke, { ID: leases[turn - 1]! });
+      await waiters[turn];
+      expect(commands).toHaveBeenCalledTimes(turn);
+      expect(barriers).not.toHaveBeenCalled();
+      expect(watches).not.toHaveBeenCalled();
+    }
+  });
+
   it('tells a waiter whose own lease ends that its session is over', async () => {
     await lock(0xan);
     const second = door.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });

@@ -72,6 +72,7 @@ describe('many at once', () => {
     const WAITERS = rounds(100, 1000);
     const HAND_OVERS = rounds(20, 200);
     const woken: bigint[] = [];
+    let wokenAt: number | undefined;
     let wake: () => void = () => undefined;
     const base = 1_000_000n;
     await each(WAITERS, 50, async (at) => {
@@ -80,8 +81,9 @@ describe('many at once', () => {
     for (let at = 0; at < WAITERS; at++) {
       const lease = base + BigInt(at);
       void etcd.call(LOCK.lock, { name: Buffer.from('deep'), lease }, 3_600_000).then(
-        () => {
+        ({ header }) => {
           woken.push(lease);
+          wokenAt = header?.revision;
           wake();
         },
         () => undefined,
@@ -89,20 +91,28 @@ describe('many at once', () => {
     }
     const queued = async () => Number((await etcd.prefix('deep/')).count) === WAITERS;
     await until(queued, 60_000);
+    const { kvs, header } = await etcd.prefix('deep/');
+    const queue = kvs.sort((a, b) => a.createRevision - b.createRevision).map((kv) => kv.lease);
+    let revision = header!.revision;
     const commits: number[] = [];
     const handOvers: number[] = [];
     for (let turn = 1; turn <= HAND_OVERS; turn++) {
       let start = performance.now();
-      await etcd.put('other', 'x');
+      const put = await etcd.put('other', 'x');
       commits.push(performance.now() - start);
+      expect(put.header?.revision).toBe(++revision);
       expect(woken).toHaveLength(turn);
       const next = new Promise<void>((resolve) => {
         wake = resolve;
       });
       start = performance.now();
-      void etcd.revoke(woken.at(-1)!);
+      const revoked = etcd.revoke(woken.at(-1)!);
       await next;
       handOvers.push(performance.now() - start);
+      // The one write that ends the holder is the one at which the next, and no other, is told.
+      expect((await revoked).header?.revision).toBe(++revision);
+      expect(wokenAt).toBe(revision);
+      expect(woken).toEqual(queue.slice(0, turn + 1));
     }
     const [commit, handOver] = [percentile(commits, 0.5), percentile(handOvers, 0.5)];
     console.log(
