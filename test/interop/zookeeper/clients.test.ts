@@ -53,6 +53,16 @@ const PROGRAMS: readonly (ClientProgram & { readonly hasNoLock?: true })[] = [
   ...(isLong ? [NODE_PROGRAM] : []),
 ];
 
+/** Programs that keep recipes busy until they are given a line. */
+const BUSY_PROGRAMS: readonly ClientProgram[] = [
+  {
+    library: 'Curator',
+    installed: join(TOOLS, 'zookeeper-java'),
+    command: ['java', '-cp', JAVA_CLIENTS, program('BusyCurator.java')],
+  },
+  { library: 'kazoo', installed: NEWEST_KAZOO, command: [NEWEST_KAZOO, program('busy_kazoo.py')] },
+];
+
 /** Half of the shortest session here: so long after it was asked for a lock has not expired. */
 const CERTAIN_MS = 4000;
 
@@ -121,6 +131,27 @@ describe('a program whose leader is killed half-way', () => {
       await witness?.judge("kazoo's recipes");
     },
   );
+
+  for (const { library, installed, command } of BUSY_PROGRAMS) {
+    it.runIf(isLong && (existsSync(installed) || required))(
+      `goes on with recipes in use through the election: ${library}`,
+      async () => {
+        const leader = await cluster.leader();
+        const first = members()[cluster.members.indexOf(leader)]!;
+        const recipes = new Dialogue([...command, ...new Set([first, ...members()])]);
+        await recipes.hear(/^half$/m);
+        await leader.stop('SIGKILL');
+        await cluster.leader();
+        const code = await recipes.end('finish');
+        leader.start();
+        await cluster.allHealthy();
+        expect(code, recipes.output).toBe(0);
+        console.log(`${library}, ${await recipes.hear(/^ok.*/m)}`);
+        await witness?.judge(`${library}'s recipes in use`);
+      },
+      600_000,
+    );
+  }
 
   for (const { version, isThere, command } of COMMAND_LINES) {
     it.runIf(isLong && (isThere || required))(`goes on: zkCli ${version}`, async () => {
