@@ -1,4 +1,5 @@
 import { type EvaluateMany, type Execute, LuaClosure, TAIL_CALL } from './closure.ts';
+import { payingForName } from './compile-expression.ts';
 import { type Compiler, describe } from './compiler.ts';
 import type { Frame } from './frame.ts';
 import { index } from './operations.ts';
@@ -45,7 +46,7 @@ function compileMethod(
   tree: CallExpression,
   method: string,
 ): (frame: Frame, values: LuaValue[]) => LuaValue {
-  const object = c.expression(tree.target);
+  const object = payingForName(method, c.expression(tree.target));
   const description = describe(tree.target);
   return (frame, values) => {
     const self = object(frame);

@@ -2,7 +2,14 @@ import { type Evaluate, type EvaluateMany, LuaClosure, type Proto } from './clos
 import { compileBinary, compileUnary } from './compile-operator.ts';
 import { type Compiler, describe, isMultiple } from './compiler.ts';
 import { Cell, type Frame } from './frame.ts';
-import { index, rawSet, SLOT_BYTES, TABLE_BYTES } from './operations.ts';
+import {
+  CHEAP_STRING,
+  index,
+  rawSet,
+  SLOT_BYTES,
+  surchargeKey,
+  TABLE_BYTES,
+} from './operations.ts';
 import type { Expression, FunctionTree, TableExpression } from './syntax-tree.ts';
 import { LuaTable } from './table.ts';
 import type { LuaValue } from './value.ts';
@@ -33,7 +40,7 @@ export function compileExpression(c: Compiler, tree: Expression): Evaluate {
       return (frame) => (frame.upvalues[at] as Cell).value;
     }
     case 'global':
-      return compileGlobal(tree);
+      return payingForName(tree.name, compileGlobal(tree));
     case 'index':
       return compileIndex(c, tree);
     case 'call': {
@@ -100,6 +107,15 @@ export function compileVarargs(): EvaluateMany {
   };
 }
 
+/** Adds the cost of looking up a name that the source spells out, if it is a long one. */
+export function payingForName(name: string, evaluate: Evaluate): Evaluate {
+  if (name.length <= CHEAP_STRING) return evaluate;
+  return (frame) => {
+    surchargeKey(frame.state, name);
+    return evaluate(frame);
+  };
+}
+
 function compileGlobal(tree: Extract<Expression, { kind: 'global' }>): Evaluate {
   const { name, site } = tree;
   return (frame) => {
@@ -117,7 +133,7 @@ function compileIndex(c: Compiler, tree: Extract<Expression, { kind: 'index' }>)
   const description = describe(tree.object);
   if (tree.key.kind === 'constant' && typeof tree.key.value === 'string') {
     const key = tree.key.value;
-    return (frame) => {
+    return payingForName(key, (frame) => {
       const from = object(frame);
       if (from instanceof LuaTable) {
         const value = from.getString(key);
@@ -125,7 +141,7 @@ function compileIndex(c: Compiler, tree: Extract<Expression, { kind: 'index' }>)
       }
       frame.site = site;
       return index(frame.state, from, key, description);
-    };
+    });
   }
   const key = c.expression(tree.key);
   return (frame) => {

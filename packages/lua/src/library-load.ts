@@ -14,10 +14,11 @@ import { type ByteString, LuaFunction, type LuaValue } from './value.ts';
 const STEPS_PER_BYTE = 4;
 const PARSER_DEPTH = 1_200;
 const LOAD_STEPS = 2000;
+const SURCHARGE_PER_BYTE = 16;
 
 /** Compiles source met while a script runs; a syntax error is answered, not raised. */
 function load(state: LuaState, source: ByteString, chunkName: ByteString): LuaValue[] {
-  state.surcharge(LOAD_STEPS + chunkName.length);
+  state.surcharge(LOAD_STEPS + chunkName.length + source.length * SURCHARGE_PER_BYTE);
   state.charge(source.length * STEPS_PER_BYTE);
   state.allocate(source.length * STEPS_PER_BYTE);
   if (source.startsWith('\x1b')) return [undefined, 'attempt to load a binary chunk'];

@@ -85,6 +85,7 @@ function foreach(args: LuaValue[], state: LuaState): LuaValue[] {
     const [stop] = state.call(visit, [...entry]);
     if (stop !== undefined) return [stop];
   }
+  state.surcharge(table.skipped);
   return [];
 }
 

@@ -11,7 +11,7 @@ const NUMBER_TEXT_STEPS = 24;
 export const DIGITS_STEPS = 600;
 const HASH_SLOT_STEPS = 64;
 // Strings up to here compare and hash in the time of a step.
-const CHEAP_STRING = 256;
+export const CHEAP_STRING = 256;
 // V8 hashes longer strings by their length alone: a look-up compares with all of that length.
 const HASHED_STRING = 16_383;
 /** Approximate cost of a table slot and of an empty table, for the byte budget. */

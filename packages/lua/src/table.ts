@@ -31,6 +31,8 @@ export class LuaTable {
   private first: HashEntry | null = null;
   private last: HashEntry | null = null;
   private dead = 0;
+  /** What `next` gave last: to look a long key up again is work that nothing counts. */
+  private visited: HashEntry | null = null;
 
   /** A table whose array part is `values`; it takes over the array. */
   static fromArray(values: LuaValue[]): LuaTable {
@@ -102,7 +104,7 @@ export class LuaTable {
       }
       entry = this.first;
     } else {
-      const current = this.hash?.get(key);
+      const current = this.visited?.key === key ? this.visited : this.hash?.get(key);
       if (current === undefined) return undefined;
       entry = current.next;
     }
@@ -110,6 +112,7 @@ export class LuaTable {
       entry = entry.next;
       this.skipped++;
     }
+    this.visited = entry;
     return entry === null ? null : [entry.key, entry.value];
   }
 
@@ -179,6 +182,7 @@ export class LuaTable {
     let entry = this.first;
     this.first = null;
     this.last = null;
+    this.visited = null;
     this.dead = 0;
     while (entry !== null) {
       const next: HashEntry | null = entry.next;
