@@ -1,15 +1,20 @@
 import type { ByteString } from '@lockstep/model';
+import { HASHED_BYTES_MAX, OrderedMap } from './ordered-map.ts';
 
 const PARTS = 64;
+/** One more, for keys that are too long to be hashed. */
+const LONG_PART = PARTS;
 /** So many characters at a key's end choose its part: that is where names differ that are many. */
 const CHARACTERS = 16;
+
+type Part<T> = Map<ByteString, T> | OrderedMap<T>;
 
 /**
  * A Map in parts. One that is full is copied into another of twice the size in one go, which holds
  * everybody up for 100 ms where there are a million keys; a part takes a sixty-fourth of that.
  */
 export class PartedMap<T> {
-  readonly #parts: (Map<ByteString, T> | undefined)[] = new Array(PARTS).fill(undefined);
+  readonly #parts: (Part<T> | undefined)[] = new Array(PARTS + 1).fill(undefined);
   #size = 0;
 
   get size(): number {
@@ -28,7 +33,7 @@ export class PartedMap<T> {
     const number = partOf(key);
     let part = this.#parts[number];
     if (part === undefined) {
-      part = new Map();
+      part = number === LONG_PART ? new OrderedMap<T>() : new Map<ByteString, T>();
       this.#parts[number] = part;
     }
     const before = part.size;
@@ -52,6 +57,7 @@ export class PartedMap<T> {
 
 function partOf(key: ByteString): number {
   const { length } = key;
+  if (length > HASHED_BYTES_MAX) return LONG_PART;
   let hash = length;
   for (let at = Math.max(0, length - CHARACTERS); at < length; at++) {
     hash = (Math.imul(hash, 31) + key.charCodeAt(at)) | 0;

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { PartedMap } from '../src/parted-map.ts';
 
-it('holds what a Map would hold', () => {
+it.each([0, 16_381])('holds what a Map would hold, with %i bytes behind each key', (bytes) => {
   const map = new PartedMap<number>();
   const model = new Map<string, number>();
   for (let i = 0; i < 1500; i++) {
-    const key = i % 3 === 0 ? `lock:${i % 200}:mutex` : `${i % 300}`;
+    const key = (i % 3 === 0 ? `lock:${i % 200}:mutex` : `${i % 300}`) + ' '.repeat(bytes);
     if (i % 7 === 0) {
       map.delete(key);
       model.delete(key);
@@ -19,4 +19,10 @@ it('holds what a Map would hold', () => {
   expect(map.size).toBe(model.size);
   expect([...map.keys()].sort()).toEqual([...model.keys()].sort());
   expect([...map.values()].sort()).toEqual([...model.values()].sort());
+});
+
+it('keeps keys in a tree that a Map would not hash', () => {
+  const map = new PartedMap<number>();
+  for (const i of [3, 1, 2]) map.set(`${i}`.padEnd(16_384), i);
+  expect([...map.values()]).toEqual([1, 2, 3]);
 });

@@ -1,6 +1,6 @@
 import type { BinaryWriter, ByteString, Token } from '@lockstep/model';
 import { SystemRow, Table } from '../image.ts';
-import { OrderedMap } from '../ordered-map.ts';
+import { HASHED_BYTES_MAX, OrderedMap } from '../ordered-map.ts';
 
 /** High-water mark of one resource. */
 export class FenceRow extends SystemRow {
@@ -36,11 +36,11 @@ export class FenceTable {
   liveBytes = 0;
 
   get(resource: ByteString): FenceRow | undefined {
-    return this.#rows.get(resource);
+    return (resource.length > HASHED_BYTES_MAX ? this.#ordered : this.#rows).get(resource);
   }
 
   add(row: FenceRow): void {
-    this.#rows.set(row.resource, row);
+    if (row.resource.length <= HASHED_BYTES_MAX) this.#rows.set(row.resource, row);
     this.#ordered.set(row.resource, row);
     this.liveBytes += FENCE_OVERHEAD_BYTES + row.resource.length;
   }
