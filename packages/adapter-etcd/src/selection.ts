@@ -101,7 +101,7 @@ function selectLive(reader: StateReader, range: KeyRange, draft: Draft): void {
     if (operation.countOnly || draft.taken >= rowsMax) return;
     if (passesMod(operation, record.modRevision) && passesCreate(operation, record)) {
       draft.taken += 1;
-      work.spend(rowCost + bytesCost(valueBytes(record.value).length));
+      work.spend(rowCost + keyCost(reader, key) + bytesCost(valueBytes(record.value).length));
       if (wanted) draft.rows.push({ key, record });
     }
   };
@@ -129,12 +129,20 @@ function selectHistory(reader: StateReader, range: KeyRange, draft: Draft): void
     const live = reader.get<EtcdValue>(ETCD, reference.key);
     const record = live?.modRevision === reference.revision ? live : undefined;
     const bytes = record && bytesCost(valueBytes(record.value).length);
-    work.spend(rowCost + (bytes ?? COST.historyRow));
+    work.spend(rowCost + keyCost(reader, reference.key) + (bytes ?? COST.historyRow));
     if (!wanted) return undefined;
     if (record === undefined) draft.missing.push(reference);
     draft.rows.push({ key: reference.key, record });
     return undefined;
   });
+}
+
+/** Up to here the cost of a row covers its key; members of the level before count no key. */
+const SHORT_KEY_BYTES = 256;
+const KEY_COST_LEVEL = 2;
+
+function keyCost(reader: StateReader, { length }: ByteString): number {
+  return length > SHORT_KEY_BYTES && reader.featureLevel >= KEY_COST_LEVEL ? bytesCost(length) : 0;
 }
 
 const rowCostOf = (operation: RangeOperation): number =>

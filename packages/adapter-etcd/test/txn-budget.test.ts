@@ -1,4 +1,5 @@
 import type { ServiceError } from '@grpc/grpc-js';
+import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Compare, RequestOp } from '../src/gen/rpc.ts';
 import { Compare_CompareResult, Compare_CompareTarget } from '../src/gen/rpc.ts';
@@ -144,4 +145,16 @@ describe('the search for keys put twice', () => {
     expect(check([{ requestTxn }, put('a')])).toBe('DUPLICATE_KEY');
     expect(check([{ requestTxn }, { requestTxn }])).toBe('DUPLICATE_KEY');
   });
+});
+
+it('counts the bytes of long keys from feature level 2 on', async () => {
+  const door = await DoorFixture.open({ featureLevel: 2 });
+  await door.call(KV.txn, { success: [put('a'), put('k'.repeat(1_000_000))] });
+  // One row more than the limit is taken, and never sent.
+  const success = nest([100], () => range('a', { ...everything, limit: 1 }));
+  expect(await door.refusal(KV.txn, { success })).toBe('no error');
+  door.replica.submit(encodeRaiseFeatureLevel(2));
+  await door.call(KV.put, { key: b('a') });
+  expect(await door.refusal(KV.txn, { success })).toBe(TOO_MANY);
+  await door.close();
 });
