@@ -31,6 +31,13 @@ const AUTHENTICATED: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509', 's
 
 /** More than anybody keeps. Unknown permissions make entries differ, and `auth` multiplies them. */
 const ENTRIES_MAX = 1000;
+/** What `auth` may stand for in one ACL: a few bytes of it bring in all identities. */
+const AUTH_BYTES_MAX = 64 * 1024;
+
+/** Bytes of the schemes and ids in an ACL or among identities. */
+export function identityBytes(list: readonly Identity[]): number {
+  return list.reduce((bytes, { scheme, id }) => bytes + scheme.length + id.length, 0);
+}
 
 /** The shared object when the entries are those of an open ACL, the given list otherwise. */
 function internAcl(acl: Acl): Acl {
@@ -53,11 +60,13 @@ export function resolveAcl(
 ): Acl | undefined {
   if (acl === null || acl.length === 0 || acl.length > ENTRIES_MAX) return undefined;
   const resolved: AclEntry[] = [];
+  let authBytes = 0;
   for (const entry of withoutDuplicates(acl)) {
     if (resolved.length > ENTRIES_MAX) return undefined;
     if (entry.scheme === 'auth') {
       const proven = identities.filter((identity) => AUTHENTICATED.has(identity.scheme));
-      if (proven.length === 0) return undefined;
+      authBytes += identityBytes(proven);
+      if (proven.length === 0 || authBytes > AUTH_BYTES_MAX) return undefined;
       for (const identity of proven) resolved.push({ perms: entry.perms, ...identity });
     } else if (schemes.has(entry.scheme) && isAcceptable(entry)) resolved.push(entry);
     else return undefined;
@@ -85,6 +94,11 @@ function isAcceptable({ scheme, id }: AclEntry): boolean {
   return scheme === 'sasl' && id.split('@').length <= 2;
 }
 
+/** Up to so many entries are gone through anew each time. */
+const SHORT_ACL_ENTRIES = 4;
+/** By permission. One multi may ask fifty thousand times; neither kind of list ever changes. */
+const verdicts = new WeakMap<readonly Identity[], WeakMap<Acl, boolean[]>>();
+
 /** Whether one of the identities has the permission; `super` has all. */
 export function permits(
   acl: Acl,
@@ -92,6 +106,17 @@ export function permits(
   identities: () => readonly Identity[],
 ): boolean {
   if (acl === OPEN_ACL) return true;
+  if (acl.length <= SHORT_ACL_ENTRIES) return grants(acl, permission, identities);
+  const byAcl = verdicts.get(identities()) ?? new WeakMap<Acl, boolean[]>();
+  const known = byAcl.get(acl) ?? [];
+  if (known[permission] === undefined) {
+    known[permission] = grants(acl, permission, identities);
+    verdicts.set(identities(), byAcl.set(acl, known));
+  }
+  return known[permission];
+}
+
+function grants(acl: Acl, permission: number, identities: () => readonly Identity[]): boolean {
   const granting = acl.filter((entry) => (entry.perms & permission) !== 0);
   if (granting.some((entry) => entry.scheme === 'world' && entry.id === 'anyone')) return true;
   const known = identities();

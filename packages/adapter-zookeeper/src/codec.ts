@@ -1,5 +1,5 @@
 import { type ByteString, EMPTY_BYTES, type Revision } from '@lockstep/model';
-import { type AclAuthor, type AclEntry, OPEN_ACL, resolveAcl } from './acl.ts';
+import { type AclAuthor, type AclEntry, identityBytes, OPEN_ACL, resolveAcl } from './acl.ts';
 import { ErrorCode } from './errors.ts';
 import { JuteError, type JuteReader } from './jute.ts';
 import { OpCode } from './opcodes.ts';
@@ -278,13 +278,19 @@ function createRefusal(
   return acl === undefined ? ErrorCode.InvalidAcl : ErrorCode.Ok;
 }
 
+/** By how much `auth` in its ACLs may make a multi longer than it came. */
+const MULTI_GROWTH_BYTES_MAX = 4 * 1024 * 1024;
+
 function readMulti(reader: JuteReader, author: AclAuthor): MultiRequest {
   const operations: TreeOperation[] = [];
   const types: number[] = [];
+  let aclBytesLeft = reader.remaining + MULTI_GROWTH_BYTES_MAX;
   for (let head = readMultiHeader(reader); !head.done; head = readMultiHeader(reader)) {
     const allowed = head.type !== OpCode.SetAcl;
     const operation = allowed ? readOperation(head.type, reader, author, true) : undefined;
     if (operation === undefined) throw new JuteError(`type ${head.type} inside a multi`);
+    if (operation.kind === 'create') aclBytesLeft -= identityBytes(operation.acl);
+    if (aclBytesLeft < 0) throw new JuteError('the ACLs of a multi are too long');
     operations.push(operation);
     types.push(head.type);
   }

@@ -22,6 +22,8 @@ const STATS = 'zookeeper_stats';
  * something else would hold up every member. */
 const NUMBERS_BYTES_MAX = 256;
 
+const visitSteps = (path: ByteString): number => 1 + (path.length >> 6);
+
 /** What a quota counts: nodes, the one it is set on included, and bytes of their data. */
 interface Usage {
   readonly count: number;
@@ -111,11 +113,12 @@ export class Quotas {
     // Sums alone: the order in which the index gives its names does not show.
     const open = [root];
     for (let path = open.pop(); path !== undefined; path = open.pop()) {
-      tx.spend(1);
+      tx.spend(visitSteps(path));
       add(findNode(tx, path), 1);
       for (const name of childrenIndex(tx).list(path)) open.push(childPath(path, name));
     }
     for (const [path, node] of this.#drafts.all()) {
+      tx.spend(visitSteps(path));
       if (path !== root && !path.startsWith(`${root}/`)) continue;
       add(findNode(tx, path), -1);
       add(node, 1);
