@@ -21,6 +21,7 @@ import {
 /** Steps of the budget for an element that is written or removed, its name found already. It takes
  * about 4 µs, image and all: ten thousand are what the others may be kept waiting for. */
 const ELEMENT_STEPS = 100;
+const SHORT_NAME_BYTES = 1024;
 
 /** Elements freed in the transaction that drops their collection, and in each one after it. */
 const FREED_AT_ONCE = 100;
@@ -88,13 +89,14 @@ export function spendOnElements(tx: Transaction, count: number): void {
   tx.spend(ELEMENT_STEPS * count);
 }
 
-/** The caller has spent on it. */
+/** The caller has spent on it, but for a long name: that is hashed when it comes and goes. */
 export function putElement(
   tx: Transaction,
   db: number,
   { number }: LargeCollection,
   { name, value }: Element,
 ): void {
+  if (name.length > SHORT_NAME_BYTES) tx.spend(name.length >> 3);
   tx.put(elementKeyspaces[db]!, elementKey(number, name), value);
 }
 

@@ -17,6 +17,7 @@ import { CommandError } from './errors.ts';
 import { splitInline } from './inline.ts';
 import { hostOf, redisConstants, redisFunctions, runProgram } from './lua.ts';
 import { isError, type Reply } from './reply.ts';
+import { SOURCE_STEPS } from './script-limits.ts';
 
 /** A function as its library registers it. */
 export interface LibraryFunction {
@@ -48,6 +49,7 @@ interface LibraryRun {
 }
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
+const FLAG_STEPS = 8;
 const NAME = /^\w+$/;
 const CHUNK_NAME = '@user_function';
 
@@ -133,7 +135,10 @@ function register(args: LuaValue[], state: LuaState): LuaValue[] {
     throw state.error("attempt to call field 'register_function' (a nil value)");
   }
   const refuse = (text: string) => state.raise(LuaTable.fromObject({ err: `ERR ${text}` }));
+  if (args[0] instanceof LuaTable) state.charge(args[0].slotCount);
   const { name, callback, description, flags } = registrationOf(args, refuse);
+  for (const text of [name, description]) if (typeof text === 'string') state.charge(text.length);
+  if (flags instanceof LuaTable) state.charge(FLAG_STEPS * flags.slotCount);
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw refuse(
       'Library names can only contain letters, numbers, or underscores(_) and must be at least ' +
@@ -153,9 +158,13 @@ function callRegistered(_: LuaValue[], state: LuaState): LuaValue[] {
   const library = libraryOf(state);
   const { functions, call } = library;
   if (call === undefined) return [];
+  if (library.isLoaded) throw state.error("attempt to call field '__call' (a nil value)");
   library.isLoaded = true;
   const [keys, args] = [call.keys, call.args].map((words) => LuaTable.fromArray([...words]));
-  return state.call(functions.get(functionId(call.name))!.callback, [keys, args]);
+  // The text has run anew, and may have taken another way than when it was read.
+  const registered = functions.get(functionId(call.name));
+  if (registered === undefined) throw state.raise('Function not found');
+  return state.call(registered.callback, [keys, args]);
 }
 
 /** While a library is loaded nothing of the store is there. */
@@ -219,11 +228,11 @@ const READING_PER_STEP = 4;
 
 /** The same for a text that a command brings: reading it counts. */
 export function readNewLibrary(execution: Execution, code: ByteString): FunctionLibrary {
+  execution.spend(SOURCE_STEPS * code.length);
   const allowance = { ...READING };
   try {
     return readLibrary(execution, code, allowance);
   } finally {
-    execution.spendBytes(code.length);
     execution.spend(Math.ceil((READING.steps - allowance.steps) / READING_PER_STEP));
   }
 }
@@ -238,20 +247,30 @@ function readLibrary(
   const { name, body } = parseMetadata(code);
   const functions: LibraryRun['functions'] = new Map();
   const program = { name, environment: loading, readOnly: true, library: { functions }, allowance };
+  const reply = runProgram(execution, {
+    ...program,
+    chunk: compileLibrary(body),
+    isUnseeded: true,
+  });
+  if (isError(reply)) {
+    const end = reply.text.lastIndexOf(' script: ');
+    const text = reply.text.slice(0, end < 0 ? undefined : end).replace(/^ERR /, '');
+    throw new CommandError(`ERR Error registering functions: ${text}`);
+  }
+  if (functions.size === 0) throw new CommandError('ERR No functions registered');
+  const driver = `local function load(...) ${body}\nend load() return redis.__call()`;
+  // A callback would keep alive all that this run has made.
+  const declared = [...functions].map(([id, { callback: _, ...rest }]) => [id, rest] as const);
+  return { name, functions: new Map(declared), chunk: compileLibrary(driver) };
+}
+
+function compileLibrary(source: ByteString): Chunk {
   try {
-    const reply = runProgram(execution, { ...program, chunk: compile(body, CHUNK_NAME) });
-    if (isError(reply)) {
-      const end = reply.text.lastIndexOf(' script: ');
-      const text = reply.text.slice(0, end < 0 ? undefined : end).replace(/^ERR /, '');
-      throw new CommandError(`ERR Error registering functions: ${text}`);
-    }
+    return compile(source, CHUNK_NAME);
   } catch (failure) {
     if (!(failure instanceof LuaSyntaxError)) throw failure;
     throw new CommandError(`ERR Error compiling function: ${failure.message}`);
   }
-  if (functions.size === 0) throw new CommandError('ERR No functions registered');
-  const driver = `local function load() ${body}\nend load() return redis.__call()`;
-  return { name, functions, chunk: compile(driver, CHUNK_NAME) };
 }
 
 /** Runs a function of a library that has it. */

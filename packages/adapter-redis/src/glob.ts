@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { CommandError } from './errors.ts';
 
 /**
  * Redis' glob patterns (KEYS, SCAN MATCH, PSUBSCRIBE): `*`, `?`, `[a-c]`, `[^x]`, backslash
@@ -34,6 +35,25 @@ export function globMatches(pattern: ByteString, text: ByteString): boolean {
 /** Steps of the budget that a match may take at worst: one per sixteen characters compared. */
 export function globSteps(pattern: ByteString, text: ByteString): number {
   return pattern === '*' ? 0 : Math.floor((pattern.length * text.length) / 16);
+}
+
+/** A pattern up to here takes time in proportion to the names, as listing them does. */
+const SHORT_PATTERN_BYTES = 64;
+const FILTER_STEPS_MAX = 2_000_000;
+
+/** The names that match any pattern, where no transaction counts the work. Throws CommandError. */
+export function globFilter(
+  patterns: readonly ByteString[],
+  names: readonly ByteString[],
+): ByteString[] {
+  let steps = 0;
+  return names.filter((name) =>
+    patterns.some((pattern) => {
+      if (pattern.length > SHORT_PATTERN_BYTES) steps += globSteps(pattern, name);
+      if (steps > FILTER_STEPS_MAX) throw new CommandError('ERR pattern is too long');
+      return globMatches(pattern, name);
+    }),
+  );
 }
 
 /** Position in the pattern after the element at `p` if that matches `char`, else −1. */

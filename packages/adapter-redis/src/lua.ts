@@ -24,6 +24,7 @@ import { type DeniedEvent, DOOR, type ScriptLogEvent } from './notification.ts';
 import { tellRefusedOwner } from './redlock.ts';
 import { type ErrorReply, error, isError, type Reply } from './reply.ts';
 import type { Protocol } from './reply-writer.ts';
+import { isScriptable } from './script-limits.ts';
 import { sha1 } from './sha1.ts';
 import { REPORTED_VERSION } from './version.ts';
 
@@ -44,7 +45,11 @@ export interface Script {
 }
 
 const CHUNK_NAME = '@user_script';
+const NOT_FROM_SCRIPT = error('ERR This Redis command is not allowed from script');
 const COMPILED_MAX = 1000;
+/** Of source; its closures take up to a hundred times as much. */
+const COMPILED_BYTES_MAX = 2 << 20;
+let compiledBytes = 0;
 /** A pure function of the text, so that remembering it is invisible. */
 const compiled = new Map<ByteString, Script>();
 
@@ -57,7 +62,11 @@ export function compileScript(text: ByteString): Script | ErrorReply {
   try {
     const { readOnly, body } = head;
     const script = { sha: sha1(text), chunk: compile(body, CHUNK_NAME), readOnly };
-    if (compiled.size >= COMPILED_MAX) compiled.clear();
+    compiledBytes += text.length;
+    if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
+      compiled.clear();
+      compiledBytes = text.length;
+    }
     compiled.set(text, script);
     return script;
   } catch (failure) {
@@ -120,6 +129,8 @@ export interface Program {
   readonly library?: unknown;
   /** Left out: what the transaction has left. */
   readonly allowance?: Allowance;
+  /** Each member runs it at a time of its own: it draws nothing from the transaction. */
+  readonly isUnseeded?: boolean;
 }
 
 /** Before, math.random gave every script the same numbers. */
@@ -143,12 +154,14 @@ function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
  */
 export function runProgram(execution: Execution, program: Program): Reply {
   const { name, chunk, environment: globals, variables = {}, readOnly, library } = program;
+  // At the first feature level GUARD lets EVAL through.
+  if (globals.isRunning) return NOT_FROM_SCRIPT;
   const host: ScriptRun = { execution, readOnly, library, protocol: 2 };
   const { db, nested } = execution;
   const { allowance = execution.allowance } = program;
   execution.nested = true;
   try {
-    const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
+    const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL && !program.isUnseeded;
     const seed = isSeeded ? () => execution.seed() : () => 0;
     const surcharges = execution.reader.featureLevel >= SURCHARGE_LEVEL;
     const options = { environment: globals, variables, allowance, seed, surcharges, host };
@@ -199,9 +212,7 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   }
   const spec = host.execution.resolve(argv);
   if (isErrorReply(spec)) return unresolved(spec, host.execution.reader.featureLevel);
-  if (spec.run === undefined || hasFlag(spec, 'noscript')) {
-    return error('ERR This Redis command is not allowed from script');
-  }
+  if (!isScriptable(host.execution, spec, argv)) return NOT_FROM_SCRIPT;
   const refusal = host.execution.refuses(spec, argv);
   if (refusal !== undefined) return refused(host.execution, refusal);
   if (host.readOnly && changes(host.execution, spec, argv)) {

@@ -35,7 +35,7 @@ export function memberValue(
   value: Collection | undefined,
   name: ByteString,
 ): ElementValue | undefined {
-  execution.spend(1);
+  execution.spend(1 + (name.length >> 5));
   if (value === undefined) return undefined;
   if (value.elements === undefined) {
     return elementValue(execution.reader, execution.db, value, name);

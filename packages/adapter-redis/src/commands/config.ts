@@ -4,7 +4,7 @@ import { writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
 import { wrongArity } from '../errors.ts';
-import { globMatches } from '../glob.ts';
+import { globFilter } from '../glob.ts';
 import { parseInteger } from '../integer.ts';
 import { lockDelay, parseDelays, showDelays } from '../lock-delay.ts';
 import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../notification.ts';
@@ -22,8 +22,8 @@ function get(session: DoorSession, argv: readonly ByteString[]): Reply {
   for (const [name, option] of REPLICATED) all.set(name, door.replica.state.option(option));
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());
   const items: Reply[] = [];
-  for (const name of [...all.keys()].sort()) {
-    if (patterns.some((pattern) => globMatches(pattern, name))) items.push(name, all.get(name)!);
+  for (const name of globFilter(patterns, [...all.keys()].sort())) {
+    items.push(name, all.get(name)!);
   }
   return { kind: 'map', items };
 }

@@ -11,10 +11,10 @@ import {
   libraryIn,
   readNewLibrary,
 } from '../function-library.ts';
-import { globMatches } from '../glob.ts';
 import { clampInteger, parseInteger } from '../integer.ts';
 import { functionKeyspace } from '../keyspaces.ts';
 import { error, OK, type Reply } from '../reply.ts';
+import { matches } from '../scan-options.ts';
 
 const LEVEL = 2;
 /** A member that starts reads all of them for the first call. */
@@ -118,7 +118,7 @@ function list(execution: Execution, argv: readonly ByteString[]): Reply {
     } else throw new CommandError(`ERR Unknown argument ${argv[i]}`);
   }
   return libraries(execution)
-    .filter(([{ name }]) => globMatches(pattern ?? '*', name))
+    .filter(([{ name }]) => matches(execution, pattern ?? '*', name))
     .map(([{ name, functions }, code]): Reply => {
       const shown = [...functions.values()].map(
         (one): Reply => ({
@@ -154,7 +154,8 @@ function flush(execution: Execution, argv: readonly ByteString[]): Reply {
 function call(readOnly: boolean): DataCommand {
   return (execution, argv) => {
     const name = argv[1]!;
-    const found = libraries(execution).find(([{ functions }]) => functions.has(functionId(name)));
+    const id = functionId(name);
+    const found = libraries(execution).find(([{ functions }]) => functions.has(id));
     if (found === undefined) throw new CommandError('ERR Function not found');
     const count = parseInteger(argv[2]!);
     if (count === undefined) throw new CommandError('ERR Bad number of keys provided');
@@ -163,7 +164,7 @@ function call(readOnly: boolean): DataCommand {
     }
     if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
     const [library] = found;
-    const never = library.functions.get(functionId(name))!.flags.includes('no-writes');
+    const never = library.functions.get(id)!.flags.includes('no-writes');
     if (readOnly && !never) {
       throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
     }

@@ -3,7 +3,7 @@ import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import type { CommandSpec } from '../command.ts';
 import { keysOf } from '../command-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { globMatches } from '../glob.ts';
+import { globFilter } from '../glob.ts';
 import { keySpecs, keysWithFlags } from '../key-specs.ts';
 import { type ErrorReply, error, type Reply, status } from '../reply.ts';
 
@@ -86,7 +86,7 @@ function list(specs: readonly CommandSpec[], argv: readonly ByteString[]): Reply
       return names(every.filter((spec) => isInCategory(spec, category)));
     }
     case 'PATTERN':
-      return names(every.filter(({ name }) => globMatches(value.toLowerCase(), name)));
+      return globFilter([value.toLowerCase()], names(every));
     default:
       throw new CommandError(SYNTAX_ERROR);
   }

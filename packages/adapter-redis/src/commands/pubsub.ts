@@ -3,7 +3,7 @@ import { writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
 import { CommandError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
+import { globFilter } from '../glob.ts';
 import { DOOR, type MessageEvent } from '../notification.ts';
 import type { SubscriptionKind } from '../pubsub.ts';
 import type { Reply } from '../reply.ts';
@@ -67,7 +67,7 @@ function channels(kind: SubscriptionKind) {
   return (session: DoorSession, argv: readonly ByteString[]): Reply => {
     const pattern = argv[2];
     const names = session.door.pubsub.names(kind);
-    return pattern === undefined ? names : names.filter((name) => globMatches(pattern, name));
+    return pattern === undefined ? names : globFilter([pattern], names);
   };
 }
 

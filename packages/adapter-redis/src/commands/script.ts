@@ -7,6 +7,7 @@ import { evaluatedScriptsMax, scriptKeyspace } from '../keyspaces.ts';
 import { compileScript, runScript } from '../lua.ts';
 import { error, OK, type Reply } from '../reply.ts';
 import type { ScriptIndex } from '../script-index.ts';
+import { spendOnSource } from '../script-limits.ts';
 
 interface ScriptCall {
   readonly keys: readonly ByteString[];
@@ -45,6 +46,7 @@ function remember(execution: Execution, sha: ByteString, body: ByteString, loade
 function evaluate(readOnly: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const { keys, args } = parseCall(argv);
+    spendOnSource(execution, argv[1]!);
     const script = compileScript(argv[1]!);
     if (!('sha' in script)) return script;
     if (!readOnly) remember(execution, script.sha, argv[1]!, false);
@@ -57,6 +59,7 @@ function evaluateSha(readOnly: boolean) {
     const { keys, args } = parseCall(argv);
     const record = execution.reader.get(scriptKeyspace, argv[1]!.toLowerCase());
     if (record === undefined) return error(NO_SCRIPT);
+    spendOnSource(execution, record.value.body);
     const script = compileScript(record.value.body);
     if (!('sha' in script)) return script;
     return runScript(execution, script, keys, args, readOnly);
@@ -64,6 +67,7 @@ function evaluateSha(readOnly: boolean) {
 }
 
 function load(execution: Execution, argv: readonly ByteString[]): Reply {
+  spendOnSource(execution, argv[2]!);
   const script = compileScript(argv[2]!);
   if (!('sha' in script)) return script;
   remember(execution, script.sha, argv[2]!, true);

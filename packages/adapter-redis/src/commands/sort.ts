@@ -11,6 +11,9 @@ import { membersOf, memberValue } from '../members.ts';
 import type { Reply } from '../reply.ts';
 import type { Collection } from '../value.ts';
 
+/** For each item and pattern, beside their bytes. */
+const LOOK_UP_STEPS = 4;
+
 interface Options {
   by?: ByteString;
   /** Patterns of GET; none: the items themselves. */
@@ -67,6 +70,7 @@ function lookUp(
   pattern: ByteString,
   item: ByteString,
 ): ByteString | undefined {
+  execution.spend(LOOK_UP_STEPS + (pattern.length >> 3) + (item.length >> 5));
   if (pattern === '#') return item;
   const star = pattern.indexOf('*');
   if (star < 0) return undefined;
@@ -74,7 +78,6 @@ function lookUp(
   const isField = arrow > 0 && arrow + 2 < pattern.length;
   const end = isField ? arrow : pattern.length;
   const key = pattern.slice(0, star) + item + pattern.slice(star + 1, end);
-  execution.spend(1);
   return textAt(execution, key, isField ? pattern.slice(arrow + 2) : undefined);
 }
 

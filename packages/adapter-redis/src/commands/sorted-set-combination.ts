@@ -101,7 +101,7 @@ function combine(execution: Execution, operation: Operation, combination: Combin
     }
   }
   for (const [i, set] of operation === 'union' ? [] : sets.slice(1).entries()) {
-    for (const [name, score] of [...scores]) {
+    for (const [name, score] of scores) {
       const value = memberValue(execution, set, name);
       if ((value === undefined) === (operation === 'inter')) scores.delete(name);
       else if (value !== undefined) {

@@ -15,6 +15,8 @@ import { elementBytes, type LargeCollection, type RedisValue, writtenBytes } fro
 const RECORDS_MAX = 4000;
 /** Each key is deleted and written. */
 const KEY_STEPS = 160;
+/** A name is hashed as it goes and as it comes, which takes longer than to copy it. */
+const KEY_PASSES = 4;
 /** Each element within the record of a small collection. */
 const SMALL_ELEMENT_STEPS = 4;
 const TOO_LARGE =
@@ -52,7 +54,7 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   // Elements are copied, and the former ones freed only by and by.
   if (records > keys && tx.outOfSpace) throw new CommandError(OUT_OF_MEMORY);
   for (const { key, value } of moves) {
-    execution.spendBytes(key.length + writtenBytes(value));
+    execution.spendBytes(KEY_PASSES * key.length + writtenBytes(value));
     if (value.kind !== 'string') tx.spend(SMALL_ELEMENT_STEPS * (value.elements?.length ?? 0));
   }
   for (const { from, key } of moves) tx.delete(keyspaceOf(from), key);

@@ -1,0 +1,130 @@
+import { encodeSetOption, TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
+import { expect, it, onTestFinished } from 'vitest';
+import { OVER_BUDGET } from '../src/errors.ts';
+import { compileScript } from '../src/lua.ts';
+import { openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+async function connect(level = 2, steps = 1_000_000): Promise<RawClient> {
+  const door = await openDoor({}, undefined, level);
+  door.replica.submit(encodeSetOption(TRANSACTION_STEPS_OPTION.name, steps));
+  door.replica.step();
+  const client = await RawClient.open(door.port);
+  onTestFinished(() => {
+    client.close();
+    return door.close();
+  });
+  return client;
+}
+
+const LONG = 'a'.repeat(100_000);
+const NOT_ALLOWED = 'not allowed from script';
+const many = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat();
+const script = (text: string) => ['EVAL', text, '0'];
+const load = (text: string, name = 'l') => ['FUNCTION', 'LOAD', `#!lua name=${name}\n${text}`];
+const register = (body = 'return 7') => `redis.register_function('f', function() ${body} end)`;
+const guarded = (depth: number, words: string) =>
+  script(`return redis.call(${"'guard', 'high', 'r', 1, ".repeat(depth)}${words})`);
+
+it.each([
+  [1, 1, "'eval', 'return 1', 0", NOT_ALLOWED],
+  [2, 1, "'eval', 'return 1', 0", NOT_ALLOWED],
+  [1, 1, "'script', 'flush'", '+OK'],
+  [2, 1, "'script', 'flush'", NOT_ALLOWED],
+  [1, 9, "'incr', 'k'", ':1\r\n'],
+  [2, 8, "'incr', 'k'", ':1\r\n'],
+  [2, 9, "'incr', 'k'", NOT_ALLOWED],
+])('at level %i a script puts %i GUARD around %s', async (level, depth, words, reply) => {
+  const client = await connect(level);
+  expect(await client.call(...guarded(depth, words))).toContain(reply);
+});
+
+it.each([
+  [`local _ = ... ${register()}`, ':7\r\n'],
+  [`if not pcall(function() assert(redis.call) end) then ${register()} end`, 'Function not found'],
+  [register('return redis.__call()'), "attempt to call field '__call'"],
+])('answers a call into the library %s', async (text, reply) => {
+  const client = await connect();
+  expect(await client.call(...load(text))).toBe('$1\r\nl\r\n');
+  expect(await client.call('FCALL', 'f', '0')).toContain(reply);
+});
+
+it('refuses a library that is too deep only as it is called', async () => {
+  const client = await connect();
+  let reply = '';
+  for (let depth = 190; !reply.includes('Error compiling'); depth++) {
+    reply = await client.call(...load(register() + ' do'.repeat(depth) + ' end'.repeat(depth)));
+    if (depth === 190) expect(reply).toBe('$1\r\nl\r\n');
+  }
+});
+
+it('reads the same functions from a library whenever it is read', async () => {
+  const client = await connect();
+  const listed = async () => {
+    await client.call('FUNCTION', 'FLUSH');
+    await client.call(...load("redis.register_function('f' .. math.random(1e9), type)"));
+    await client.call('FCALL', 'none', '0');
+    return client.call('FUNCTION', 'LIST');
+  };
+  const first = await listed();
+  expect(first).toMatch(/f\d+/);
+  expect(await listed()).toBe(first);
+});
+
+it.each([
+  ['source', `--${LONG.repeat(6)}\n`],
+  ['loadstring', "loadstring((' '):rep(3e5))"],
+  ['field', `local t = {} for i = 1, 50 do local _ = t.${LONG} end`],
+  ['method', `local t = { ${LONG} = type } for i = 1, 50 do t:${LONG}() end`],
+  ['row of nils', 'local t = { unpack({}, 1, 5e3) } for i = 1, 1e3 do table.foreach(t, type) end'],
+])('counts a long %s from level 2 on', async (_, text) => {
+  expect(await (await connect(1)).call(...script(text))).toBe('$-1\r\n');
+  expect(await (await connect(2)).call(...script(text))).toContain(OVER_BUDGET);
+});
+
+it('counts a source once in a transaction', async () => {
+  const client = await connect();
+  await client.call('MULTI');
+  for (let i = 0; i < 6; i++) await client.call(...script(`return 1 --${LONG}`));
+  expect(await client.call('EXEC')).toBe(`*6\r\n${':1\r\n'.repeat(6)}`);
+});
+
+it('keeps no more than a few megabytes of source compiled', () => {
+  const first = compileScript('return 1');
+  expect(compileScript('return 1')).toBe(first);
+  compileScript(`--${LONG.repeat(21)}`);
+  expect(compileScript('return 1')).not.toBe(first);
+});
+
+const NAME = 'a'.repeat(20_000);
+const LIST = ['RPUSH', 'k', ...many(60, '1')];
+const SET = ['SADD', 'k', NAME];
+const loop = (words: string) => script(`for i = 1, 80 do redis.call(${words}) end`);
+const FLAGS = `local t = {} for i = 1, 1e3 do t[i] = 'no-writes' end for i = 1, 60 do
+  redis.register_function{ function_name = 'f' .. i, callback = type, flags = t } end`;
+
+it.each([
+  ['patterns of SORT', LIST, ['SORT', 'k', ...many(600, 'GET', '#')]],
+  ['a long pattern of SORT', LIST, ['SORT', 'k', 'BY', `${NAME}*`]],
+  ['looking for a long member', SET, ['SINTER', ...many(400, 'k')]],
+  ['storing a long member', SET, loop("'sunionstore', 'to', 'k'")],
+  ['moving a long key', ['SET', NAME, '1'], loop("'swapdb', 0, 1")],
+  ['a pattern of libraries', load(register(), NAME), ['FUNCTION', 'LIST', 'LIBRARYNAME', NAME]],
+  ['the source of a library', ['PING'], load(`${register()} --${LONG}`)],
+  ['the name of a function', ['PING'], load("redis.register_function(('f'):rep(5e5), type)")],
+  ['the flags of functions', ['PING'], load(FLAGS)],
+])('counts %s', async (_, before, words) => {
+  const client = await connect(2, 100_000);
+  expect(await client.call(...before)).not.toMatch(/^-/);
+  expect(await client.call(...words)).toBe(`-${OVER_BUDGET}\r\n`);
+});
+
+it.each(['CONFIG GET', 'COMMAND LIST FILTERBY PATTERN', 'PUBSUB CHANNELS'])(
+  '%s refuses a pattern that may take long',
+  async (command) => {
+    const client = await connect();
+    await client.call('HELLO', '3');
+    await client.call('SUBSCRIBE', 'c'.repeat(100));
+    expect(await client.call(...command.split(' '), LONG.repeat(10))).toContain('too long');
+  },
+);
