@@ -48,9 +48,11 @@ describe.runIf(isLong)('a million Redis locks with a time to live', () => {
     await metric('lockstep_event_loop_delay_max_seconds');
     const stalls: number[] = [];
     let left = LOCKS;
+    let most = resident;
     while (left > 0 && Date.now() < from + 2 * EXPIRE_MS) {
       await pass(1000);
       stalls.push((await metric('lockstep_event_loop_delay_max_seconds')) * 1000);
+      most = Math.max(most, (await metric('process_resident_memory_bytes')) / MEBIBYTE);
       left = Number(await client.call('DBSIZE'));
     }
     const tookMs = Date.now() - from;
@@ -58,9 +60,11 @@ describe.runIf(isLong)('a million Redis locks with a time to live', () => {
     const middle = sorted[sorted.length >> 1]!;
     console.log(
       `gone after ${(tookMs / 1000).toFixed(1)} s; longest stall of each second: ` +
-        `median ${middle.toFixed(0)}, worst ${sorted.at(-1)!.toFixed(0)} ms`,
+        `median ${middle.toFixed(0)}, worst ${sorted.at(-1)!.toFixed(0)} ms; ` +
+        `at most ${most.toFixed(0)} MiB`,
     );
     expect(left).toBe(0);
+    expect(tookMs).toBeLessThan(EXPIRE_MS + 5000);
     expect(sorted.at(-1)).toBeLessThan(50);
     client.close();
   }, 900_000);
