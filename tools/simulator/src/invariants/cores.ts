@@ -98,7 +98,7 @@ export class Cores {
     }
     seen.commit = commit;
     if (applied === seen.applied) return;
-    if (applied > commit && isRepairing(seen.replica)) return;
+    if (applied > commit && isRepairing(seen)) return;
     seen.applied = applied;
     if (applied > commit) {
       this.#fail('AppliedOrder', `member ${node.id}: applied ${applied}, commit ${commit}`);
@@ -137,8 +137,10 @@ export class Cores {
  * An image may be ahead of what damage left of the log. The core stands still until the log is
  * repaired, and only then hears of that state; so it is compared then.
  */
-function isRepairing(replica: MemberReplica): boolean {
-  return replica.status().health.startsWith('log is being repaired');
+function isRepairing({ replica, applied }: Seen): boolean {
+  const { health } = replica.status();
+  // Closed before the repair was over: no applied index was ever taken from it.
+  return health.startsWith('log is being repaired') || (health === 'stopped' && applied === 0);
 }
 
 function textOf(configuration: Configuration): string {
