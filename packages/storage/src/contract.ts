@@ -38,7 +38,7 @@ export interface Salvage {
   readonly last: Index;
   /** Each was in the log when it ended at `last`. */
   readonly entries: ReadonlyMap<Index, Entry>;
-  /** Nothing else can be lost: with the missing entries the log is exactly what it was. */
+  /** Nothing else can be lost, now or earlier: with the missing entries the log is whole. */
   readonly isComplete: boolean;
 }
 

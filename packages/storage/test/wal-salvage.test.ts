@@ -27,6 +27,11 @@ function reopen(world: CrashWorld): LogState {
   return opened.state!;
 }
 
+function segmentsOf({ disk }: CrashWorld): string[] {
+  const names = disk.names.list('wal').filter((name) => name.endsWith('.wal'));
+  return names.sort().map((name) => `wal/${name}`);
+}
+
 function textOf(entry: { term: number; data: Uint8Array }): string {
   return `${entry.term}:${Buffer.from(entry.data).toString('latin1')}`;
 }
@@ -82,6 +87,32 @@ describe('what is good behind damage', { timeout: 120_000 }, () => {
     for (const kind of ['clean', 'tail', 'part', 'whole']) {
       expect([...finds.keys()], `finds are ${JSON.stringify([...finds])}`).toContain(kind);
     }
+  });
+
+  it('is not all that was lost while earlier damage is not repaired', () => {
+    const world = written(3, 9);
+    world.disk.flipBit('wal/00000002.wal', 4096 + 40, 1);
+    const { lastIndex, hardState } = reopen(world);
+    const before = segmentsOf(world);
+    for (let index = lastIndex + 1; index <= lastIndex + 6; index++) {
+      const entry = { index, term: hardState.term, type: 0 as const, data: Uint8Array.of(1) };
+      world.append({ entries: [entry], hardState });
+      world.turns.drain();
+    }
+    world.crash('process');
+    const begun = segmentsOf(world).find((path) => !before.includes(path))!;
+    world.disk.flipBit(begun, 4096 + 20, 1);
+    expect(reopen(world).salvage).toMatchObject({ last: lastIndex + 6, isComplete: false });
+  });
+
+  it('is not all that was lost when the newest segment cannot be read', () => {
+    const world = written(3, 9);
+    world.disk.flipBit('wal/00000001.wal', 4096 + 20, 1);
+    world.disk.flipBit(segmentsOf(world).at(-1)!, 20, 1);
+    // An anchor that is up to date would tell as well.
+    const { size } = world.disk.names.file('wal/anchor')!;
+    for (let offset = 0; offset < size; offset++) world.disk.flipBit('wal/anchor', offset, 0);
+    expect(reopen(world).salvage?.isComplete).toBe(false);
   });
 
   it('stays there until the first record behind the damage is durable', () => {

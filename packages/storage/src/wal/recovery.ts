@@ -300,10 +300,12 @@ class Recovery {
       return;
     }
     const sequence = this.#last === undefined ? 0 : this.#nextSequence - 1;
-    const survey = new SalvageSurvey(view, sequence);
+    const survey = new SalvageSurvey(view, sequence, this.#replay?.damage !== undefined);
+    const newest = Math.max(...this.#files.map(({ segment }) => segment));
+    const isAllRead = this.#badHeaders.every(({ segment }) => segment < newest);
     walkSalvage(this.#input.fileSystem, this.#behind, survey, (error, isEndGood) => {
       if (error !== undefined) return this.#fail(error);
-      this.#salvage = survey.finish(isEndGood, this.#anchor?.point.sequence ?? 0);
+      this.#salvage = survey.finish(isEndGood && isAllRead, this.#anchor?.point.sequence ?? 0);
       this.#nextSequence = Math.max(this.#nextSequence, survey.sequence + 1);
       this.#adoptHardState(survey);
       this.#report();

@@ -23,11 +23,14 @@ export class SalvageSurvey {
   #hasGap = false;
   #isHardStateKnown = true;
   #isAmbiguous = false;
+  /** Damage of an earlier time is not repaired: even as it was, the log lacked something. */
+  #wasDamaged: boolean;
   hardState: HardState | undefined;
 
   /** `view`: the log before the damage, whose last good record is `sequence`. */
-  constructor(view: LogView, sequence: number) {
+  constructor(view: LogView, sequence: number, wasDamaged: boolean) {
     this.#view = view;
+    this.#wasDamaged = wasDamaged;
     this.#certain = view.lastIndex;
     this.#last = view.lastIndex;
     this.#commit = Math.max(view.base.index, Math.min(view.hardState.commit, view.lastIndex));
@@ -56,11 +59,13 @@ export class SalvageSurvey {
     this.#sequence = header.firstSequence - 1;
     this.#end(header.firstIndexExpected - 1);
     this.#adopt(header.hardState);
+    this.#wasDamaged = header.damage !== undefined;
   }
 
   record(record: LogRecord): void {
     this.#arrive(record.sequence);
     this.#sequence = record.sequence;
+    if (record.isRepaired) this.#wasDamaged = false;
     const { snapshot, entries, hardState } = record;
     if (snapshot !== undefined) this.#restart(snapshot.index);
     if (entries.length > 0) this.#append(entries);
@@ -124,8 +129,8 @@ export class SalvageSurvey {
     if (this.#hasGap) this.#close(this.#last, undefined);
     if (this.#isAmbiguous) return undefined;
     if (this.#entries.size === 0 && this.#last <= this.#certain) return undefined;
-    const isComplete =
-      isEndGood && isLastKnown && this.#isHardStateKnown && anchored <= this.#sequence;
+    const isEndKnown = isEndGood && isLastKnown && anchored <= this.#sequence;
+    const isComplete = isEndKnown && this.#isHardStateKnown && !this.#wasDamaged;
     return { from: this.#certain + 1, last: this.#last, entries: this.#entries, isComplete };
   }
 }
