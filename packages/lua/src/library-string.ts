@@ -6,7 +6,7 @@ import { findPlain } from './plain-search.ts';
 import type { LuaState } from './state.ts';
 import { formatString } from './string-format.ts';
 import { substitute } from './string-gsub.ts';
-import { type ByteString, type LuaValue, NativeFunction } from './value.ts';
+import { type ByteString, type LuaValue, type NativeBody, NativeFunction } from './value.ts';
 
 const RESULTS_MAX = 8000;
 const SPECIAL = /[\^$*+?.([%-]/;
@@ -98,6 +98,17 @@ function changeCase(text: ByteString, first: number, last: number, shift: number
   return from === 0 ? text : result + text.slice(from);
 }
 
+/** A function that makes of its argument another string of the same length, byte by byte. */
+function rewriting(rewrite: (text: ByteString) => ByteString): NativeBody {
+  return (args, state) => {
+    const text = checkString(state, args, 1);
+    state.allocate(text.length);
+    state.charge(text.length >> 1);
+    state.surcharge(6 * text.length);
+    return [rewrite(text)];
+  };
+}
+
 function repeat(args: LuaValue[], state: LuaState): LuaValue[] {
   const text = checkString(state, args, 1);
   const count = checkInteger(state, args, 2);
@@ -128,28 +139,10 @@ export const stringFunctions: LibraryFunctions = {
   gmatch,
   gsub: (args, state) => substitute(state, args),
   len: (args, state) => [checkString(state, args, 1).length],
-  lower: (args, state) => {
-    const text = checkString(state, args, 1);
-    state.allocate(text.length);
-    state.charge(text.length >> 1);
-    state.surcharge(6 * text.length);
-    return [changeCase(text, 65, 90, 32)];
-  },
+  lower: rewriting((text) => changeCase(text, 65, 90, 32)),
   match: (args, state) => search(args, state, false),
   rep: repeat,
-  reverse: (args, state) => {
-    const text = checkString(state, args, 1);
-    state.allocate(text.length);
-    state.charge(text.length >> 1);
-    state.surcharge(6 * text.length);
-    return [Array.from(text).reverse().join('')];
-  },
+  reverse: rewriting((text) => Array.from(text).reverse().join('')),
   sub,
-  upper: (args, state) => {
-    const text = checkString(state, args, 1);
-    state.allocate(text.length);
-    state.charge(text.length >> 1);
-    state.surcharge(6 * text.length);
-    return [changeCase(text, 97, 122, -32)];
-  },
+  upper: rewriting((text) => changeCase(text, 97, 122, -32)),
 };
