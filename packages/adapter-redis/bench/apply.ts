@@ -1,5 +1,5 @@
 import { sha1 } from '../src/sha1.ts';
-import { apply, reply } from './machine.ts';
+import { apply, reply, undone } from './machine.ts';
 
 /**
  * What commands of lock users cost at apply: entries of 100 commands through the state machine, an
@@ -34,6 +34,7 @@ for (let round = 0; round < ENTRIES; round++) {
     fastest.set(name, Math.min(fastest.get(name) ?? Number.POSITIVE_INFINITY, micros));
   }
 }
+if (undone > 0) throw new Error(`${undone} commands were undone`);
 if (reply !== 1) throw new Error(`the last release answered ${reply}`);
 for (const [name, micros] of fastest) {
   console.log(`${name.padEnd(27)} ${micros.toFixed(2)} µs at apply`);

@@ -27,12 +27,15 @@ const sink: ApplySink = {
   wanted: () => true,
   transaction: () => {},
   result: (_origin, _incarnation, _sequence, outcome) => {
-    reply = outcome.kind === 'done' ? outcome.result : outcome;
+    if (outcome.kind === 'done') reply = outcome.result;
+    else undone += 1;
   },
   renewed: () => {},
 };
-/** Of the last command; its outcome when it was undone. */
+/** Of the last command that was done. */
 export let reply: unknown;
+/** Commands so far that were not. */
+export let undone = 0;
 let index = 0;
 
 /** Applies the commands as one entry of the leader's own; returns the microseconds of each. */
