@@ -8,6 +8,7 @@ import { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
 import {
   advanceCommit,
+  answerRead,
   answerReads,
   handleAppendResponse,
   handleHeartbeatResponse,
@@ -151,6 +152,11 @@ export function readOnLeader(
   if (core.log.commit < leadership.termStart) {
     mark('read held until the first commit of the term');
     leadership.reads.hold(context, from);
+    return;
+  }
+  // Whoever forwards a read was in this term after the read began: no round could tell more of it.
+  if (from !== core.id && leadership.isQuorumWith(from)) {
+    answerRead(core, context, from, core.log.commit);
     return;
   }
   leadership.reads.add(context, from, core.log.commit);

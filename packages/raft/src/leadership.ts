@@ -80,6 +80,12 @@ export class Leadership {
     return Math.min(round, this.reads.round);
   }
 
+  /** Whether this member and that one are a quorum by themselves. */
+  isQuorumWith(other: MemberId): boolean {
+    const isOfBoth = (id: MemberId) => id === this.#config.id || id === other;
+    return quorumVote(this.#membership.configuration, isOfBoth) === 'won';
+  }
+
   /** Whether a quorum of voters was heard since the last call (thesis §6.2). */
   takeQuorumActive(): boolean {
     const active = quorumVote(this.#membership.configuration, this.#activeOf) === 'won';

@@ -1,6 +1,6 @@
-import { type Index, invariant, mark } from '@lockstep/model';
+import { type Index, invariant, type MemberId, mark } from '@lockstep/model';
 import { entryBytes } from './config.ts';
-import type { AppendResponse, Entry, HeartbeatResponse } from './contract.ts';
+import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './contract.ts';
 import type { Core } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
@@ -158,12 +158,13 @@ function commitTo(core: Core, leadership: Leadership, index: Index): void {
 /** Gives out the reads whose round a quorum has confirmed. */
 export function answerReads(core: Core, leadership: Leadership): void {
   if (!leadership.reads.waiting) return;
-  const { id, term } = core;
-  for (const read of leadership.reads.confirmed(leadership.confirmedRound())) {
-    const { context, from, index } = read;
-    if (from === id) core.outbox.readState({ context, index });
-    else {
-      core.outbox.send({ kind: 'read-index-response', from: id, to: from, term, context, index });
-    }
+  for (const { context, from, index } of leadership.reads.confirmed(leadership.confirmedRound())) {
+    answerRead(core, context, from, index);
   }
+}
+
+export function answerRead(core: Core, context: ReadContext, to: MemberId, index: Index): void {
+  const { id, term } = core;
+  if (to === id) core.outbox.readState({ context, index });
+  else core.outbox.send({ kind: 'read-index-response', from: id, to, term, context, index });
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { append, only, SingleMember } from './single-member.ts';
+import { append, configurationOf, only, SingleMember } from './single-member.ts';
 
 /** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
 
@@ -35,7 +35,7 @@ describe('reads', () => {
   });
 
   test('R-8: reads end when the leader does, here and at the member that asked', () => {
-    const member = new SingleMember();
+    const member = new SingleMember({ configuration: configurationOf([1, 2], { learners: [3] }) });
     member.lead();
     member.acknowledge(2, 1);
     member.raft.readIndex(readAt(1));
