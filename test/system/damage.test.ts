@@ -286,7 +286,8 @@ class SnapshotHit {
       images.open(name, create, (error, store) => {
         if (error === undefined && create) {
           const { write: writeBatch } = store;
-          store.write = (changes, sync, written) => {
+          store.write = (batch, sync, written) => {
+            const changes = [...batch];
             const isHit = changes.length > 3 && --this.#countdown === 0;
             writeBatch.call(store, isHit ? this.#flipped(changes) : changes, sync, written);
           };

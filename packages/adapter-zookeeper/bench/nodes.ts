@@ -31,10 +31,10 @@ class Rows implements ImageSink {
     this.isKeeping = isKeeping;
   }
 
-  set(key: string, value: Uint8Array | undefined): void {
+  set(prefix: string, key: string, value: Uint8Array | undefined): void {
     if (!this.isKeeping) return;
-    if (value === undefined) this.#rows.delete(key);
-    else this.#rows.set(key, value);
+    if (value === undefined) this.#rows.delete(prefix + key);
+    else this.#rows.set(prefix + key, value);
   }
 
   sorted(): { key: Uint8Array; value: Uint8Array }[] {

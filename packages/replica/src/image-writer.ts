@@ -6,19 +6,19 @@ import {
   type ByteString,
   type Clock,
   type FileError,
-  fromByteString,
-  type ImageChange,
   type ImageStore,
   type Index,
   invariant,
   mark,
   type Term,
   type Timer,
+  toByteString,
   UnknownFormatError,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { ImageSink } from '@lockstep/state-machine';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
+import { ImageChanges } from './image-changes.ts';
 
 /** Where the image stands; in every batch, so that state and position move together. */
 export interface ImagePosition {
@@ -68,8 +68,6 @@ function verifyChecksum(bytes: Uint8Array): void {
   }
 }
 
-type Changes = Map<ByteString, Uint8Array | undefined>;
-
 export interface ImageWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
@@ -91,10 +89,8 @@ export interface ImageWriterOptions {
 export class ImageWriter implements ImageSink {
   readonly #options: ImageWriterOptions;
   #store: ImageStore;
-  #gathered: Changes = new Map();
-  #gatheredBytes = 0;
-  #writing: Changes = new Map();
-  #writingBytes = 0;
+  #gathered = new ImageChanges();
+  #writing = new ImageChanges();
   #busy = false;
   #midEntry = false;
   #position: ImagePosition | undefined;
@@ -119,19 +115,17 @@ export class ImageWriter implements ImageSink {
 
   /** Bytes that the image does not hold yet. */
   get backlogBytes(): number {
-    return this.#gatheredBytes + this.#writingBytes;
+    return this.#gathered.bytes + this.#writing.bytes;
   }
 
-  set(key: ByteString, value: Uint8Array | undefined): void {
-    this.#gathered.set(key, value);
-    this.#gatheredBytes += key.length + (value?.length ?? 0) + 64;
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    this.#gathered.set(prefix, key, value);
   }
 
-  /** What a batch not yet written says of a key; null when none mentions it. */
+  /** What a batch not yet written says of a row of history; null when none mentions it. */
   unflushed(key: ByteString): Uint8Array | undefined | null {
-    if (this.#gathered.has(key)) return this.#gathered.get(key);
-    if (this.#writing.has(key)) return this.#writing.get(key);
-    return null;
+    const newest = this.#gathered.get(key);
+    return newest === null ? this.#writing.get(key) : newest;
   }
 
   entryBegun(): void {
@@ -142,7 +136,7 @@ export class ImageWriter implements ImageSink {
   entryDone(position: ImagePosition): void {
     this.#midEntry = false;
     this.#position = position;
-    if (this.#gatheredBytes >= this.#options.flushBytes) this.#flush();
+    if (this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
     else this.#arm();
   }
 
@@ -208,7 +202,7 @@ export class ImageWriter implements ImageSink {
     }
     const { clock, syncBytes } = this.#options;
     const position = this.#position;
-    const changed = this.#gathered.size > 0 || position !== this.#positionWritten;
+    const changed = !this.#gathered.isEmpty || position !== this.#positionWritten;
     const due = clock.monotonicMs() >= this.#syncDueMs || this.#bytesUnsynced >= syncBytes;
     const sync = this.#syncWanted || (due && (changed || this.#bytesUnsynced > 0));
     if (position === undefined || !(changed || sync)) {
@@ -218,13 +212,12 @@ export class ImageWriter implements ImageSink {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#writing = this.#gathered;
-    this.#writingBytes = this.#gatheredBytes;
-    this.#gathered = new Map();
-    this.#gatheredBytes = 0;
+    this.#gathered = new ImageChanges();
     this.#busy = true;
     this.#syncWanted = false;
     if (sync) this.#options.syncing?.();
-    this.#store.write(batchOf(this.#writing, position), sync, (error) => {
+    this.#writing.set('', toByteString(POSITION_KEY), encodePosition(position));
+    this.#store.write(this.#writing, sync, (error) => {
       this.#written(error, position, sync);
     });
   }
@@ -239,14 +232,13 @@ export class ImageWriter implements ImageSink {
       return;
     }
     this.#busy = false;
-    this.#bytesUnsynced = synced ? 0 : this.#bytesUnsynced + this.#writingBytes + 1;
+    this.#bytesUnsynced = synced ? 0 : this.#bytesUnsynced + this.#writing.bytes + 1;
     if (synced) this.#syncDueMs = this.#options.clock.monotonicMs() + this.#options.syncMs;
-    this.#writing = new Map();
-    this.#writingBytes = 0;
+    this.#writing = new ImageChanges();
     this.#positionWritten = position;
     this.#options.written(synced ? position : undefined);
-    if (this.#idle !== undefined || this.#gatheredBytes >= this.#options.flushBytes) this.#flush();
-    else if (this.#gathered.size > 0 || this.#bytesUnsynced > 0) this.#arm();
+    if (this.#idle !== undefined || this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
+    else if (!this.#gathered.isEmpty || this.#bytesUnsynced > 0) this.#arm();
   }
 
   #finish(): void {
@@ -255,10 +247,4 @@ export class ImageWriter implements ImageSink {
     this.#idle = undefined;
     idle?.();
   }
-}
-
-function batchOf(changes: Changes, position: ImagePosition): ImageChange[] {
-  const batch: ImageChange[] = [{ key: POSITION_KEY, value: encodePosition(position) }];
-  for (const [key, value] of changes) batch.push({ key: fromByteString(key), value });
-  return batch;
 }

@@ -18,9 +18,9 @@ import type { HistoryDone } from './history-reader.ts';
 export class LocalImage implements ImageSink {
   readonly #records = new Map<ByteString, Uint8Array>();
 
-  set(key: ByteString, value: Uint8Array | undefined): void {
-    if (value === undefined) this.#records.delete(key);
-    else this.#records.set(key, value);
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    if (value === undefined) this.#records.delete(prefix + key);
+    else this.#records.set(prefix + key, value);
   }
 
   get(key: ByteString): Uint8Array | undefined {

@@ -57,7 +57,7 @@ describe('the image writer', () => {
     const { store } = slowStore();
     const said: string[] = [];
     const writer = writerOf(store, said);
-    writer.set('key', Uint8Array.of(1));
+    writer.set('', 'key', Uint8Array.of(1));
     writer.entryDone({ index: 1, term: 1, configuration });
     writer.drain(() => said.push('drained'));
     writer.close();
@@ -68,7 +68,7 @@ describe('the image writer', () => {
     const { store, writes } = slowStore();
     const said: string[] = [];
     const writer = writerOf(store, said);
-    writer.set('key', Uint8Array.of(1));
+    writer.set('', 'key', Uint8Array.of(1));
     writer.entryDone({ index: 1, term: 1, configuration });
     writer.drain(() => said.push('drained'));
     writer.retire(() => said.push('given up'));

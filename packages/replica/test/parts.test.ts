@@ -428,7 +428,8 @@ describe('the image writer', () => {
     const batches: { sync: boolean; index: number; keys: string[] }[] = [];
     const pending: ((error: FileError | undefined) => void)[] = [];
     const durable: number[] = [];
-    const write = (changes: readonly ImageChange[], sync: boolean, finish: () => void) => {
+    const write = (batch: Iterable<ImageChange>, sync: boolean, finish: () => void) => {
+      const changes = [...batch];
       const position = changes.find(({ key }) => key.length === POSITION_KEY.length)!;
       const keys = changes.filter(({ key }) => key.length > 1).map(({ key }) => toByteString(key));
       batches.push({ sync, index: decodePosition(position.value!).index, keys });
@@ -445,7 +446,7 @@ describe('the image writer', () => {
     });
     const entry = (index: number, ...keys: string[]) => {
       writer.entryBegun();
-      for (const key of keys) writer.set(key, body(`value of ${index}`));
+      for (const key of keys) writer.set('', key, body(`value of ${index}`));
       writer.entryDone({ index, term: 1, configuration });
     };
     return { time, writer, batches, pending, durable, entry };
@@ -456,7 +457,7 @@ describe('the image writer', () => {
     entry(1, 'k1', 'k2');
     entry(2, 'k1');
     writer.entryBegun();
-    writer.set('k3', body('half'));
+    writer.set('', 'k3', body('half'));
     time.advance(150);
     expect(batches).toEqual([]);
     writer.entryDone({ index: 3, term: 1, configuration });

@@ -46,11 +46,9 @@ export class EntryTail {
     meta.sumA = a;
     meta.sumB = b;
     meta.encode(image.begin());
-    const { hasher } = image;
-    hasher.start(meta.table).text('');
-    const bytes = image.seal(hasher);
-    meta.a = hasher.a;
-    meta.b = hasher.b;
+    const bytes = image.seal(meta.table, '');
+    meta.a = image.hasher.a;
+    meta.b = image.hasher.b;
     return bytes;
   }
 
@@ -88,7 +86,7 @@ export class EntryTail {
       }
       const slot = first.generation?.slots.get(next.value);
       if (slot !== undefined) this.#store.setSlotDeadline(slot, 0);
-      image.set(first.prefix + next.value, undefined);
+      image.setRecord(first.prefix, next.value, undefined);
     }
   }
 }

@@ -76,10 +76,7 @@ export class ImageLoader {
       return;
     }
     invariant(this.#meta, 'image has no meta row');
-    const { a, b } = image.hasher;
-    const row = this.#addSystemRow(table, key, reader);
-    image.hasher.resume(a, b);
-    image.loadHash(row);
+    image.loadHash(this.#addSystemRow(table, key, reader));
   }
 
   #addSystemRow(table: number, key: ByteString, reader: BinaryReader): SystemRow {

@@ -100,10 +100,10 @@ export class ImageWriter {
     return this.#writer.u32(0);
   }
 
-  /** Ends a row begun, given its key's lanes: bytes with their check, lanes left in the hasher. */
-  seal(key: { readonly a: number; readonly b: number }): Uint8Array {
+  /** Ends a row begun: bytes with their check, lanes left in the hasher. */
+  seal(table: number, key: ByteString): Uint8Array {
     const bytes = this.#writer.cut();
-    const { a } = this.hasher.resume(key.a, key.b).finish(bytes, CHECK_BYTES);
+    const { a } = this.hasher.start(table).text(key).finish(bytes, CHECK_BYTES);
     bytes[0] = a;
     bytes[1] = a >>> 8;
     bytes[2] = a >>> 16;
@@ -112,7 +112,12 @@ export class ImageWriter {
   }
 
   set(key: ByteString, value: Uint8Array | undefined): void {
-    this.#sink.set(key, value);
+    this.#sink.set('', key, value);
+  }
+
+  /** The row of a live record, behind the prefix of its generation. */
+  setRecord(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    this.#sink.set(prefix, key, value);
   }
 
   /** Writes or deletes a system row as it now is and moves the sum. */
@@ -128,7 +133,7 @@ export class ImageWriter {
       return;
     }
     row.encode(this.begin());
-    const bytes = this.seal(this.hasher.start(row.table).text(key));
+    const bytes = this.seal(row.table, key);
     this.loadHash(row);
     this.set(full, bytes);
   }

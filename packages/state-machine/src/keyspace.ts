@@ -7,7 +7,7 @@ import type { LockNoteRow } from './lock/lock-note.ts';
 import type { KeyQueue } from './lock/wait-queue.ts';
 import { OrderedMap } from './ordered-map.ts';
 import { PartedMap } from './parted-map.ts';
-import { HashSum, type StateHasher } from './state-hash.ts';
+import { HashSum } from './state-hash.ts';
 
 /**
  * A key's place in a keyspace; the record in it is replaced, the slot stays until a delete. There
@@ -20,7 +20,6 @@ export class Slot implements Timed {
   /** Hash of the record as last committed. */
   a = 0;
   b = 0;
-  #rowKey: RowKey | undefined = undefined;
   /** As the index of deadlines has it; 0 without one. */
   deadline: ClusterTimeMs = 0;
   position = NOT_TIMED;
@@ -37,18 +36,6 @@ export class Slot implements Timed {
   get id(): ByteString {
     return this.key;
   }
-
-  /**
-   * Kept from the second write on, so that further ones find its hashes computed; but not for what
-   * will expire. There may be a million records that are written once, and a million locks.
-   */
-  rowKey(hasher: StateHasher): RowKey {
-    if (this.#rowKey !== undefined) return this.#rowKey;
-    const rowKey = new RowKey(this.generation, this.key, hasher);
-    const isRewritten = this.record !== undefined && this.record.version > 1;
-    if (isRewritten && this.deadline === 0) this.#rowKey = rowKey;
-    return rowKey;
-  }
 }
 
 /** One of a keyspace that keeps versions. */
@@ -58,21 +45,6 @@ export class VersionedSlot extends Slot {
   constructor(key: ByteString, generation: Generation, history: KeyHistory) {
     super(key, generation);
     this.history = history;
-  }
-}
-
-/** Key of a record's row in the image. */
-export class RowKey {
-  readonly text: ByteString;
-  /** Hash of (keyspace, key), from which each record's hash resumes. */
-  readonly a: number;
-  readonly b: number;
-
-  constructor({ prefix, table }: Generation, key: ByteString, hasher: StateHasher) {
-    this.text = prefix + key;
-    hasher.start(table.definition.id).text(key);
-    this.a = hasher.a;
-    this.b = hasher.b;
   }
 }
 

@@ -64,14 +64,13 @@ function commitSlot(store: Store, slot: Slot): void {
   if (record === undefined) {
     slot.a = 0;
     slot.b = 0;
-    image.set(generation.prefix + key, undefined);
+    image.setRecord(generation.prefix, key, undefined);
     return;
   }
   encodeRecord(image.begin(), codec, record);
-  const rowKey = slot.rowKey(image.hasher);
-  const bytes = image.seal(rowKey);
+  const bytes = image.seal(slot.table, key);
   setSlotHash(slot, image.hasher.a, image.hasher.b);
-  image.set(rowKey.text, bytes);
+  image.setRecord(generation.prefix, key, bytes);
 }
 
 /** Takes over lanes of a record whose former ones are already subtracted. */
@@ -117,7 +116,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
     .u8(record === undefined ? TOMBSTONE : LIVE)
     .varint(size);
   if (record !== undefined) encodeRecord(writer, codec, record);
-  const bytes = image.seal(slot.rowKey(image.hasher));
+  const bytes = image.seal(slot.table, key);
   if (record !== undefined) setSlotHash(slot, image.hasher.a, image.hasher.b);
   image.set(history.imageKey(row, sub), bytes);
 }

@@ -20,13 +20,6 @@ export class StateHasher {
     return this;
   }
 
-  /** Resumes from lanes kept after `start` and `text`: a record keeps those of its key. */
-  resume(a: number, b: number): this {
-    this.a = a;
-    this.b = b;
-    return this;
-  }
-
   text(key: ByteString): this {
     let { a, b } = this;
     for (let i = 0; i < key.length; i++) {

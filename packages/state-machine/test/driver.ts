@@ -67,7 +67,8 @@ export class Driver {
       featureLevelMax: this.#featureLevelMax,
       bootstrap: BOOTSTRAP,
       image: {
-        set: (key, value) => {
+        set: (prefix, rest, value) => {
+          const key = prefix + rest;
           this.written.push(key);
           if (value === undefined) this.image.delete(key);
           else this.image.set(key, value);

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Done, FileError, ImageChange, ImageSnapshot, ImageStore } from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
 import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
@@ -7,6 +8,9 @@ export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>;
 
 /** Records of one page of a snapshot, beside its limit in bytes. */
 const PAGE_RECORDS_MAX = 10_000;
+
+/** Each takes microseconds to hand over, and a batch may have 50,000: others pass in between. */
+const CHANGES_PER_TURN = 1000;
 
 const SPACE_RETRY_MS = 1000;
 
@@ -30,20 +34,15 @@ export class LevelImageStore implements ImageStore {
     this.#database = database;
   }
 
-  write(changes: readonly ImageChange[], sync: boolean, done: Done): void {
+  write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
     invariant(!this.#isClosed, `write to the closed image ${this.#database.location}`);
     invariant(!this.#isWriting, `a second write to ${this.#database.location} in flight`);
     this.#isWriting = true;
     this.#write(changes, sync, done);
   }
 
-  #write(changes: readonly ImageChange[], sync: boolean, done: Done): void {
-    const batch = this.#database.batch();
-    for (const { key, value } of changes) {
-      if (value === undefined) batch.del(key);
-      else batch.put(key, value);
-    }
-    settlePromise(batch.write({ sync }), (error) => {
+  #write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
+    settlePromise(this.#writeBatch(changes, sync), (error) => {
       if (error?.code === 'ENOSPC' && !this.#isClosed) {
         this.#waitForSpace(() => this.#write(changes, sync, done));
         return;
@@ -52,6 +51,16 @@ export class LevelImageStore implements ImageStore {
       this.#isWriting = false;
       done(error);
     });
+  }
+
+  async #writeBatch(changes: Iterable<ImageChange>, sync: boolean): Promise<void> {
+    const batch = this.#database.batch();
+    for (const { key, value } of changes) {
+      if (value === undefined) batch.del(key);
+      else batch.put(key, value);
+      if (batch.length % CHANGES_PER_TURN === 0) await nextTurn();
+    }
+    await batch.write({ sync });
   }
 
   /**

@@ -185,7 +185,7 @@ export class MemoryImageStore implements ImageStore {
     this.#life = disk.life;
   }
 
-  write(changes: readonly ImageChange[], sync: boolean, done: Done): void {
+  write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
     if (this.#disk.life !== this.#life) return;
     invariant(this.#image.isOpen, `write to the closed image ${this.#name}`);
     invariant(!this.#writing, `a second write to image ${this.#name} while one is in flight`);
@@ -196,7 +196,7 @@ export class MemoryImageStore implements ImageStore {
     this.#writing = true;
     if (this.#latched === undefined) {
       this.#image.write({
-        changes: changes.map(({ key, value }) => ({
+        changes: Array.from(changes, ({ key, value }) => ({
           key: toByteString(key),
           value: value === undefined ? undefined : copyBytes(value),
         })),

@@ -51,7 +51,11 @@ export interface ApplySink {
 
 /** Receives what changes in the image; coalesced per key by the receiver. Bytes are handed over. */
 export interface ImageSink {
-  set(key: ByteString, value: Uint8Array | undefined): void;
+  /**
+   * The row's key is `prefix + key`, and always comes divided in the same place: a record's own key
+   * is hashed already, and to join the two would cost as much as the rest of a small write.
+   */
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void;
 }
 
 export interface StateMachineOptions {

@@ -23,8 +23,8 @@ export const DOORS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/image-writer.ts',
-        find: 'if (this.#gathered.has(key)) return this.#gathered.get(key);',
-        replace: '',
+        find: 'const newest = this.#gathered.get(key);',
+        replace: 'const newest = null;',
       },
     ],
   },

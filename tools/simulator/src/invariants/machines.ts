@@ -42,10 +42,10 @@ export class MachineWatch {
   /** The image as the machine sees it, noted on its way. */
   sink(image: ImageSink): ImageSink {
     return {
-      set: (key, value) => {
-        if (value === undefined) this.image.delete(key);
-        else this.image.set(key, value);
-        image.set(key, value);
+      set: (prefix, key, value) => {
+        if (value === undefined) this.image.delete(prefix + key);
+        else this.image.set(prefix + key, value);
+        image.set(prefix, key, value);
       },
     };
   }

@@ -1,0 +1,44 @@
+import { type ByteString, type ImageChange, writeByteString } from '@lockstep/model';
+
+type Rows = Map<ByteString, Uint8Array | undefined>;
+
+/** What the objects of a change take beside its bytes. */
+const CHANGE_BYTES = 64;
+
+/** Changes of the image that are not written yet: the last one of each row. */
+export class ImageChanges implements Iterable<ImageChange> {
+  /** Of all changes that were given, also those that a later one replaced. */
+  bytes = 0;
+  readonly #byPrefix = new Map<ByteString, Rows>();
+
+  get isEmpty(): boolean {
+    return this.bytes === 0;
+  }
+
+  /** As in `ImageSink`. */
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    let rows = this.#byPrefix.get(prefix);
+    if (rows === undefined) {
+      rows = new Map();
+      this.#byPrefix.set(prefix, rows);
+    }
+    rows.set(key, value);
+    this.bytes += prefix.length + key.length + (value?.length ?? 0) + CHANGE_BYTES;
+  }
+
+  /** Of a row that has no prefix; null when it has not changed. */
+  get(key: ByteString): Uint8Array | undefined | null {
+    const rows = this.#byPrefix.get('');
+    return rows?.has(key) === true ? rows.get(key) : null;
+  }
+
+  *[Symbol.iterator](): Iterator<ImageChange> {
+    for (const [prefix, rows] of this.#byPrefix) {
+      for (const [rest, value] of rows) {
+        const key = Buffer.allocUnsafe(prefix.length + rest.length);
+        writeByteString(key, writeByteString(key, 0, prefix), rest);
+        yield { key, value };
+      }
+    }
+  }
+}
