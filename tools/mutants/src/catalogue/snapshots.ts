@@ -66,15 +66,13 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       {
         file: WRITER,
-        find: '[{ key: POSITION_KEY, value: encodePosition(position) }]',
-        replace:
-          '[{ key: POSITION_KEY, value: encodePosition(lastPosition ?? position) ' +
-          '}]; lastPosition = position',
+        find: 'encodePosition(position));',
+        replace: 'encodePosition(lastPosition ?? position)); lastPosition = position;',
       },
       {
         file: WRITER,
-        find: 'function batchOf(',
-        replace: 'let lastPosition: ImagePosition | undefined; function batchOf(',
+        find: 'const POSITION_FORMAT = 1;',
+        replace: 'let lastPosition: ImagePosition | undefined; const POSITION_FORMAT = 1;',
       },
     ],
   },
