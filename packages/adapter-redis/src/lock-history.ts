@@ -26,6 +26,8 @@ const BYTES_KEPT = BYTES_MAX - 256 * 1024;
 const EVENTS_MAX = 32;
 /** More than are forgotten at once. */
 const SPARE_MAX = 1024;
+/** As many as a lock has that is taken once: a spare one keeps what it had. */
+const SPARE_EVENTS_MAX = 3;
 /** A lock keeps its place for so many events of all: a Map is slow to find what it often moves. */
 const PLACE_EVENTS = 4096;
 /** An event beside the text of its owner, a lock beside its name. */
@@ -48,14 +50,43 @@ export function ownerOf(record: RedisRecord | undefined): ByteString | undefined
 /** Written over when it is forgotten. */
 type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };
 
-/** Events of one lock, oldest first, and what they take with its name. */
-interface Remembered {
-  readonly events: KeptEvent[];
-  bytes: number;
-  /** Number of the last of them. */
-  at: number;
+/** The last events of one lock, in a ring. */
+class Remembered {
+  readonly #ring: KeptEvent[] = [];
+  /** Events so far; the newest are in the ring. */
+  count = 0;
+  /** What they take, with its name. */
+  bytes = 0;
+  /** Number of the last of them among the events of all locks. */
+  at = 0;
   /** Number of the one that gave it its place among the others. */
-  placedAt: number;
+  placedAt = 0;
+
+  get last(): LockEvent | undefined {
+    return this.count === 0 ? undefined : this.#ring[(this.count - 1) % EVENTS_MAX];
+  }
+
+  /** Newest first. */
+  events(): LockEvent[] {
+    const length = Math.min(this.count, EVENTS_MAX);
+    return Array.from({ length }, (_, back) => this.#ring[(this.count - 1 - back) % EVENTS_MAX]!);
+  }
+
+  add({ name, token, owner, wallMs, client }: LockEvent): void {
+    // One that is extended all the time shows the last time.
+    const isRepeated = name === 'extend' && this.last?.name === 'extend';
+    if (!isRepeated) this.count++;
+    const place = (this.count - 1) % EVENTS_MAX;
+    this.#ring[place] ??= { name, token, owner, wallMs, client };
+    const kept = this.#ring[place];
+    const isReplaced = isRepeated || this.count > EVENTS_MAX;
+    this.bytes += owner.length + (isReplaced ? -kept.owner.length : EVENT_BYTES);
+    kept.name = name;
+    kept.token = token;
+    kept.owner = owner;
+    kept.wallMs = wallMs;
+    kept.client = client;
+  }
 }
 
 /** The last FLUSHDB of a database, behind the event of that number. */
@@ -82,7 +113,7 @@ export class LockHistory {
   #bytes = 0;
   #count = 0;
   /** How often each happened, to any lock. */
-  readonly counts = new Map<CountedEvent, number>(COUNTED.map((name) => [name, 0]));
+  readonly counts = new Map(COUNTED.map((name) => [name, { times: 0 }]));
 
   changed(
     db: number,
@@ -94,33 +125,39 @@ export class LockHistory {
     const before = ownerOf(previous as RedisRecord | undefined);
     if (after === undefined && before === undefined) return;
     if (key.length > NAME_BYTES_MAX || (after ?? before)!.length > NAME_BYTES_MAX) return;
-    const { wall: wallMs } = transaction;
-    const name = lockName(db, key);
-    for (const flush of this.#flushOf(db, name)) this.#add(name, flush);
-    const last = this.#locks.get(name)?.events.at(-1);
-    if (after === undefined) {
-      const client = last?.client ?? null;
-      const token = previous!.token;
-      const loss = this.#lossOf(transaction);
-      this.#countOne(loss);
-      this.#add(name, { name: loss, token, owner: before!, wallMs, client });
-    } else if (record!.token !== previous?.token) {
+    const lock = this.#placed(lockName(db, key));
+    const { bytes } = lock;
+    const flush = this.#flushOf(db, lock);
+    if (flush !== undefined) lock.add(flush);
+    const { token } = (after === undefined ? previous : record)!;
+    let name: CountedEvent = after === undefined ? this.#lossOf(transaction) : 'extend';
+    let client: ByteString | null | undefined;
+    if (after !== undefined && token !== previous?.token) {
+      name = 'acquire';
       const note = state.lockNote(keyspace, key);
-      const client = note === undefined ? undefined : decodeLockDetails(note.meta).client;
-      const { token } = record!;
-      const address = client?.address ?? null;
-      this.#countOne('acquire');
-      this.#add(name, { name: 'acquire', token, owner: after, wallMs, client: address });
-    } else {
-      const client = last?.client ?? null;
-      const { token } = record!;
-      this.#countOne('extend');
-      this.#add(name, { name: 'extend', token, owner: after, wallMs, client });
-    }
+      client = note && decodeLockDetails(note.meta).client?.address;
+    } else client = lock.last?.client;
+    const owner = (after ?? before)!;
+    lock.add({ name, token, owner, wallMs: transaction.wall, client: client ?? null });
+    lock.at = ++this.#count;
+    this.counts.get(name)!.times++;
+    this.#bytes += lock.bytes - bytes;
+    if (this.#bytes > BYTES_MAX) this.#forget();
   }
 
-  #countOne(name: CountedEvent): void {
-    this.counts.set(name, this.counts.get(name)! + 1);
+  /** What is remembered of a lock, among the newest. */
+  #placed(name: string): Remembered {
+    let lock = this.#locks.get(name);
+    if (lock === undefined) {
+      lock = this.#spare.pop() ?? new Remembered();
+      lock.count = 0;
+      lock.bytes = LOCK_BYTES + name.length;
+      this.#bytes += lock.bytes;
+    } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.delete(name);
+    else return lock;
+    lock.placedAt = this.#count;
+    this.#locks.set(name, lock);
+    return lock;
   }
 
   /** FLUSHDB, FLUSHALL: whoever held a lock of that database has lost it. */
@@ -129,38 +166,12 @@ export class LockHistory {
   }
 
   /** How a flush ended what a lock's last event tells of, unless that is told already. */
-  #flushOf(db: number, name: string): readonly LockEvent[] {
+  #flushOf(db: number, lock: Remembered): LockEvent | undefined {
     const flush = this.#flushes.get(db);
-    const lock = flush && this.#locks.get(name);
-    if (lock === undefined || lock.at > flush!.at) return NONE;
-    const last = lock.events.at(-1)!;
-    const isHeld = last.name === 'acquire' || last.name === 'extend';
-    return isHeld ? [{ ...last, name: 'flush', wallMs: flush!.wallMs }] : NONE;
-  }
-
-  #add(name: string, event: LockEvent): void {
-    const at = ++this.#count;
-    const lock = this.#locks.get(name);
-    if (lock === undefined) {
-      const fresh = this.#spare.pop() ?? { events: [blankEvent()], bytes: 0, at, placedAt: at };
-      overwrite(fresh.events[0]!, event);
-      fresh.bytes = LOCK_BYTES + name.length + sizeOf(event);
-      fresh.at = at;
-      fresh.placedAt = at;
-      this.#bytes += fresh.bytes;
-      this.#locks.set(name, fresh);
-    } else {
-      const before = lock.bytes;
-      addEvent(lock, event);
-      lock.at = at;
-      this.#bytes += lock.bytes - before;
-      if (at - lock.placedAt > PLACE_EVENTS) {
-        lock.placedAt = at;
-        this.#locks.delete(name);
-        this.#locks.set(name, lock);
-      }
-    }
-    if (this.#bytes > BYTES_MAX) this.#forget();
+    if (flush === undefined || lock.at > flush.at) return undefined;
+    const { last } = lock;
+    const isHeld = last?.name === 'acquire' || last?.name === 'extend';
+    return isHeld ? { ...last, name: 'flush', wallMs: flush.wallMs } : undefined;
   }
 
   /** Some at once: to find the oldest takes long, behind the places that others left empty. */
@@ -169,53 +180,25 @@ export class LockHistory {
       if (this.#bytes <= BYTES_KEPT) return;
       this.#locks.delete(name);
       this.#bytes -= lock.bytes;
-      if (lock.events.length === 1 && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
+      if (lock.count <= SPARE_EVENTS_MAX && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
     }
   }
 
   /** Newest first; good until the next change of any lock. */
   of(db: number, key: ByteString): readonly LockEvent[] {
-    const name = lockName(db, key);
-    return [...(this.#locks.get(name)?.events ?? []), ...this.#flushOf(db, name)].reverse();
+    const lock = this.#locks.get(lockName(db, key));
+    if (lock === undefined) return [];
+    const flush = this.#flushOf(db, lock);
+    return flush === undefined ? lock.events() : [flush, ...lock.events()];
   }
 
   #lossOf(transaction: AppliedTransaction): CountedEvent {
+    if (transaction.events.length === 1) return lossOf(transaction);
     if (this.#loss?.transaction !== transaction) {
       this.#loss = { transaction, name: lossOf(transaction) };
     }
     return this.#loss.name;
   }
-}
-
-const NONE: readonly LockEvent[] = [];
-
-const sizeOf = ({ owner }: LockEvent): number => EVENT_BYTES + owner.length;
-
-const blankEvent = (): KeptEvent => ({
-  name: 'flush',
-  token: 0,
-  owner: '',
-  wallMs: 0,
-  client: null,
-});
-
-function overwrite(kept: KeptEvent, event: LockEvent): KeptEvent {
-  kept.name = event.name;
-  kept.token = event.token;
-  kept.owner = event.owner;
-  kept.wallMs = event.wallMs;
-  kept.client = event.client;
-  return kept;
-}
-
-function addEvent(lock: Remembered, event: LockEvent): void {
-  const { events } = lock;
-  // One that is extended all the time shows the last time.
-  const isRepeated = event.name === 'extend' && events.at(-1)?.name === 'extend';
-  const left = isRepeated ? events.pop() : events.length === EVENTS_MAX && events.shift();
-  if (left) lock.bytes -= sizeOf(left);
-  events.push(overwrite(left || blankEvent(), event));
-  lock.bytes += sizeOf(event);
 }
 
 /** From the events of the transaction that removed a lock. */

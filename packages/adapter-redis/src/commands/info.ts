@@ -136,7 +136,7 @@ const latencies: Section = ({ door }) =>
 
 /** How locks changed hands since this member started, wherever they were asked for. */
 const locks: Section = ({ door }) => [
-  ...[...door.lockHistory.counts].map(([name, count]) => [`lock_${name}`, count] as const),
+  ...[...door.lockHistory.counts].map(([name, { times }]) => [`lock_${name}`, times] as const),
   ['redlock_on_one_cluster', door.redlock.seen],
 ];
 
