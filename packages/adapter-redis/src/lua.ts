@@ -18,6 +18,7 @@ import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Refusal } from './acl/access.ts';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { raisesFence } from './fence.ts';
+import { type LockScript, recogniseLockScript, runLockScript } from './lock-script.ts';
 import { argumentText, luaToReply, replyToLua } from './lua-values.ts';
 import { monitorsOfProcess } from './monitored.ts';
 import { type DeniedEvent, DOOR, type ScriptLogEvent } from './notification.ts';
@@ -42,6 +43,7 @@ export interface Script {
   readonly chunk: Chunk;
   /** Flag `no-writes` of its first line. */
   readonly readOnly: boolean;
+  readonly lock: LockScript | undefined;
 }
 
 const CHUNK_NAME = '@user_script';
@@ -61,7 +63,8 @@ export function compileScript(text: ByteString): Script | ErrorReply {
   if ('kind' in head) return head;
   try {
     const { readOnly, body } = head;
-    const script = { sha: sha1(text), chunk: compile(body, CHUNK_NAME), readOnly };
+    const chunk = compile(body, CHUNK_NAME);
+    const script = { sha: sha1(text), chunk, readOnly, lock: recogniseLockScript(text) };
     compiledBytes += text.length;
     if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
       compiled.clear();
@@ -103,17 +106,21 @@ function readShebang(text: ByteString): { readOnly: boolean; body: ByteString } 
 
 export function runScript(
   execution: Execution,
-  { sha, chunk, readOnly: never }: Script,
+  script: Script,
   keys: readonly ByteString[],
   args: readonly ByteString[],
   readOnly: boolean,
 ): Reply {
-  const variables = {
-    KEYS: LuaTable.fromArray([...keys]),
-    ARGV: LuaTable.fromArray([...args]),
-  };
-  const program = { name: sha, chunk, environment, variables, readOnly: readOnly || never };
-  const reply = runProgram(execution, program);
+  const lock = readOnly ? undefined : script.lock;
+  const reply =
+    (lock && runLockScript(execution, lock, keys, args)) ??
+    runProgram(execution, {
+      name: script.sha,
+      chunk: script.chunk,
+      environment,
+      variables: { KEYS: LuaTable.fromArray([...keys]), ARGV: LuaTable.fromArray([...args]) },
+      readOnly: readOnly || script.readOnly,
+    });
   // How scripts that take locks without SET NX say no.
   if (reply === 0) tellRefusedOwner(execution, keys[0], args[0]);
   return reply;
