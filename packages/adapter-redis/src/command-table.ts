@@ -116,17 +116,16 @@ function resolveIn(
   argv: readonly ByteString[],
   featureLevel = Number.POSITIVE_INFINITY,
 ): CommandSpec | ErrorReply {
-  const isNew = ({ level = 0 }: CommandSpec) => level > featureLevel;
   // Most clients type names in one case; folding is for the others.
   const spec = table.get(argv[0]!) ?? table.get(argv[0]!.toLowerCase());
-  if (spec === undefined || isNew(spec)) return unknownCommand(argv);
+  if (spec === undefined || (spec.level ?? 0) > featureLevel) return unknownCommand(argv);
   const { subcommands } = spec;
   if (subcommands === undefined || argv.length < 2) return withArity(spec, argv.length);
   const typed = argv[1]!.toLowerCase();
   const isHelp = typed === 'help' && table !== firstTable;
   const subcommand = subcommands.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
   if (subcommand === undefined) return unknownSubcommand(spec.name, argv[1]!);
-  if (isNew(subcommand)) return unknownCommand(argv);
+  if ((subcommand.level ?? 0) > featureLevel) return unknownCommand(argv);
   return withArity(subcommand, argv.length);
 }
 

@@ -116,7 +116,7 @@ export class CommandExecution implements Execution {
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     if (spec.run === undefined) throw new CommandError('ERR command has no place in a transaction');
     if (this.tx?.outOfSpace === true && spec.flags.includes('denyoom')) return error(OUT_OF_MEMORY);
-    const shown = writtenVirtualKey(this.reader, spec, argv, (words) => this.resolve(words));
+    const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
     this.spend(cost(argv));
     if (this.reader.featureLevel >= WRITTEN_KEY_LEVEL) {

@@ -159,6 +159,7 @@ function pairs(table: LuaTable, conversion: Conversion, depth: number, values: b
 export function argumentText(value: LuaValue): ByteString | undefined {
   if (typeof value === 'string') return value;
   if (typeof value !== 'number') return undefined;
+  if (Number.isSafeInteger(value)) return String(value);
   if (Number.isInteger(value) && Math.abs(value) < 2 ** 63) return BigInt(value).toString();
   if (Number.isNaN(value)) return 'nan';
   return Number.isFinite(value) ? String(value) : value > 0 ? 'inf' : '-inf';

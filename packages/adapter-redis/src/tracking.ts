@@ -171,6 +171,7 @@ export class TrackingTable {
 
   /** End of a transaction: broadcasts go out, one message for each prefix, as Redis does. */
   flush(): void {
+    if (this.#news.length === 0 && !this.#all && this.#broadcast.size === 0) return;
     const news = this.#news;
     this.#news = [];
     for (const [id, key] of news) this.#tellReader(id, key);

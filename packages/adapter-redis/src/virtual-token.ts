@@ -1,8 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { type ClusterOption, isClosed, type StateReader, withValue } from '@lockstep/state-machine';
-import type { CommandSpec } from './command.ts';
-import { hasFlag } from './command.ts';
-import { keysOf, type Resolve } from './command-keys.ts';
+import { type CommandSpec, type Execution, hasFlag } from './command.ts';
+import { keysOf } from './command-keys.ts';
 import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
 
 /** Whoever can read a key can read a token, with any client. */
@@ -35,13 +34,13 @@ export function virtualRecord(
 
 /** The virtual key that a command would write, if any. Scripts may declare one to read it. */
 export function writtenVirtualKey(
-  reader: StateReader,
+  execution: Execution,
   spec: CommandSpec,
   argv: readonly ByteString[],
-  resolve: Resolve,
 ): ByteString | undefined {
+  const { reader } = execution;
   if (reader.option(fenceKeySuffix) === '' || !hasFlag(spec, 'write')) return undefined;
   if (spec.wraps !== undefined || hasFlag(spec, 'noscript')) return undefined;
-  const keys = keysOf(spec, argv, resolve) ?? [];
+  const keys = keysOf(spec, argv, (words) => execution.resolve(words)) ?? [];
   return keys.find((key) => lockOfVirtualKey(reader, key) !== undefined);
 }

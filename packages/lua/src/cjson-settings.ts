@@ -26,6 +26,7 @@ const DEFAULTS: CjsonSettings = {
 
 /** This run's settings. In C they outlive the script, which no replicated script may rely on. */
 export function cjsonSettings(state: LuaState): CjsonSettings {
+  state.libraryData ??= new Map();
   let settings = state.libraryData.get('cjson') as CjsonSettings | undefined;
   if (settings === undefined) {
     settings = { ...DEFAULTS };

@@ -51,7 +51,7 @@ export class LuaState {
   tailFunction: LuaFunction | null = null;
   tailArguments: LuaValue[] = [];
   /** What libraries keep for the length of a run, by library name. */
-  readonly libraryData = new Map<string, unknown>();
+  libraryData: Map<string, unknown> | null = null;
   private identities: Map<object, number> | null = null;
 
   constructor(

@@ -16,13 +16,20 @@ type Part<T> = Map<ByteString, T> | OrderedMap<T>;
 export class PartedMap<T> {
   readonly #parts: (Part<T> | undefined)[] = new Array(PARTS + 1).fill(undefined);
   #size = 0;
+  /** The key asked for last, and what is there: a command looks at its key several times. */
+  #key: ByteString | undefined = undefined;
+  #item: T | undefined = undefined;
 
   get size(): number {
     return this.#size;
   }
 
   get(key: ByteString): T | undefined {
-    return this.#parts[partOf(key)]?.get(key);
+    if (key !== this.#key) {
+      this.#key = key;
+      this.#item = this.#parts[partOf(key)]?.get(key);
+    }
+    return this.#item;
   }
 
   has(key: ByteString): boolean {
@@ -30,6 +37,7 @@ export class PartedMap<T> {
   }
 
   set(key: ByteString, item: T): void {
+    this.#key = undefined;
     const number = partOf(key);
     let part = this.#parts[number];
     if (part === undefined) {
@@ -42,6 +50,7 @@ export class PartedMap<T> {
   }
 
   delete(key: ByteString): void {
+    this.#key = undefined;
     if (this.#parts[partOf(key)]?.delete(key) === true) this.#size--;
   }
 

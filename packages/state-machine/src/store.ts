@@ -3,6 +3,7 @@ import {
   type ByteString,
   type ClusterTimeMs,
   type Index,
+  InvariantError,
   invariant,
   type LeaseHandle,
   type LeaseKind,
@@ -92,9 +93,7 @@ export class Store {
   outOfSpace = false;
   /** Generations swapped out, freed a little in each entry. */
   readonly garbage: Garbage[] = [];
-  readonly #byId = new Map<number, KeyspaceTable>();
-  /** The keyspace asked for last: a door mostly stays in one. */
-  #recent: KeyspaceTable | undefined;
+  readonly #byId: (KeyspaceTable | undefined)[] = [];
 
   constructor(options: StateMachineOptions, sink: ImageSink = options.image) {
     this.image = new ImageWriter(sink);
@@ -107,13 +106,13 @@ export class Store {
           Number.isInteger(id) && id >= Table.FirstKeyspace && id <= 65_535,
           `keyspace ${name}: number ${id} is out of range`,
         );
-        invariant(!this.#byId.has(id), `keyspace number ${id} is used twice`);
+        invariant(this.#byId[id] === undefined, `keyspace number ${id} is used twice`);
         invariant(
           !definition.history || definition.ordered,
           `keyspace ${name}: history needs an ordered keyspace`,
         );
         const table = new KeyspaceTable(definition);
-        this.#byId.set(id, table);
+        this.#byId[id] = table;
         tables.push(table);
       }
     }
@@ -158,23 +157,15 @@ export class Store {
   }
 
   table(definition: AnyKeyspace): KeyspaceTable {
-    const recent = this.#recent;
-    if (recent !== undefined && recent.definition === definition) return recent;
-    return this.#find(definition);
-  }
-
-  #find(definition: AnyKeyspace): KeyspaceTable {
-    const table = this.#byId.get(definition.id);
-    invariant(
-      table !== undefined && table.definition === definition,
-      () => `keyspace ${definition.name} (${definition.id}) is not part of this machine`,
+    const table = this.#byId[definition.id];
+    if (table?.definition === definition) return table;
+    throw new InvariantError(
+      `keyspace ${definition.name} (${definition.id}) is not part of this machine`,
     );
-    this.#recent = table;
-    return table;
   }
 
   tableById(id: number): KeyspaceTable | undefined {
-    return this.#byId.get(id);
+    return this.#byId[id];
   }
 
   /** Sum over all rows but meta. */

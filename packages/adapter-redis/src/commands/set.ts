@@ -22,31 +22,31 @@ interface SetOptions {
   token?: number;
 }
 
+/** To fold a word's case costs more than all else that is done with it. */
+const LOCK_WORDS = ['NX', 'PX', 'EX', 'FENCE'];
+
 /** Options in any order and case; the same unit twice takes the last, as Redis 7.0 does. */
 function parseOptions(execution: Execution, argv: readonly ByteString[]): SetOptions {
   const options: SetOptions = { get: false, keepTtl: false, fence: false };
   for (let i = 3; i < argv.length; i++) {
-    const word = argv[i]!.toUpperCase();
-    const next = argv[i + 1];
-    if (word === 'GET') options.get = true;
+    const word = LOCK_WORDS.includes(argv[i]!) ? argv[i]! : argv[i]!.toUpperCase();
+    if (word === 'NX' || word === 'XX') setCondition(options, { kind: word });
+    else if (word === 'GET') options.get = true;
     else if (word === 'FENCE') options.fence = true;
-    else if (word === 'NX' || word === 'XX') setCondition(options, { kind: word });
     else if (word === 'KEEPTTL') {
       if (options.unit !== undefined) throw new CommandError(SYNTAX_ERROR);
       options.keepTtl = true;
-    } else if (next === undefined) throw new CommandError(SYNTAX_ERROR);
-    else if (isComparison(execution, word)) setCondition(options, { kind: word, text: next });
-    else if (word === 'IFTOKEN') options.token = parseToken(next);
-    else if (isExpiryUnit(word)) setUnit(options, word, next);
-    else throw new CommandError(SYNTAX_ERROR);
-    if (takesValue(word)) i++;
+    } else {
+      const next = argv[++i];
+      if (next === undefined) throw new CommandError(SYNTAX_ERROR);
+      if (isExpiryUnit(word)) setUnit(options, word, next);
+      else if (isComparison(execution, word)) setCondition(options, { kind: word, text: next });
+      else if (word === 'IFTOKEN') options.token = parseToken(next);
+      else throw new CommandError(SYNTAX_ERROR);
+    }
   }
   if (options.get && options.fence) throw new CommandError(SYNTAX_ERROR);
   return options;
-}
-
-function takesValue(word: string): boolean {
-  return /^IF(D?EQ|D?NE|TOKEN)$/.test(word) || isExpiryUnit(word);
 }
 
 function setCondition(options: SetOptions, condition: Condition): void {
