@@ -38,3 +38,13 @@ describe('the binary writer', () => {
     );
   });
 });
+
+describe('the binary reader', () => {
+  it('takes no word for a recent one that differs only inside', () => {
+    const words = ['SET', 'SAT', 'SET', 'lock:1:a', 'lock:2:a', 'lock:1:a', 'l\xffck:1:a'];
+    const writer = new BinaryWriter();
+    for (const word of words) writer.byteString(word);
+    const reader = new BinaryReader(writer.take());
+    expect(words.map(() => reader.byteString())).toEqual(words);
+  });
+});
