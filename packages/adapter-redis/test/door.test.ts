@@ -329,8 +329,8 @@ describe('the door', () => {
     ["cjson.encode(('/'):rep(10000))", 20],
     ["redis.call('hgetall', 'k')", 9000],
     ["redis.sha1hex('a')", 10_000],
-    ["redis.log(0, ('x'):rep(100000))", 30],
-    ["loadstring('(')", 1500],
+    ["redis.log(0, ('x'):rep(100000))", 20],
+    ["loadstring('(')", 1000],
   ])('lets a script do %s %i times, but not twice as often', async (work, times) => {
     await open();
     const client = await connect();

@@ -3,6 +3,7 @@ import { LuaClosure, type Proto } from './closure.ts';
 import { compileTree } from './compile.ts';
 import type { Environment } from './environment.ts';
 import { parseChunk } from './parser.ts';
+import type { Meter } from './source-steps.ts';
 import { type Allowance, type Budget, DEFAULT_BUDGET, LuaState } from './state.ts';
 import type { ByteString, LuaValue } from './value.ts';
 
@@ -13,10 +14,20 @@ export interface Chunk {
 
 /**
  * Compiles source (one char per byte). `chunkName` is `=name` or `@name` for a name shown as it
- * is in messages; anything else is taken as source text. Throws LuaSyntaxError.
+ * is in messages; anything else is taken as source text. Throws LuaSyntaxError, and
+ * LuaBudgetError as soon as the source has cost more steps than `meter` had.
  */
-export function compile(source: ByteString, chunkName: ByteString): Chunk {
-  return { proto: compileTree(parseChunk(source, displayName(chunkName))) };
+export function compile(
+  source: ByteString,
+  chunkName: ByteString,
+  meter: Meter = { steps: Number.POSITIVE_INFINITY },
+): Chunk {
+  return { proto: compileTree(parseChunk(source, displayName(chunkName), meter)) };
+}
+
+/** A chunk as a function, for a run that is under way to call. */
+export function functionOf({ proto }: Chunk, state: LuaState): LuaValue {
+  return new LuaClosure(proto, [], state.globals);
 }
 
 export interface RunOptions {

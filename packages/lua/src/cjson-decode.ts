@@ -1,6 +1,6 @@
 import { cjsonNull } from './cjson-encode.ts';
 import { type CjsonSettings, cjsonSettings } from './cjson-settings.ts';
-import { SLOT_BYTES, TABLE_BYTES } from './operations.ts';
+import { SLOT_BYTES, surchargeKey, TABLE_BYTES } from './operations.ts';
 import type { LuaState } from './state.ts';
 import { LuaTable } from './table.ts';
 import type { ByteString, LuaValue } from './value.ts';
@@ -107,6 +107,7 @@ class Decoder {
         `Found too many nested data structures (${level}) at character ${this.at}`,
       );
     }
+    this.state.surcharge(64);
     this.state.enter(LEVEL_DEPTH);
     this.state.allocate(TABLE_BYTES);
     const table = read(level);
@@ -125,6 +126,7 @@ class Decoder {
       if (colon.type !== 'T_COLON') throw this.unexpected('colon', colon);
       const value = this.value(this.next(), depth);
       this.state.allocate(SLOT_BYTES);
+      surchargeKey(this.state, key);
       table.set(key, value);
       token = this.next();
       if (token.type === 'T_OBJ_END') return table;
@@ -191,6 +193,7 @@ class Decoder {
 
   private number(): Token {
     const at = this.at;
+    this.state.surcharge(32);
     const form = this.settings.decodeInvalid ? LOOSE_NUMBER : STRICT_NUMBER;
     form.lastIndex = at;
     const raw = form.exec(this.text)?.[0];

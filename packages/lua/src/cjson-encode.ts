@@ -94,7 +94,7 @@ class Encoder {
     if (depth > this.settings.encodeDepthMax) {
       throw this.state.error(`Cannot serialise, excessive nesting (${depth})`);
     }
-    this.state.surcharge(64);
+    this.state.surcharge(128);
     this.state.enter(LEVEL_DEPTH);
     const length = this.arrayLength(table);
     if (length > 0) this.appendArray(table, length, depth);

@@ -32,11 +32,13 @@ export interface Proto {
   /** Depth units taken while it runs: the height of its syntax tree. */
   readonly depthCost: number;
   readonly body: Execute;
+  readonly tokenCount: number;
   /** The body for use in a coroutine, compiled when first asked for. */
   readonly coroutineBody: () => Suspendable<Signal>;
 }
 
 const NO_RESULTS: LuaValue[] = [];
+const FRAME_STEPS = 10;
 
 /** A Lua function: a proto with its captured variables and its environment. */
 export class LuaClosure extends LuaFunction {
@@ -69,9 +71,11 @@ export class LuaClosure extends LuaFunction {
   /** The frame of a call. The arguments array becomes the slots: locals are written first. */
   activate(args: LuaValue[], state: LuaState, parent: Frame | null, isTail: boolean): Frame {
     const proto = this.proto;
+    state.surcharge(FRAME_STEPS + 2 * proto.parameterCount + 2 * proto.capturedParameters.length);
     const frame = new Frame(state, this, parent, args, this.upvalues, isTail);
     if (proto.isVararg) {
       state.charge(args.length >> 2);
+      state.surcharge(FRAME_STEPS);
       frame.varargs = args.slice(proto.parameterCount);
       if (proto.argSlot >= 0) {
         const table = proto.argNeeded ? newArgTable(state, frame.varargs) : undefined;

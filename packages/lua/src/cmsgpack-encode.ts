@@ -58,6 +58,7 @@ function encodeInteger(value: number): ByteString {
 }
 
 function encodeTable(state: LuaState, table: LuaTable, level: number): ByteString {
+  state.surcharge(32 + table.slotCount);
   const entries: [LuaValue, LuaValue][] = [];
   let max = 0;
   let isArray = true;

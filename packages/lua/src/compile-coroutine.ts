@@ -1,13 +1,13 @@
 import { BREAK, LuaClosure, type Signal, type Suspendable, TAIL_CALL } from './closure.ts';
 import { compilePrepare } from './compile-call.ts';
-import { storeVariable } from './compile-expression.ts';
+import { STORE_STEPS, storeVariable } from './compile-expression.ts';
 import { compileRange, iterate } from './compile-loop.ts';
 import { compileStatement } from './compile-statement.ts';
 import type { Compiler } from './compiler.ts';
-import { callSuspendable } from './coroutine.ts';
+import { callSuspendable, GENERATOR_STEPS } from './coroutine.ts';
 import type { Frame } from './frame.ts';
 import { isTruthy } from './operations.ts';
-import { mayYield, replaceChildren, statementMayYield } from './suspension.ts';
+import { mayYield, replaceChildren } from './suspension.ts';
 import type { Block, CallExpression, Expression, Statement } from './syntax-tree.ts';
 import type { LuaValue } from './value.ts';
 
@@ -20,6 +20,7 @@ import type { LuaValue } from './value.ts';
 export function compileSuspendableBlock(c: Compiler, block: Block): Suspendable<Signal> {
   const steps = block.map((tree) => compileSuspendableStatement(c, tree));
   return function* (frame) {
+    frame.state.surcharge(GENERATOR_STEPS);
     for (const step of steps) {
       const signal = step.direct === null ? yield* step.suspendable(frame) : step.direct(frame);
       if (signal !== undefined) return signal;
@@ -34,11 +35,17 @@ type Step<T> =
   | { readonly direct: null; readonly suspendable: Suspendable<T> };
 
 function suspend<T>(suspendable: Suspendable<T>): Step<T> {
-  return { direct: null, suspendable };
+  return {
+    direct: null,
+    suspendable(frame) {
+      frame.state.surcharge(GENERATOR_STEPS);
+      return suspendable(frame);
+    },
+  };
 }
 
 function compileSuspendableStatement(c: Compiler, tree: Statement): Step<Signal> {
-  if (!statementMayYield(tree)) return { direct: compileStatement(c, tree) };
+  if (!mayYield(tree)) return { direct: compileStatement(c, tree) };
   switch (tree.kind) {
     case 'do':
       return suspend(compileSuspendableBlock(c, tree.body));
@@ -106,6 +113,7 @@ function withOperands<Tree extends Expression | Statement, T>(
     return suspend(compileCall(c, original as CallExpression));
   });
   return function* (frame) {
+    frame.state.surcharge(GENERATOR_STEPS + 2 * steps.length);
     const values: (LuaValue | LuaValue[])[] = [];
     for (const step of steps) {
       values.push(step.direct === null ? yield* step.suspendable(frame) : step.direct(frame));
@@ -218,6 +226,7 @@ function compileGenericFor(
     let control: LuaValue = first;
     for (;;) {
       frame.state.charge(weight);
+      frame.state.surcharge(STORE_STEPS * stores.length);
       frame.site = site;
       const results = iterate(frame, iterator, subject, control);
       control = results[0];

@@ -4,6 +4,7 @@ import { type Compiler, describe, isMultiple } from './compiler.ts';
 import { Cell, type Frame } from './frame.ts';
 import {
   CHEAP_STRING,
+  DISGUISE_STEPS,
   index,
   rawSet,
   SLOT_BYTES,
@@ -12,10 +13,14 @@ import {
 } from './operations.ts';
 import type { Expression, FunctionTree, TableExpression } from './syntax-tree.ts';
 import { LuaTable } from './table.ts';
+import { isGuessable } from './table-key.ts';
 import type { LuaValue } from './value.ts';
 
 // Stack the compiler takes for each level of a function's tree, in the units of LuaState.
 const COMPILE_DEPTH = 3;
+
+// What a table or closure takes of the collector when it is kept, beside its allocation.
+const OBJECT_STEPS = 24;
 
 const NO_VALUES: LuaValue[] = [];
 
@@ -131,16 +136,16 @@ function compileIndex(c: Compiler, tree: Extract<Expression, { kind: 'index' }>)
   const object = c.expression(tree.object);
   const site = tree.site;
   const description = describe(tree.object);
-  if (tree.key.kind === 'constant' && typeof tree.key.value === 'string') {
-    const key = tree.key.value;
-    return payingForName(key, (frame) => {
+  const name = tree.key.kind === 'constant' ? tree.key.value : undefined;
+  if (typeof name === 'string' && !isGuessable(name)) {
+    return payingForName(name, (frame) => {
       const from = object(frame);
       if (from instanceof LuaTable) {
-        const value = from.getString(key);
+        const value = from.getString(name);
         if (value !== undefined || from.metatable === null) return value;
       }
       frame.site = site;
-      return index(frame.state, from, key, description);
+      return index(frame.state, from, name, description);
     });
   }
   const key = c.expression(tree.key);
@@ -148,6 +153,7 @@ function compileIndex(c: Compiler, tree: Extract<Expression, { kind: 'index' }>)
     const from = object(frame);
     const at = key(frame);
     if (typeof at === 'number' && from instanceof LuaTable) {
+      if (from.hasDisguised) frame.state.surcharge(DISGUISE_STEPS);
       const value = from.getNumber(at);
       if (value !== undefined || from.metatable === null) return value;
     }
@@ -160,6 +166,7 @@ function compileTable(c: Compiler, tree: TableExpression): Evaluate {
   const { fields } = tree;
   if (fields.length === 0) {
     return (frame) => {
+      frame.state.surcharge(OBJECT_STEPS);
       frame.state.allocate(TABLE_BYTES);
       return new LuaTable();
     };
@@ -168,6 +175,7 @@ function compileTable(c: Compiler, tree: TableExpression): Evaluate {
   const list = c.list(fields.map(({ value }) => value));
   return (frame) => {
     const values = list(frame);
+    frame.state.surcharge(OBJECT_STEPS);
     frame.state.allocate(TABLE_BYTES + values.length * SLOT_BYTES);
     return LuaTable.fromArray(values);
   };
@@ -195,6 +203,7 @@ function compileMixedTable(c: Compiler, { fields, site }: TableExpression): Eval
       }
     }
     if (tail !== null) for (const value of tail(frame)) values.push(value);
+    state.surcharge(OBJECT_STEPS);
     state.allocate(TABLE_BYTES + values.length * SLOT_BYTES);
     placePositional(table, values);
     return table;
@@ -224,6 +233,7 @@ export function compileFunction(c: Compiler, tree: FunctionTree): (frame: Frame)
     frame.state.depth -= compileDepth;
     if (proto === null) proto = c.proto(tree);
     const upvalues: Cell[] = [];
+    frame.state.surcharge(2 * OBJECT_STEPS + sources.length);
     frame.state.allocate(TABLE_BYTES + sources.length * 8);
     for (const source of sources) {
       upvalues.push(
@@ -234,6 +244,9 @@ export function compileFunction(c: Compiler, tree: FunctionTree): (frame: Frame)
     return new LuaClosure(proto, upvalues, environment);
   };
 }
+
+/** For each variable of a list: names that are declared are no nodes of the tree. */
+export const STORE_STEPS = 3;
 
 /** Stores into a variable slot, making its cell when closures share it. */
 export function storeVariable(variable: {

@@ -1,5 +1,5 @@
 import { BREAK, type Evaluate, type Execute } from './closure.ts';
-import { storeVariable } from './compile-expression.ts';
+import { STORE_STEPS, storeVariable } from './compile-expression.ts';
 import type { Compiler } from './compiler.ts';
 import type { Frame } from './frame.ts';
 import { toNumber } from './operations.ts';
@@ -9,6 +9,11 @@ import { LuaFunction, type LuaValue } from './value.ts';
 type Loop = Extract<Statement, { kind: 'while' | 'repeat' | 'numeric-for' | 'generic-for' }>;
 type NumericFor = Extract<Statement, { kind: 'numeric-for' }>;
 type GenericFor = Extract<Statement, { kind: 'generic-for' }>;
+
+// Setting a for loop up, however few its turns.
+const FOR_STEPS = 40;
+// The arguments and results of an iterator.
+const TURN_STEPS = 6;
 
 /** Compiles a loop; every turn is charged the weight of its body. */
 export function compileLoop(c: Compiler, tree: Loop): Execute {
@@ -70,6 +75,7 @@ export function checkRange(
   tree: NumericFor,
   values: LuaValue[],
 ): [start: number, limit: number, step: number] {
+  frame.state.surcharge(FOR_STEPS);
   if (values.length < 3) values.push(1);
   frame.site = tree.site;
   const numbers = values.map((value, i) => {
@@ -106,10 +112,12 @@ function compileGenericFor(c: Compiler, tree: GenericFor): Execute {
   const { weight, site } = tree;
   return (frame) => {
     const state = frame.state;
+    state.surcharge(FOR_STEPS);
     let [iterator, subject, control] = list(frame) as [LuaValue, LuaValue, LuaValue];
     frame.site = site;
     for (;;) {
       state.charge(weight);
+      state.surcharge(TURN_STEPS + STORE_STEPS * stores.length);
       const results = iterate(frame, iterator, subject, control);
       control = results[0];
       if (control === undefined) return undefined;

@@ -1,6 +1,6 @@
 import { BREAK, type Evaluate, type Execute, type Signal } from './closure.ts';
 import { compileTailCall } from './compile-call.ts';
-import { compileFunction, storeVariable } from './compile-expression.ts';
+import { compileFunction, STORE_STEPS, storeVariable } from './compile-expression.ts';
 import { compileLoop } from './compile-loop.ts';
 import { type Compiler, describe } from './compiler.ts';
 import type { Cell, Frame } from './frame.ts';
@@ -120,6 +120,7 @@ function compileLocal(c: Compiler, tree: Extract<Statement, { kind: 'local' }>):
   }
   const list = c.list(tree.values);
   return (frame) => {
+    frame.state.surcharge(4 + STORE_STEPS * stores.length);
     const values = list(frame);
     for (let i = 0; i < stores.length; i++) stores[i]?.(frame, values[i]);
     return undefined;
@@ -186,6 +187,7 @@ function compileAssign(c: Compiler, tree: Extract<Statement, { kind: 'assign' }>
   }
   const list = c.list(tree.values);
   return (frame) => {
+    frame.state.surcharge(12 + STORE_STEPS * targets.length);
     const objects = targets.map(({ object }) => object?.(frame));
     const keys = targets.map(({ key }) => key?.(frame));
     const values = list(frame);

@@ -48,6 +48,7 @@ class ClosureCompiler implements Compiler {
       weight: tree.weight,
       depthCost: tree.height + CALL_HEIGHT,
       body: this.block(tree.body),
+      tokenCount: tree.tokenCount,
       coroutineBody: () => {
         if (suspendable === null) suspendable = compileSuspendableBlock(this, tree.body);
         return suspendable;

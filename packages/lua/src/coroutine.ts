@@ -1,12 +1,16 @@
-import { LuaClosure, type Signal, TAIL_CALL } from './closure.ts';
+import { LuaClosure, type Proto, type Signal, TAIL_CALL } from './closure.ts';
 import { LuaError } from './error.ts';
 import type { Frame } from './frame.ts';
+import { SOURCE_STEPS } from './source-steps.ts';
 import type { LuaState } from './state.ts';
 import { type LuaFunction, LuaThread, type LuaValue, NativeFunction } from './value.ts';
 
 // A generator's frame on the host's stack is larger than a plain function's.
 const DEPTH_FACTOR = 3;
 const RESUME_DEPTH = 16;
+/** Making a generator and running it to its end. */
+export const GENERATOR_STEPS = 24;
+const REFUSAL_STEPS = 400;
 
 type Running<T> = Generator<LuaValue[], T, LuaValue[]>;
 
@@ -15,12 +19,21 @@ export const yieldFunction = new NativeFunction('yield', (_args, state) => {
   throw state.raise('attempt to yield across metamethod/C-call boundary');
 });
 
+/** Each run pays for compiling a function for coroutines: another may have done it, or not. */
+function surchargeCompiling(state: LuaState, proto: Proto): void {
+  state.suspendable ??= new Set();
+  if (state.suspendable.has(proto)) return;
+  state.surcharge(SOURCE_STEPS.suspendable * proto.tokenCount);
+  state.suspendable.add(proto);
+}
+
 /** Calls a function from code that may yield: Lua functions may yield in turn, others not. */
 export function* callSuspendable(
   target: LuaFunction,
   args: LuaValue[],
   state: LuaState,
 ): Running<LuaValue[]> {
+  state.surcharge(GENERATOR_STEPS);
   if (target === yieldFunction) {
     state.charge(4);
     return yield args;
@@ -34,6 +47,7 @@ export function* callSuspendable(
     const cost = proto.depthCost * DEPTH_FACTOR;
     state.enter(cost);
     state.charge(proto.weight);
+    surchargeCompiling(state, proto);
     const frame: Frame = closure.activate(values, state, saved, isTail);
     state.top = frame;
     const signal: Signal = yield* proto.coroutineBody()(frame);
@@ -62,7 +76,10 @@ export class LuaCoroutine extends LuaThread {
 
   /** Runs until the next yield or the end; throws LuaError for what the coroutine raised. */
   resume(state: LuaState, args: LuaValue[]): LuaValue[] {
-    if (this.status !== 'suspended') throw new LuaError(`cannot resume ${this.status} coroutine`);
+    if (this.status !== 'suspended') {
+      state.surcharge(REFUSAL_STEPS);
+      throw new LuaError(`cannot resume ${this.status} coroutine`);
+    }
     const { top, depth, thread, nativeDepth } = state;
     const resumer = thread as LuaCoroutine | null;
     // Every level of the coroutine's own calls is entered again.

@@ -1,5 +1,6 @@
 import type { Site } from './frame.ts';
 import type { FunctionScope } from './scope.ts';
+import { SOURCE_STEPS } from './source-steps.ts';
 import type {
   BinaryOperator,
   CallExpression,
@@ -138,6 +139,7 @@ export class ExpressionParser {
     for (const part of parts) if (part.height > height) height = part.height;
     if (height >= HEIGHT_MAX) throw this.tokens.tooDeep();
     this.scope.weight++;
+    this.tokens.lexer.charge(SOURCE_STEPS.node);
     return height + 1;
   }
 
@@ -222,6 +224,8 @@ export class ExpressionParser {
     const tokens = this.tokens;
     const line = tokens.line;
     const args = this.parseArguments(line);
+    // Its arguments are a node of their own.
+    tokens.lexer.charge(SOURCE_STEPS.node);
     const name = method ?? calleeName(target);
     const site: Site = { line, name, isMethod: method !== null };
     return {

@@ -1,5 +1,7 @@
-import { LuaSyntaxError } from './error.ts';
+import { LuaBudgetError, LuaSyntaxError } from './error.ts';
 import { stringToNumber } from './number-text.ts';
+import { DIGITS_STEPS } from './operations.ts';
+import { type Meter, SOURCE_STEPS } from './source-steps.ts';
 import type { ByteString } from './value.ts';
 
 /**
@@ -44,15 +46,26 @@ function isNameStart(code: number): boolean {
 export class Lexer {
   /** The line being read; the parser reports some errors here, as C Lua does. */
   line = 1;
+  /** Tokens read so far. */
+  count = 0;
   private at = 0;
   private readonly source: ByteString;
   private readonly name: ByteString;
+  private readonly meter: Meter;
 
   /** `name` is the chunk as messages show it. */
-  constructor(source: ByteString, name: ByteString) {
+  constructor(source: ByteString, name: ByteString, meter: Meter) {
     this.source = source;
     this.name = name;
+    this.meter = meter;
+    this.charge(SOURCE_STEPS.chunk + SOURCE_STEPS.byte * source.length);
     // A first line that starts with # is skipped by luaL_loadfile only, so not here.
+  }
+
+  /** Throws LuaBudgetError as soon as the source has cost more than its meter had. */
+  charge(steps: number): void {
+    this.meter.steps -= steps;
+    if (this.meter.steps < 0) throw new LuaBudgetError('steps');
   }
 
   /** An error at the current line; `near` is the offending token, absent for limits. */
@@ -62,6 +75,8 @@ export class Lexer {
   }
 
   next(): Token {
+    this.count++;
+    this.charge(SOURCE_STEPS.token);
     this.skipBlank();
     const source = this.source;
     const start = this.at;
@@ -174,6 +189,7 @@ export class Lexer {
     while (this.at < stop) {
       const here = source.charCodeAt(this.at);
       if (here === 10 || here === 13) {
+        this.charge(SOURCE_STEPS.piece);
         pieces.push(source.slice(from, this.at), '\n');
         this.skipNewline();
         from = this.at;
@@ -212,6 +228,8 @@ export class Lexer {
     while (isDigit(source.charCodeAt(at)) || isNameStart(source.charCodeAt(at))) at++;
     this.at = at;
     const raw = source.slice(start, at);
+    // A binary exponent is applied bit by bit.
+    if (raw.length > 4 && /p/i.test(raw)) this.charge(DIGITS_STEPS);
     const number = stringToNumber(raw);
     if (number === undefined) throw this.error('malformed number', raw);
     return this.token('<number>', raw, '', number);
@@ -231,6 +249,7 @@ export class Lexer {
         throw this.error('unfinished string', quote + seen);
       }
       if (char === '\\') {
+        this.charge(2 * SOURCE_STEPS.piece);
         pieces.push(source.slice(from, this.at));
         this.at++;
         pieces.push(this.readEscape(quote, pieces));

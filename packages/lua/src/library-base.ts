@@ -12,6 +12,7 @@ import type { LibraryFunctions } from './library.ts';
 import { stringToInteger } from './number-text.ts';
 import {
   checkWritable,
+  DISGUISE_STEPS,
   isTruthy,
   rawSet,
   surchargeKey,
@@ -33,9 +34,14 @@ const ipairsIterator = new NativeFunction('ipairs', (args, state) => {
   return value === undefined ? [undefined] : [at, value];
 });
 
+function surchargeLookUp(state: LuaState, table: LuaTable, key: LuaValue): void {
+  surchargeKey(state, key);
+  if (table.hasDisguised) state.surcharge(2 * DISGUISE_STEPS);
+}
+
 function next(args: LuaValue[], state: LuaState): LuaValue[] {
   const table = checkTable(state, args, 1);
-  surchargeKey(state, args[1]);
+  surchargeLookUp(state, table, args[1]);
   const entry = table.next(args[1]);
   state.charge(table.skipped);
   if (entry === undefined) throw state.raise("invalid key to 'next'");
@@ -101,7 +107,7 @@ function unpack(args: LuaValue[], state: LuaState): LuaValue[] {
   const count = to - from + 1;
   if (count + args.length > RESULTS_MAX) throw state.error('too many results to unpack');
   state.charge(count);
-  state.surcharge(5 * count);
+  state.surcharge((table.hasDisguised ? DISGUISE_STEPS : 5) * count);
   const values: LuaValue[] = [];
   for (let i = from; i <= to; i++) values.push(table.getNumber(i));
   return values;
@@ -168,7 +174,7 @@ export const baseFunctions: LibraryFunctions = {
   },
   rawget: (args, state) => {
     const table = checkTable(state, args, 1);
-    surchargeKey(state, args[1]);
+    surchargeLookUp(state, table, args[1]);
     return [table.get(checkAny(state, args, 2))];
   },
   rawset: (args, state) => {

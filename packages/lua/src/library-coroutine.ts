@@ -8,9 +8,13 @@ import type { LuaState } from './state.ts';
 import type { LuaTable } from './table.ts';
 import { type LuaValue, NativeFunction } from './value.ts';
 
+// A suspended coroutine keeps a generator for each level of its tree.
+const CREATE_STEPS = 400;
+
 function create(args: LuaValue[], state: LuaState): LuaCoroutine {
   const body = args[0];
   if (!(body instanceof LuaClosure)) throw argumentError(state, 1, 'Lua function expected');
+  state.surcharge(CREATE_STEPS);
   state.allocate(TABLE_BYTES * 4);
   return new LuaCoroutine(body);
 }

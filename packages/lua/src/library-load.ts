@@ -1,11 +1,9 @@
 import { argumentError, checkAny, checkFunction, checkString, checkTable } from './arguments.ts';
-import { displayName } from './chunk-name.ts';
+import { compile, functionOf } from './chunk.ts';
 import { LuaClosure } from './closure.ts';
-import { compileTree } from './compile.ts';
 import { LuaSyntaxError } from './error.ts';
 import type { LibraryFunctions } from './library.ts';
 import { checkLevel } from './library-base.ts';
-import { parseChunk } from './parser.ts';
 import type { LuaState } from './state.ts';
 import type { LuaTable } from './table.ts';
 import { type ByteString, LuaFunction, type LuaValue } from './value.ts';
@@ -13,19 +11,16 @@ import { type ByteString, LuaFunction, type LuaValue } from './value.ts';
 // Reading source costs about this many steps a byte, and the parser this much of the stack.
 const STEPS_PER_BYTE = 4;
 const PARSER_DEPTH = 1_200;
-const LOAD_STEPS = 2000;
-const SURCHARGE_PER_BYTE = 16;
 
 /** Compiles source met while a script runs; a syntax error is answered, not raised. */
 function load(state: LuaState, source: ByteString, chunkName: ByteString): LuaValue[] {
-  state.surcharge(LOAD_STEPS + chunkName.length + source.length * SURCHARGE_PER_BYTE);
+  state.surcharge(chunkName.length);
   state.charge(source.length * STEPS_PER_BYTE);
   state.allocate(source.length * STEPS_PER_BYTE);
   if (source.startsWith('\x1b')) return [undefined, 'attempt to load a binary chunk'];
   state.enter(PARSER_DEPTH);
   try {
-    const proto = compileTree(parseChunk(source, displayName(chunkName)));
-    return [new LuaClosure(proto, [], state.globals)];
+    return [functionOf(compile(source, chunkName, state.surcharges ? state : undefined), state)];
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     return [undefined, error.message];

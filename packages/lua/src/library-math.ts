@@ -23,8 +23,10 @@ import type { LuaValue, NativeBody } from './value.ts';
 const RANDOM_RANGE = 0x7fff_ffff;
 // The series of the elementary functions run some twenty turns.
 const SERIES_STEPS = 16;
+// A round for each bit by which the exponents differ.
+const REMAINDER_STEPS = 120;
 // Up to two thousand halvings.
-const SCALING_STEPS = 1000;
+const SCALING_STEPS = 2000;
 
 function unary(compute: (x: number) => number, steps = 0): NativeBody {
   return (args, state) => {
@@ -94,14 +96,19 @@ function integerAndFraction(x: number): LuaValue[] {
 function binary(compute: (a: number, b: number) => number, steps = 0): NativeBody {
   return (args, state) => {
     state.charge(steps);
-    state.surcharge(2 * steps);
+    state.surcharge(3 * steps);
     const b = checkNumber(state, args, 2);
     return [compute(checkNumber(state, args, 1), b)];
   };
 }
 
 /** C's fmod; JavaScript's % is the same operation, and exact. */
-const remainder = binary((a, b) => a % b);
+const exactRemainder = binary((a, b) => a % b);
+
+function remainder(args: LuaValue[], state: LuaState): LuaValue[] {
+  state.surcharge(REMAINDER_STEPS);
+  return exactRemainder(args, state);
+}
 
 /** The math library; transcendental functions are our own, so that members agree to the bit. */
 export const mathFunctions: LibraryFunctions = {

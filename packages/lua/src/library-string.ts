@@ -48,7 +48,7 @@ function search(args: LuaValue[], state: LuaState, isFind: boolean): LuaValue[] 
   let from = position(optionalInteger(state, args, 3, 1), text.length) - 1;
   if (from < 0) from = 0;
   else if (from > text.length) from = text.length;
-  state.surcharge(pattern.length);
+  state.surcharge(3 * pattern.length);
   if (isFind && (isTruthy(args[3]) || !SPECIAL.test(pattern))) {
     const at = findPlain(state, text, pattern, from);
     return at < 0 ? [undefined] : [at + 1, at + pattern.length];
@@ -104,7 +104,7 @@ function rewriting(rewrite: (text: ByteString) => ByteString): NativeBody {
     const text = checkString(state, args, 1);
     state.allocate(text.length);
     state.charge(text.length >> 1);
-    state.surcharge(6 * text.length);
+    state.surcharge(8 * text.length);
     return [rewrite(text)];
   };
 }

@@ -53,6 +53,8 @@ class FormatReader {
       this.at++;
       if (!this.isControl(option)) {
         const size = this.sizeOf(option);
+        // Numbers are put together byte by byte.
+        if (option !== 'c') this.state.surcharge(10 * size);
         return {
           option,
           size,

@@ -12,6 +12,9 @@ import type { LuaTable } from './table.ts';
 import { sortTable } from './table-sort.ts';
 import { type LuaValue, typeName } from './value.ts';
 
+// Moving an element by one place.
+const SHIFT_STEPS = 4;
+
 function concat(args: LuaValue[], state: LuaState): LuaValue[] {
   const separator = args[1] === undefined ? '' : checkString(state, args, 2);
   const table = checkTable(state, args, 1);
@@ -44,6 +47,7 @@ function insert(args: LuaValue[], state: LuaState): LuaValue[] {
   const last = Math.max(end, at);
   for (let i = last; i > at; i--) {
     state.charge(1);
+    state.surcharge(SHIFT_STEPS);
     rawSet(state, table, i, table.getNumber(i - 1));
   }
   rawSet(state, table, at, args[2]);
@@ -59,6 +63,7 @@ function remove(args: LuaValue[], state: LuaState): LuaValue[] {
   const removed = table.getNumber(at);
   for (let i = at; i < end; i++) {
     state.charge(1);
+    state.surcharge(SHIFT_STEPS);
     rawSet(state, table, i, table.getNumber(i + 1));
   }
   rawSet(state, table, end, undefined);

@@ -6,10 +6,13 @@ import { type ByteString, LuaFunction, LuaUserdata, type LuaValue, typeName } fr
 
 // Lua's MAXTAGLOOP: how far a chain of __index or __newindex tables is followed.
 const META_CHAIN_MAX = 100;
+const META_STEPS = 7;
 const NUMBER_TEXT_STEPS = 24;
 /** Exact decimal digits of a double take big-number work. */
 export const DIGITS_STEPS = 600;
 const HASH_SLOT_STEPS = 64;
+/** A look-up in a table that `hasDisguised`. */
+export const DISGUISE_STEPS = 28;
 // Strings up to here compare and hash in the time of a step.
 export const CHEAP_STRING = 256;
 // V8 hashes longer strings by their length alone: a look-up compares with all of that length.
@@ -58,10 +61,8 @@ export function toDisplay(state: LuaState, value: LuaValue): LuaValue {
   }
 }
 
-function chargeKey(state: LuaState, key: LuaValue): void {
-  if (typeof key !== 'string' || key.length <= CHEAP_STRING) return;
-  state.charge(key.length >> 4);
-  surchargeKey(state, key);
+function isLongKey(key: LuaValue): key is ByteString {
+  return typeof key === 'string' && key.length > CHEAP_STRING;
 }
 
 /** For looking a value up in a table, or comparing it with another. */
@@ -77,11 +78,15 @@ export function index(
   key: LuaValue,
   description: string,
 ): LuaValue {
-  chargeKey(state, key);
+  if (isLongKey(key)) {
+    state.charge(key.length >> 4);
+    surchargeKey(state, key);
+  }
   let current = object;
   for (let i = 0; i < META_CHAIN_MAX; i++) {
     let handler: LuaValue;
     if (current instanceof LuaTable) {
+      if (current.hasDisguised) state.surcharge(DISGUISE_STEPS);
       const value = current.get(key);
       if (value !== undefined || current.metatable === null) return value;
       handler = current.metatable.getString('__index');
@@ -92,6 +97,7 @@ export function index(
         throw state.typeError('index', current, i === 0 ? description : '');
     }
     state.charge(1);
+    state.surcharge(META_STEPS);
     surchargeKey(state, key);
     if (handler instanceof LuaFunction) return state.callMeta(handler, [current, key])[0];
     current = handler;
@@ -107,11 +113,13 @@ export function setIndex(
   value: LuaValue,
   description: string,
 ): void {
-  chargeKey(state, key);
+  // Its surcharge comes where the key is stored, or passed on.
+  if (isLongKey(key)) state.charge(key.length >> 4);
   let current = object;
   for (let i = 0; i < META_CHAIN_MAX; i++) {
     let handler: LuaValue;
     if (current instanceof LuaTable) {
+      if (current.hasDisguised) state.surcharge(DISGUISE_STEPS);
       const metatable = current.metatable;
       handler = metatable === null ? undefined : metatable.getString('__newindex');
       if (handler === undefined || current.get(key) !== undefined) {
@@ -124,6 +132,7 @@ export function setIndex(
         throw state.typeError('index', current, i === 0 ? description : '');
     }
     state.charge(1);
+    state.surcharge(META_STEPS);
     surchargeKey(state, key);
     if (handler instanceof LuaFunction) {
       state.callMeta(handler, [current, key, value]);
@@ -140,6 +149,7 @@ export function rawSet(state: LuaState, table: LuaTable, key: LuaValue, value: L
   if (key === undefined) throw state.error('table index is nil');
   if (typeof key === 'number' && Number.isNaN(key)) throw state.error('table index is NaN');
   surchargeKey(state, key);
+  if (table.hasDisguised) state.surcharge(3 * DISGUISE_STEPS);
   if (!table.set(key, value)) return;
   state.allocate(SLOT_BYTES);
   if (key !== table.array.length) state.surcharge(HASH_SLOT_STEPS);
@@ -204,6 +214,7 @@ export function lengthOf(state: LuaState, value: LuaValue, name: string): number
   if (typeof value === 'string') return value.length;
   if (value instanceof LuaTable) {
     state.charge(1);
+    state.surcharge(5);
     return value.length();
   }
   throw state.typeError('get length of', value, name);

@@ -1,5 +1,7 @@
 import { ExpressionParser } from './expression-parser.ts';
+import { Lexer } from './lexer.ts';
 import { FunctionScope } from './scope.ts';
+import { type Meter, SOURCE_STEPS } from './source-steps.ts';
 import type { Block, Expression, FunctionTree, Statement, Variable } from './syntax-tree.ts';
 import { TokenStream } from './token-stream.ts';
 import type { ByteString } from './value.ts';
@@ -7,8 +9,8 @@ import type { ByteString } from './value.ts';
 const BLOCK_ENDS = new Set(['else', 'elseif', 'end', 'until', '<eof>']);
 
 /** Parses a whole chunk; throws LuaSyntaxError with the text C Lua 5.1 gives. */
-export function parseChunk(source: ByteString, name: ByteString): FunctionTree {
-  return new Parser(source, name).parseMain();
+export function parseChunk(source: ByteString, name: ByteString, meter: Meter): FunctionTree {
+  return new Parser(new Lexer(source, name, meter), name).parseMain();
 }
 
 class Parser {
@@ -17,10 +19,10 @@ class Parser {
   private readonly name: ByteString;
   private scope: FunctionScope;
 
-  constructor(source: ByteString, name: ByteString) {
+  constructor(lexer: Lexer, name: ByteString) {
     this.name = name;
-    this.tokens = new TokenStream(source, name);
-    this.scope = new FunctionScope(null, this.tokens.lexer, 0);
+    this.tokens = new TokenStream(lexer);
+    this.scope = new FunctionScope(null, lexer, 0);
     this.scope.isVararg = true;
     this.expressions = new ExpressionParser(this.tokens, this.scope, this);
   }
@@ -90,6 +92,7 @@ class Parser {
       usesDots,
       upvalues,
       body,
+      tokenCount: this.scope.finish(),
       weight: weight + 1,
       height: heightOf(body),
     };
@@ -107,6 +110,7 @@ class Parser {
     const statements: Statement[] = [];
     tokens.enterLevel();
     while (!BLOCK_ENDS.has(tokens.token.type)) {
+      tokens.lexer.charge(SOURCE_STEPS.node);
       const statement = this.parseStatement();
       statements.push(statement);
       this.scope.weight++;

@@ -8,6 +8,9 @@ const CAPTURES_MAX = 32;
 const MATCH_DEPTH_MAX = 200;
 const MATCH_DEPTH_UNITS = 2;
 
+// Each try of the rest of a pattern.
+const MATCH_STEPS = 7;
+
 const UNCLOSED = -1;
 const POSITION = -2;
 
@@ -82,6 +85,7 @@ export class PatternMatcher {
   private match(start: number, from: number): number {
     const state = this.state;
     if (++this.depth > MATCH_DEPTH_MAX) throw state.error('pattern too complex');
+    state.surcharge(MATCH_STEPS);
     state.enter(MATCH_DEPTH_UNITS);
     const end = this.matchHere(start, from);
     state.depth -= MATCH_DEPTH_UNITS;
@@ -232,10 +236,12 @@ export class PatternMatcher {
       if (inner === PERCENT && at < pattern.length) at++;
     } while (pattern.charCodeAt(at) !== END_BRACKET);
     this.state.charge((at - p) >> 2);
+    this.state.surcharge(at - p);
     return at + 1;
   }
 
   private matchesOne(s: number, p: number, itemEnd: number): boolean {
+    this.state.surcharge(4);
     if (s >= this.subject.length) return false;
     const c = this.subject.charCodeAt(s);
     const code = this.pattern.charCodeAt(p);
@@ -261,6 +267,7 @@ export class PatternMatcher {
       at++;
     }
     this.state.charge((end - at) >> 3);
+    this.state.surcharge(4 + end - at);
     while (at < end) {
       const code = pattern.charCodeAt(at);
       if (code === PERCENT) {

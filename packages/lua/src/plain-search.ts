@@ -12,6 +12,15 @@ export function findPlain(
   from: number,
 ): number {
   state.charge((text.length - from + needle.length) >> 3);
+  if (needle.length < 2 || !state.surcharges) return search(state, text, needle, from);
+  // What is gone through counts, so that it goes no further than the steps that are left.
+  const reach = text.slice(0, from + state.steps + needle.length);
+  const at = search(state, reach, needle, from);
+  state.surcharge((at < 0 ? reach.length : at + needle.length) - from);
+  return at;
+}
+
+function search(state: LuaState, text: ByteString, needle: ByteString, from: number): number {
   if (needle.length <= SHORT_NEEDLE) return text.indexOf(needle, from);
   if (text.length - from < needle.length) return -1;
   state.charge((text.length - from + needle.length) >> 1);

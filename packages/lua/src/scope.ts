@@ -1,4 +1,5 @@
 import type { Lexer } from './lexer.ts';
+import { SOURCE_STEPS } from './source-steps.ts';
 import type { Expression, UpvalueSource, Variable } from './syntax-tree.ts';
 import type { ByteString } from './value.ts';
 
@@ -19,11 +20,21 @@ export class FunctionScope {
   private readonly lexer: Lexer;
   private readonly line: number;
   private readonly active: Variable[] = [];
+  private readonly firstToken: number;
+  private innerTokens = 0;
 
   constructor(parent: FunctionScope | null, lexer: Lexer, line: number) {
     this.parent = parent;
     this.lexer = lexer;
     this.line = line;
+    this.firstToken = lexer.count;
+  }
+
+  /** Ends the function; returns how many tokens it has besides those of functions inside. */
+  finish(): number {
+    const count = this.lexer.count - this.firstToken;
+    if (this.parent !== null) this.parent.innerTokens += count;
+    return count - this.innerTokens;
   }
 
   /** A new variable, not visible before `activate`. `pending` counts others not yet active. */
@@ -56,6 +67,8 @@ export class FunctionScope {
   }
 
   private find(name: ByteString): Resolution | null {
+    const compared = 1 + this.active.length + this.upvalues.length;
+    this.lexer.charge(compared * (SOURCE_STEPS.variable + (name.length >> 5)));
     for (let i = this.active.length - 1; i >= 0; i--) {
       const variable = this.active[i] as Variable;
       if (variable.name === name) return { kind: 'local', variable };

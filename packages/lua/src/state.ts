@@ -6,7 +6,7 @@ import { type ByteString, LuaFunction, type LuaThread, type LuaValue, typeName }
 
 /** Allowances of one run. Both count down in the same order on every machine. */
 export interface Budget {
-  /** One step is about one node of the syntax tree evaluated, or 16 bytes copied. */
+  /** One step is about one node of the syntax tree evaluated, or 8 bytes made. */
   readonly steps: number;
   /** Bytes of strings and tables made over the whole run; nothing is given back. */
   readonly bytes: number;
@@ -28,6 +28,8 @@ const NATIVE_DEPTH_MAX = 190;
 const NATIVE_DEPTH_COST = 8;
 // Making and collecting an object, however small.
 const ALLOCATION_STEPS = 8;
+// A call that a library function or a metamethod stands between.
+const INDIRECT_CALL_STEPS = 24;
 // A JavaScript exception, and each frame that it passes.
 const RAISE_STEPS = 300;
 const UNWIND_STEPS = 24;
@@ -42,6 +44,8 @@ export class LuaState {
   nativeDepth = 0;
   top: Frame | null = null;
   thread: LuaThread | null = null;
+  /** Functions that this run has called inside a coroutine. */
+  suspendable: Set<object> | null = null;
   readonly globals: LuaTable;
   readonly stringMetatable: LuaTable | null;
   readonly random = new RandomSequence(0);
@@ -83,7 +87,7 @@ export class LuaState {
     this.bytes -= bytes;
     if (this.bytes < 0) throw new LuaBudgetError('bytes');
     this.charge(Math.floor(bytes / 16));
-    this.surcharge(ALLOCATION_STEPS);
+    this.surcharge(ALLOCATION_STEPS + Math.floor(bytes / 16));
   }
 
   /** Goes `units` deeper, or raises Lua's stack overflow; the caller gives them back. */
@@ -118,6 +122,7 @@ export class LuaState {
 
   /** Calls any value on behalf of the running Lua function: metamethods, iterators. */
   callMeta(target: LuaValue, args: LuaValue[]): LuaValue[] {
+    this.surcharge(INDIRECT_CALL_STEPS);
     this.enterNative(NATIVE_DEPTH_COST);
     const result = this.callable(target, args, '').call(args, this);
     this.depth -= NATIVE_DEPTH_COST;
@@ -130,6 +135,7 @@ export class LuaState {
     if (target instanceof LuaFunction) return target;
     const handler = this.metamethod(target, '__call');
     if (handler instanceof LuaFunction) {
+      this.surcharge(INDIRECT_CALL_STEPS);
       args.unshift(target);
       return handler;
     }

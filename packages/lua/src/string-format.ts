@@ -26,7 +26,7 @@ export function formatString(state: LuaState, args: readonly LuaValue[]): ByteSt
   for (;;) {
     const percent = format.indexOf('%', at);
     if (percent < 0) break;
-    state.surcharge(24);
+    state.surcharge(48);
     result += format.slice(at, percent);
     if (format[percent + 1] === '%') {
       result += '%';
@@ -38,6 +38,7 @@ export function formatString(state: LuaState, args: readonly LuaValue[]): ByteSt
     const piece = convert(state, args, next, directive);
     state.allocate(piece.length);
     state.charge(8);
+    state.surcharge(directive.width);
     result += piece;
     at = end;
   }
@@ -101,7 +102,7 @@ function convert(
     case 'g':
     case 'G':
       state.charge(REAL_STEPS);
-      state.surcharge(DIGITS_STEPS);
+      state.surcharge(DIGITS_STEPS + 24 * (directive.precision ?? 0));
       return formatReal(checkNumber(state, args, n), directive);
     case 'q':
       return quote(state, checkString(state, args, n));

@@ -1,17 +1,21 @@
 import { isMultiple } from './compiler.ts';
 import type { Block, Expression, Statement, TemporaryExpression } from './syntax-tree.ts';
 
-/** Whether evaluating an expression may yield: whether it contains a call of its own function. */
-export function mayYield(tree: Expression): boolean {
-  return tree.kind === 'call' || operandsOf(tree).some(mayYield);
+/** Each level of a tree asks about all below it. */
+const yielding = new WeakMap<Expression | Statement, boolean>();
+
+/** Whether running a tree may yield: whether it contains a call of its own function. */
+export function mayYield(tree: Expression | Statement): boolean {
+  if (tree.kind === 'call') return true;
+  let found = yielding.get(tree);
+  if (found === undefined) {
+    found = operandsOf(tree).some(mayYield) || bodiesOf(tree).some((body) => body.some(mayYield));
+    if (tree.height > 2) yielding.set(tree, found);
+  }
+  return found;
 }
 
-/** Whether a statement may yield. */
-export function statementMayYield(tree: Statement): boolean {
-  return operandsOf(tree).some(mayYield) || bodiesOf(tree).some((b) => b.some(statementMayYield));
-}
-
-function bodiesOf(tree: Statement): readonly Block[] {
+function bodiesOf(tree: Expression | Statement): readonly Block[] {
   switch (tree.kind) {
     case 'do':
     case 'while':

@@ -162,6 +162,8 @@ export interface FunctionTree {
   readonly usesDots: boolean;
   readonly upvalues: readonly UpvalueSource[];
   readonly body: Block;
+  /** Without those of the functions inside. */
+  readonly tokenCount: number;
   readonly weight: number;
   readonly height: number;
 }

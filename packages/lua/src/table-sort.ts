@@ -71,6 +71,7 @@ class Sorter {
 
   private isBefore(a: LuaValue, b: LuaValue): boolean {
     this.state.charge(4);
+    this.state.surcharge(2);
     if (this.order === null) return isLess(this.state, a, b);
     return isTruthy(this.state.callMeta(this.order, [a, b])[0]);
   }

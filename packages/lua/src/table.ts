@@ -1,3 +1,4 @@
+import { disguise, isGuessable } from './table-key.ts';
 import type { LuaValue } from './value.ts';
 
 class HashEntry {
@@ -10,6 +11,8 @@ class HashEntry {
     this.value = value;
   }
 }
+
+const inMap = (key: LuaValue): LuaValue => (isGuessable(key) ? disguise(key) : key);
 
 // Below this many dead entries a sweep costs more than the space is worth.
 const DEAD_ENTRIES_MIN = 16;
@@ -27,6 +30,8 @@ export class LuaTable {
   readonly = false;
   /** Empty slots that the last `next` passed over; its caller charges them. */
   skipped = 0;
+  /** It has had a key that is looked up in disguise, which takes longer; callers charge that. */
+  hasDisguised = false;
   private hash: Map<LuaValue, HashEntry> | null = null;
   private first: HashEntry | null = null;
   private last: HashEntry | null = null;
@@ -49,9 +54,10 @@ export class LuaTable {
   }
 
   get(key: LuaValue): LuaValue {
-    return typeof key === 'number' ? this.getNumber(key) : this.hash?.get(key)?.value;
+    return typeof key === 'number' ? this.getNumber(key) : this.find(key)?.value;
   }
 
+  /** For a key that is not guessable, such as a name. */
   getString(key: string): LuaValue {
     return this.hash === null ? undefined : this.hash.get(key)?.value;
   }
@@ -59,7 +65,7 @@ export class LuaTable {
   getNumber(key: number): LuaValue {
     const array = this.array;
     if (key > 0 && key <= array.length && Number.isInteger(key)) return array[key - 1];
-    return this.hash === null ? undefined : this.hash.get(key)?.value;
+    return this.find(key)?.value;
   }
 
   /** Stores raw; returns true when the table grew by a slot. The key is neither nil nor NaN. */
@@ -104,7 +110,7 @@ export class LuaTable {
       }
       entry = this.first;
     } else {
-      const current = this.visited?.key === key ? this.visited : this.hash?.get(key);
+      const current = this.visited?.key === key ? this.visited : this.find(key);
       if (current === undefined) return undefined;
       entry = current.next;
     }
@@ -121,6 +127,11 @@ export class LuaTable {
     return this.array.length + (this.hash?.size ?? 0);
   }
 
+  private find(key: LuaValue): HashEntry | undefined {
+    if (!isGuessable(key)) return this.hash?.get(key);
+    return this.hasDisguised ? this.hash?.get(disguise(key)) : undefined;
+  }
+
   private isArrayKey(key: LuaValue): boolean {
     return typeof key === 'number' && key > 0 && key <= this.array.length && Number.isInteger(key);
   }
@@ -128,10 +139,9 @@ export class LuaTable {
   private append(value: LuaValue): boolean {
     const array = this.array;
     array.push(value);
-    const hash = this.hash;
-    if (hash === null) return true;
+    if (!this.hasDisguised) return true;
     // Entry 'length' itself may sit dead in the hash; its successors may be alive there.
-    const old = hash.get(array.length);
+    const old = this.find(array.length);
     if (old !== undefined && old.value !== undefined) this.kill(old);
     this.absorb();
     return true;
@@ -140,7 +150,7 @@ export class LuaTable {
   /** Moves the hash entries that continue the array part into it, so that length sees them. */
   absorb(): void {
     for (;;) {
-      const entry = this.hash?.get(this.array.length + 1);
+      const entry = this.find(this.array.length + 1);
       if (entry === undefined || entry.value === undefined) return;
       this.array.push(entry.value);
       this.kill(entry);
@@ -154,7 +164,7 @@ export class LuaTable {
 
   private setHash(key: LuaValue, value: LuaValue): boolean {
     let hash = this.hash;
-    const entry = hash?.get(key);
+    const entry = this.find(key);
     if (entry !== undefined) {
       if (value === undefined) {
         if (entry.value !== undefined) this.kill(entry);
@@ -173,7 +183,8 @@ export class LuaTable {
     if (this.last === null) this.first = added;
     else this.last.next = added;
     this.last = added;
-    hash.set(key, added);
+    this.hasDisguised ||= isGuessable(key);
+    hash.set(inMap(key), added);
     return true;
   }
 
@@ -186,7 +197,7 @@ export class LuaTable {
     this.dead = 0;
     while (entry !== null) {
       const next: HashEntry | null = entry.next;
-      if (entry.value === undefined) this.hash?.delete(entry.key);
+      if (entry.value === undefined) this.hash?.delete(inMap(entry.key));
       else {
         if (this.last === null) this.first = entry;
         else (this.last as HashEntry).next = entry;

@@ -1,5 +1,5 @@
 import type { LuaSyntaxError } from './error.ts';
-import { Lexer, type Token } from './lexer.ts';
+import type { Lexer, Token } from './lexer.ts';
 import type { ByteString } from './value.ts';
 
 // LUAI_MAXCCALLS: how deep blocks and expressions may nest.
@@ -14,8 +14,8 @@ export class TokenStream {
   private ahead: Token | null = null;
   private levels = 0;
 
-  constructor(source: ByteString, name: ByteString) {
-    this.lexer = new Lexer(source, name);
+  constructor(lexer: Lexer) {
+    this.lexer = lexer;
     this.token = this.lexer.next();
   }
 

@@ -36,7 +36,7 @@ export class NativeFunction extends LuaFunction {
 
   override call(args: LuaValue[], state: LuaState): LuaValue[] {
     state.charge(4);
-    state.surcharge(16);
+    state.surcharge(20);
     return this.body(args, state);
   }
 }

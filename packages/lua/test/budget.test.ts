@@ -107,6 +107,80 @@ describe('the step budget', () => {
   });
 });
 
+describe('surcharges', () => {
+  const names = Array.from({ length: 100 }, (_, i) => `a${i}`).join();
+
+  function used(source: string, surcharges = true): number {
+    const allowance = { steps: 1e9, bytes: 1e9 };
+    run(compile(source, '=s'), { environment, allowance, surcharges });
+    return 1e9 - allowance.steps;
+  }
+
+  it.each([
+    [`local ${names}`, 200],
+    [`(function(${names}) end)()`, 200],
+    [`for ${names} in pairs({ 1 }) do end`, 400],
+    ['cmsgpack.pack(nils)', 1000],
+    ["text:find('ab', 1, true)", 10_000],
+    ["text:find('^a*')", 20_000],
+    ["struct.unpack('i32', text)", 300],
+    ['coroutine.resume(dead)', 300],
+    [`coroutine.wrap(function() if not dead then ${'type(1) '.repeat(50)} end end)()`, 100_000],
+  ])('of %s are at least %i', (statement, steps) => {
+    const before = `local text, nils = ('a'):rep(1e4), { unpack({}, 1, 1000) }
+      local dead = coroutine.create(function() end) coroutine.resume(dead);`;
+    const of = (source: string) => used(source) - used(source, false);
+    expect(of(`${before} ${statement}`) - of(before)).toBeGreaterThanOrEqual(steps);
+  });
+
+  it('count a long key once when it is stored', () => {
+    const before = "local t, k = {}, ('k'):rep(1e5)";
+    expect(used(`${before} t[k] = 1`) - used(before)).toBeLessThan(110_000);
+  });
+
+  it('are the same whether or not a function was compiled for coroutines before', () => {
+    const chunk = compile('coroutine.wrap(function() type(1) end)()', '=s');
+    const [first, second] = [0, 1].map(() => {
+      const allowance = { steps: 1e6, bytes: 1e6 };
+      run(chunk, { environment, allowance });
+      return allowance.steps;
+    });
+    expect(second).toBe(first);
+  });
+
+  it('find a text far away, or end the run', () => {
+    const source = "local s = ('a'):rep(1e5) .. 'b' return s:find('ab', 1, true)";
+    expect(runWith(source, 200_000)).toEqual([100_000, 100_001]);
+    expect(() => runWith(source, 100_000)).toThrow(LuaBudgetError);
+  });
+});
+
+describe('the steps of source', () => {
+  function costOf(source: string): number {
+    const meter = { steps: 1e9 };
+    compile(source, '=s', meter);
+    return 1e9 - meter.steps;
+  }
+
+  it('stop the parser where they end', () => {
+    const meter = { steps: 1e6 };
+    expect(() => compile(`${'a=1 '.repeat(1e4)} (`, '=s', meter)).toThrow(LuaBudgetError);
+    expect(meter.steps).toBeGreaterThan(-1000);
+  });
+
+  it('are few for comments and long strings', () => {
+    const code = 'a=1 '.repeat(1000);
+    expect(costOf(`--${code}`)).toBeLessThan(costOf(code) / 20);
+    expect(costOf(`return [[${code}]]`)).toBeLessThan(costOf(code) / 20);
+  });
+
+  it('count the variables that a name is looked for among', () => {
+    const locals = `local ${Array.from({ length: 190 }, (_, i) => `a${i}`)}`;
+    const uses = 'b=b '.repeat(1000);
+    expect(costOf(`${locals} ${uses}`)).toBeGreaterThan(2 * costOf(`${uses} ${locals}`));
+  });
+});
+
 describe('the byte budget', () => {
   it.each([
     ["return ('x'):rep(1e9)"],

@@ -137,7 +137,7 @@ const NOT_COMPARABLE = /overflow|too complex/;
 /** What a program gives, as text; null when it ran out of its budget or depth. */
 function outcome(source: string): string | null {
   const environment = new Environment({ isProtected: false });
-  const budget = { steps: 20_000, bytes: 1_000_000 };
+  const budget = { steps: 400_000, bytes: 1_000_000 };
   let text: string;
   try {
     text = run(compile(source, '=s'), { environment, budget }).map(showValue).join();

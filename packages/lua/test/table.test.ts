@@ -11,6 +11,19 @@ it('is traversed without looking a key up', () => {
   expect(lookUps).toBe(0);
 });
 
+it('gives the Map no key whose hash a script could foresee', () => {
+  const keys = [0, 1024, -1.5, 2 ** 53, Infinity, '0', '1024', '4294967294'];
+  const table = new LuaTable();
+  const set = vi.spyOn(Map.prototype, 'set');
+  for (const [i, key] of keys.entries()) table.set(key, i);
+  const given = set.mock.calls.map(([key]) => key);
+  set.mockRestore();
+  expect(given.filter((key) => typeof key !== 'string' || /^\d+$/.test(key))).toEqual([]);
+  expect(keys.map((key) => table.get(key))).toEqual([...keys.keys()]);
+  expect(table.get(-0)).toBe(0);
+  expect(table.next(1024)).toEqual([-1.5, 2]);
+});
+
 it('does not go on from a key that was swept away', () => {
   const table = new LuaTable();
   for (let i = 0; i < 20; i++) table.set(`${i}`, i);
