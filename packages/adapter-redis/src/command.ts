@@ -107,7 +107,8 @@ export interface Execution {
   readonly client: ClientIdentity | undefined;
   /** True in MULTI and scripts, where nothing blocks. */
   nested: boolean;
-  /** What scripts may still use: all of one transaction share it. */
+  /** What scripts may still use: all of one transaction share it. From feature level 2 on its
+   * steps are lent by the transaction. */
   readonly allowance: Allowance;
   /** 48 bits that look random and are the same on every member. */
   seed(): number;
@@ -124,6 +125,7 @@ export interface Execution {
   get(key: ByteString): RedisRecord | undefined;
   /** Counts work against the budget; throws BudgetExceeded over it. */
   spend(steps: number): void;
+  readonly stepsLeft: number;
   /** Counts bytes of values that are gone through or made. */
   spendBytes(bytes: number): void;
   /** Keyspace notification of a change of `key`. */

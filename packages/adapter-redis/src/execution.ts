@@ -151,6 +151,10 @@ export class CommandExecution implements Execution {
     else this.#called?.(event);
   }
 
+  get stepsLeft(): number {
+    return this.tx?.stepsLeft ?? this.reader.option(TRANSACTION_STEPS_OPTION) - this.#spent;
+  }
+
   spend(steps: number): void {
     if (this.tx !== undefined) {
       this.tx.spend(steps);

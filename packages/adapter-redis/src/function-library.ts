@@ -1,45 +1,35 @@
 import {
-  type Allowance,
   type ByteString,
   type Chunk,
   compile,
   Environment,
+  functionOf,
   type LuaError,
   type LuaState,
   LuaSyntaxError,
   LuaTable,
   type LuaValue,
+  type Meter,
   makeLibrary,
 } from '@lockstep/lua';
-import type { LiveRecord } from '@lockstep/state-machine';
 import type { Execution } from './command.ts';
 import { CommandError } from './errors.ts';
 import { splitInline } from './inline.ts';
+import { functionId, type KeptLibrary, type LibraryFunction } from './kept-library.ts';
 import { hostOf, redisConstants, redisFunctions, runProgram } from './lua.ts';
-import { isError, type Reply } from './reply.ts';
-import { SOURCE_STEPS } from './script-limits.ts';
+import { type ErrorReply, error, isError, type Reply } from './reply.ts';
+import { Sources } from './script-sources.ts';
 
-/** A function as its library registers it. */
-export interface LibraryFunction {
+interface CompiledLibrary {
   readonly name: ByteString;
-  readonly description: ByteString | null;
-  readonly flags: readonly ByteString[];
-}
-
-/** Names of functions are the same in capitals. */
-export const functionId = (name: ByteString): ByteString => name.toLowerCase();
-
-/** Functions of one text, by their ids: a pure function of it. */
-export interface FunctionLibrary {
-  readonly name: ByteString;
-  readonly functions: ReadonlyMap<ByteString, LibraryFunction>;
-  /** Runs the text, then the function that is called. */
   readonly chunk: Chunk;
 }
 
 interface LibraryRun {
   readonly functions: Map<ByteString, LibraryFunction & { readonly callback: LuaValue }>;
-  readonly call?: {
+  /** Until it is begun. */
+  call?: {
+    readonly chunk: Chunk;
     readonly name: ByteString;
     readonly keys: readonly ByteString[];
     readonly args: readonly ByteString[];
@@ -49,7 +39,8 @@ interface LibraryRun {
 }
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
-const FLAG_STEPS = 8;
+const FUNCTION_STEPS = 300;
+const FLAG_STEPS = 32;
 const NAME = /^\w+$/;
 const CHUNK_NAME = '@user_function';
 
@@ -135,7 +126,7 @@ function register(args: LuaValue[], state: LuaState): LuaValue[] {
     throw state.error("attempt to call field 'register_function' (a nil value)");
   }
   const refuse = (text: string) => state.raise(LuaTable.fromObject({ err: `ERR ${text}` }));
-  if (args[0] instanceof LuaTable) state.charge(args[0].slotCount);
+  state.charge(FUNCTION_STEPS + (args[0] instanceof LuaTable ? args[0].slotCount : 0));
   const { name, callback, description, flags } = registrationOf(args, refuse);
   for (const text of [name, description]) if (typeof text === 'string') state.charge(text.length);
   if (flags instanceof LuaTable) state.charge(FLAG_STEPS * flags.slotCount);
@@ -153,12 +144,13 @@ function register(args: LuaValue[], state: LuaState): LuaValue[] {
   return [];
 }
 
-/** Ends the driver of a call: the registered function with its keys and arguments. */
+/** Runs the text of a library, then the registered function with its keys and arguments. */
 function callRegistered(_: LuaValue[], state: LuaState): LuaValue[] {
   const library = libraryOf(state);
   const { functions, call } = library;
-  if (call === undefined) return [];
-  if (library.isLoaded) throw state.error("attempt to call field '__call' (a nil value)");
+  if (call === undefined) throw state.error("attempt to call field '__call' (a nil value)");
+  delete library.call;
+  state.call(functionOf(call.chunk, state), []);
   library.isLoaded = true;
   const [keys, args] = [call.keys, call.args].map((words) => LuaTable.fromArray([...words]));
   // The text has run anew, and may have taken another way than when it was read.
@@ -180,19 +172,7 @@ const calling = new Environment({
   },
 });
 
-/** What reading a library may take: it names its functions then, and no more. */
-const READING: Allowance = { steps: 400_000, bytes: 8 << 20 };
-/** Read once for each record: to read them all again for a call is work that nothing counts. */
-const known = new WeakMap<LiveRecord<ByteString>, FunctionLibrary>();
-
-/** The library that a record holds. */
-export function libraryIn(execution: Execution, record: LiveRecord<ByteString>): FunctionLibrary {
-  const present = known.get(record);
-  if (present !== undefined) return present;
-  const library = readLibrary(execution, record.value);
-  known.set(record, library);
-  return library;
-}
+const DRIVER = compile('return redis.__call()', CHUNK_NAME);
 
 /** `#!lua name=…` on the first line; throws Redis' errors. */
 function parseMetadata(code: ByteString): { name: ByteString; body: ByteString } {
@@ -223,65 +203,50 @@ function parseMetadata(code: ByteString): { name: ByteString; body: ByteString }
   return { name, body: code.slice(end) };
 }
 
-/** Steps of a library that take as long as one of the transaction. */
-const READING_PER_STEP = 4;
-
-/** The same for a text that a command brings: reading it counts. */
-export function readNewLibrary(execution: Execution, code: ByteString): FunctionLibrary {
-  execution.spend(SOURCE_STEPS * code.length);
-  const allowance = { ...READING };
+const sources = new Sources((code: ByteString, meter: Meter): CompiledLibrary | ErrorReply => {
   try {
-    return readLibrary(execution, code, allowance);
-  } finally {
-    execution.spend(Math.ceil((READING.steps - allowance.steps) / READING_PER_STEP));
+    const { name, body } = parseMetadata(code);
+    return { name, chunk: compile(body, CHUNK_NAME, meter) };
+  } catch (failure) {
+    if (failure instanceof CommandError) return failure.reply;
+    if (!(failure instanceof LuaSyntaxError)) throw failure;
+    return error(`ERR Error compiling function: ${failure.message}`);
   }
+});
+
+function compileLibrary(execution: Execution, code: ByteString): CompiledLibrary {
+  const library = sources.get(execution, code);
+  if ('kind' in library) throw new CommandError(library.text);
+  return library;
 }
 
 /** What the text of a library registers; throws when it is none. */
-function readLibrary(
-  execution: Execution,
-  code: ByteString,
-  // Read again at any time, so that nothing of it may count against whoever needs it.
-  allowance: Allowance = { ...READING },
-): FunctionLibrary {
-  const { name, body } = parseMetadata(code);
+export function readLibrary(execution: Execution, code: ByteString): KeptLibrary {
+  const { name, chunk } = compileLibrary(execution, code);
   const functions: LibraryRun['functions'] = new Map();
-  const program = { name, environment: loading, readOnly: true, library: { functions }, allowance };
-  const reply = runProgram(execution, {
-    ...program,
-    chunk: compileLibrary(body),
-    isUnseeded: true,
-  });
+  const program = { name, chunk, environment: loading, readOnly: true, library: { functions } };
+  const reply = runProgram(execution, program);
   if (isError(reply)) {
     const end = reply.text.lastIndexOf(' script: ');
     const text = reply.text.slice(0, end < 0 ? undefined : end).replace(/^ERR /, '');
     throw new CommandError(`ERR Error registering functions: ${text}`);
   }
   if (functions.size === 0) throw new CommandError('ERR No functions registered');
-  const driver = `local function load(...) ${body}\nend load() return redis.__call()`;
   // A callback would keep alive all that this run has made.
   const declared = [...functions].map(([id, { callback: _, ...rest }]) => [id, rest] as const);
-  return { name, functions: new Map(declared), chunk: compileLibrary(driver) };
-}
-
-function compileLibrary(source: ByteString): Chunk {
-  try {
-    return compile(source, CHUNK_NAME);
-  } catch (failure) {
-    if (!(failure instanceof LuaSyntaxError)) throw failure;
-    throw new CommandError(`ERR Error compiling function: ${failure.message}`);
-  }
+  return { name, code, functions: new Map(declared) };
 }
 
 /** Runs a function of a library that has it. */
 export function callFunction(
   execution: Execution,
-  { chunk }: FunctionLibrary,
+  { code }: KeptLibrary,
   name: ByteString,
   keys: readonly ByteString[],
   args: readonly ByteString[],
   readOnly: boolean,
 ): Reply {
-  const library: LibraryRun = { functions: new Map(), call: { name, keys, args } };
-  return runProgram(execution, { name, chunk, environment: calling, readOnly, library });
+  const { chunk } = compileLibrary(execution, code);
+  const library: LibraryRun = { functions: new Map(), call: { chunk, name, keys, args } };
+  return runProgram(execution, { name, chunk: DRIVER, environment: calling, readOnly, library });
 }

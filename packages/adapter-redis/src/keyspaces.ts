@@ -7,6 +7,7 @@ import type {
 } from '@lockstep/state-machine';
 import { dropElements } from './collections.ts';
 import { CommandError, DB_OUT_OF_RANGE } from './errors.ts';
+import { type KeptLibrary, libraryCodec } from './kept-library.ts';
 import {
   DATABASES,
   FUNCTIONS_TABLE,
@@ -76,17 +77,13 @@ export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
 };
 
 /** Libraries of functions by name. */
-export const functionKeyspace: KeyspaceDefinition<ByteString> = {
+export const functionKeyspace: KeyspaceDefinition<KeptLibrary> = {
   id: FUNCTIONS_TABLE,
   name: 'redis/functions',
   unnumbered: true,
   history: false,
   ordered: true,
-  codec: {
-    encode: (writer: BinaryWriter, code: ByteString) => void writer.byteString(code),
-    decode: (reader: BinaryReader) => reader.byteString(),
-    sizeBytes: (code: ByteString) => code.length,
-  },
+  codec: libraryCodec,
 };
 
 /** Caller has checked the range. */

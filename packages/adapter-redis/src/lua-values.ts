@@ -12,6 +12,8 @@ const INT64_MIN = -(2n ** 63n);
 /** Tables nested deeper than this are refused, as Redis' Lua stack limit does. */
 const DEPTH_MAX = 200;
 const VALUE_STEPS = 12;
+/** For each byte of an error or status: line ends in it are replaced as it is written. */
+export const LINE_STEPS = 4;
 
 /** A Redis reply as a script sees it; errors are tables with `err`. */
 export function replyToLua(reply: Reply, protocol: Protocol): LuaValue {
@@ -75,9 +77,10 @@ export interface Conversion {
   readonly allowance: Allowance | undefined;
 }
 
-function pay({ allowance }: Conversion, value: LuaValue): void {
+function pay({ allowance }: Conversion, value: LuaValue, byteSteps = 1 / 16): void {
   if (allowance === undefined) return;
-  allowance.steps -= VALUE_STEPS + (typeof value === 'string' ? value.length >> 4 : 0);
+  allowance.steps -=
+    VALUE_STEPS + (typeof value === 'string' ? Math.floor(value.length * byteSteps) : 0);
   if (value instanceof LuaTable) allowance.steps -= VALUE_STEPS + value.slotCount;
   if (allowance.steps < 0) throw new LuaBudgetError('steps');
 }
@@ -111,7 +114,7 @@ function truncate(value: number): number | bigint {
 
 function field(table: LuaTable, name: string, conversion: Conversion): LuaValue {
   const value = table.getString(name);
-  if (typeof value === 'string') pay(conversion, value);
+  if (typeof value === 'string') pay(conversion, value, LINE_STEPS);
   return value;
 }
 

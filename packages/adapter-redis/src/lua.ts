@@ -1,5 +1,4 @@
 import {
-  type Allowance,
   type ByteString,
   type Chunk,
   compile,
@@ -10,6 +9,7 @@ import {
   LuaSyntaxError,
   LuaTable,
   type LuaValue,
+  type Meter,
   makeLibrary,
   run,
 } from '@lockstep/lua';
@@ -19,19 +19,19 @@ import type { Refusal } from './acl/access.ts';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { raisesFence } from './fence.ts';
 import { type LockScript, recogniseLockScript, runLockScript } from './lock-script.ts';
-import { argumentText, luaToReply, replyToLua } from './lua-values.ts';
+import { argumentText, LINE_STEPS, luaToReply, replyToLua } from './lua-values.ts';
 import { monitorsOfProcess } from './monitored.ts';
 import { type DeniedEvent, DOOR, type ScriptLogEvent } from './notification.ts';
 import { tellRefusedOwner } from './redlock.ts';
 import { type ErrorReply, error, isError, type Reply } from './reply.ts';
 import type { Protocol } from './reply-writer.ts';
-import { isScriptable } from './script-limits.ts';
+import { type Borrower, isScriptable, settle } from './script-limits.ts';
+import { Sources } from './script-sources.ts';
 import { sha1 } from './sha1.ts';
 import { REPORTED_VERSION } from './version.ts';
 
 /** What the functions of `redis` need to know of the run they belong to. */
-interface ScriptRun {
-  readonly execution: Execution;
+interface ScriptRun extends Borrower {
   readonly readOnly: boolean;
   /** What a library of functions registers, and which of them is called. */
   readonly library: unknown;
@@ -48,30 +48,16 @@ export interface Script {
 
 const CHUNK_NAME = '@user_script';
 const NOT_FROM_SCRIPT = error('ERR This Redis command is not allowed from script');
-const COMPILED_MAX = 1000;
-/** Of source; its closures take up to a hundred times as much. */
-const COMPILED_BYTES_MAX = 2 << 20;
-let compiledBytes = 0;
-/** A pure function of the text, so that remembering it is invisible. */
-const compiled = new Map<ByteString, Script>();
+
+export const scripts = new Sources(compileScript);
 
 /** Compiles a script, or answers the error EVAL and SCRIPT LOAD give. */
-export function compileScript(text: ByteString): Script | ErrorReply {
-  const known = compiled.get(text);
-  if (known !== undefined) return known;
+function compileScript(text: ByteString, meter: Meter): Script | ErrorReply {
   const head = readShebang(text);
   if ('kind' in head) return head;
   try {
-    const { readOnly, body } = head;
-    const chunk = compile(body, CHUNK_NAME);
-    const script = { sha: sha1(text), chunk, readOnly, lock: recogniseLockScript(text) };
-    compiledBytes += text.length;
-    if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
-      compiled.clear();
-      compiledBytes = text.length;
-    }
-    compiled.set(text, script);
-    return script;
+    const chunk = compile(head.body, CHUNK_NAME, meter);
+    return { sha: sha1(text), chunk, readOnly: head.readOnly, lock: recogniseLockScript(text) };
   } catch (failure) {
     if (!(failure instanceof LuaSyntaxError)) throw failure;
     return error(`ERR Error compiling script (new function): ${failure.message}`);
@@ -80,9 +66,12 @@ export function compileScript(text: ByteString): Script | ErrorReply {
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
 
+/** The door reads no more of a first line: nothing counts its work. */
+const SHEBANG_BYTES_MAX = 1024;
+
 /** Whether the first line of a script promises that it does not write. */
 export function declaresNoWrites(text: ByteString): boolean {
-  const head = readShebang(text);
+  const head = readShebang(text.slice(0, SHEBANG_BYTES_MAX));
   return 'readOnly' in head && head.readOnly;
 }
 
@@ -134,10 +123,6 @@ export interface Program {
   readonly variables?: Readonly<Record<string, LuaValue>>;
   readonly readOnly: boolean;
   readonly library?: unknown;
-  /** Left out: what the transaction has left. */
-  readonly allowance?: Allowance;
-  /** Each member runs it at a time of its own: it draws nothing from the transaction. */
-  readonly isUnseeded?: boolean;
 }
 
 /** Before, math.random gave every script the same numbers. */
@@ -145,13 +130,13 @@ const RANDOM_LEVEL = 2;
 
 /** A step is some ten nanoseconds; a call of ours takes microseconds, however little it does. */
 const CALL_STEPS = 320;
-const ITEM_STEPS = 32;
+const ITEM_STEPS = 64;
 /** Members of the level before count fewer steps for the same script. */
 const SURCHARGE_LEVEL = 2;
 
 function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
   let steps = CALL_STEPS;
-  for (const value of args) steps += typeof value === 'string' ? 4 + (value.length >> 2) : 24;
+  for (const value of args) steps += typeof value === 'string' ? 4 + (value.length >> 2) : 32;
   state.surcharge(steps);
 }
 
@@ -163,12 +148,12 @@ export function runProgram(execution: Execution, program: Program): Reply {
   const { name, chunk, environment: globals, variables = {}, readOnly, library } = program;
   // At the first feature level GUARD lets EVAL through.
   if (globals.isRunning) return NOT_FROM_SCRIPT;
-  const host: ScriptRun = { execution, readOnly, library, protocol: 2 };
-  const { db, nested } = execution;
-  const { allowance = execution.allowance } = program;
+  const host: ScriptRun = { execution, readOnly, library, protocol: 2, lent: 0 };
+  const { db, nested, allowance } = execution;
+  settle(host, allowance);
   execution.nested = true;
   try {
-    const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL && !program.isUnseeded;
+    const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
     const seed = isSeeded ? () => execution.seed() : () => 0;
     const surcharges = execution.reader.featureLevel >= SURCHARGE_LEVEL;
     const options = { environment: globals, variables, allowance, seed, surcharges, host };
@@ -180,10 +165,15 @@ export function runProgram(execution: Execution, program: Program): Reply {
   } catch (failure) {
     if (failure instanceof LuaBudgetError) throw new BudgetExceeded(failure.message);
     if (!(failure instanceof LuaError)) throw failure;
-    return uncaught(failure, name);
+    const reply = uncaught(failure, name);
+    if (execution.reader.featureLevel >= SURCHARGE_LEVEL) {
+      allowance.steps -= LINE_STEPS * reply.text.length;
+    }
+    return reply;
   } finally {
     execution.db = db;
     execution.nested = nested;
+    settle(host, allowance);
   }
 }
 
@@ -206,6 +196,7 @@ export function hostOf(state: LuaState): ScriptRun {
 function perform(args: LuaValue[], state: LuaState): Reply {
   const host = hostOf(state);
   chargeCall(state, args);
+  settle(host, state);
   if (args.length === 0) {
     return error('ERR Please specify at least one argument for this redis lib call');
   }
@@ -230,6 +221,7 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   // The budget counts what a script makes the store hand over.
   state.charge(8 + argv.length);
   state.surcharge(isError(reply) ? CALL_STEPS : ITEM_STEPS * itemsOf(reply));
+  settle(host, state);
   return reply;
 }
 
@@ -265,6 +257,7 @@ function checkCommand(args: LuaValue[], state: LuaState): LuaValue[] {
     throw refusal(state, 'Please specify at least one argument for this redis lib call');
   }
   const { execution } = hostOf(state);
+  settle(hostOf(state), state);
   const spec = execution.resolve(argv);
   if (isErrorReply(spec)) {
     throw refusal(state, 'Invalid command passed to redis.acl_check_cmd()');
@@ -344,8 +337,9 @@ function log(args: LuaValue[], state: LuaState): LuaValue[] {
     throw refusal(state, 'First argument must be a number (log level).');
   }
   if (level < 0 || level > 3) throw refusal(state, 'Invalid debug level.');
+  chargeCall(state, args);
   const text = args.slice(1).map((value) => argumentText(value) ?? '');
-  state.surcharge(text.reduce((steps, word) => steps + 8 + word.length, CALL_STEPS));
+  state.surcharge(text.reduce((steps, word) => steps + word.length, 0));
   const event: ScriptLogEvent = { kind: 'script-log', level, text: text.join(' ') };
   hostOf(state).execution.tx?.emit(DOOR, event);
   return [];

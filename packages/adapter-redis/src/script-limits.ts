@@ -1,25 +1,30 @@
-import type { Allowance } from '@lockstep/lua';
+import type { Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { WRAPPERS_MAX } from './command-keys.ts';
 
 /** Members of the level before know none of these limits. */
-const LEVEL = 2;
+export const LIMITS_LEVEL = 2;
 
-/** Steps of the transaction for each byte that is compiled. */
-export const SOURCE_STEPS = 2;
-/** The scripts of lock libraries are shorter, and pay nothing. */
-const FREE_SOURCE_BYTES = 4096;
-/** By the allowance, which the commands of a transaction share. */
-const paidSources = new WeakMap<Allowance, Set<ByteString>>();
+/** Steps of a script that take as long as one of the transaction. */
+export const SCRIPT_STEPS = 4;
 
-/** Pays for compiling once in a transaction, whether or not this member has compiled it before. */
-export function spendOnSource(execution: Execution, text: ByteString): void {
-  if (text.length <= FREE_SOURCE_BYTES || execution.reader.featureLevel < LEVEL) return;
-  const paid = paidSources.get(execution.allowance) ?? new Set();
-  if (paid.has(text)) return;
-  execution.spend(SOURCE_STEPS * text.length);
-  paidSources.set(execution.allowance, paid.add(text));
+/** A run of a script, with the steps that it had when it last settled. */
+export interface Borrower {
+  readonly execution: Execution;
+  lent: number;
+}
+
+/**
+ * Scripts and commands share the transaction's budget: spends what `meter` was counted down since
+ * it last settled, and sets it to what the transaction has left.
+ */
+export function settle(borrower: Borrower, meter: Meter): void {
+  const { execution, lent } = borrower;
+  if (execution.reader.featureLevel < LIMITS_LEVEL) return;
+  if (lent > meter.steps) execution.spend(Math.ceil((lent - meter.steps) / SCRIPT_STEPS));
+  meter.steps = SCRIPT_STEPS * execution.stepsLeft;
+  borrower.lent = meter.steps;
 }
 
 /** Whether a script may call a command, and the one that it wraps. */
@@ -30,7 +35,7 @@ export function isScriptable(
   wrappers = 0,
 ): boolean {
   if (spec.run === undefined || hasFlag(spec, 'noscript')) return false;
-  if (spec.wraps === undefined || execution.reader.featureLevel < LEVEL) return true;
+  if (spec.wraps === undefined || execution.reader.featureLevel < LIMITS_LEVEL) return true;
   if (wrappers === WRAPPERS_MAX) return false;
   const words = argv.slice(spec.wraps(argv));
   if (words.length === 0) return true;

@@ -1,7 +1,6 @@
 import { encodeSetOption, TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { expect, it, onTestFinished } from 'vitest';
 import { OVER_BUDGET } from '../src/errors.ts';
-import { compileScript } from '../src/lua.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -49,31 +48,8 @@ it.each([
   expect(await client.call('FCALL', 'f', '0')).toContain(reply);
 });
 
-it('refuses a library that is too deep only as it is called', async () => {
-  const client = await connect();
-  let reply = '';
-  for (let depth = 190; !reply.includes('Error compiling'); depth++) {
-    reply = await client.call(...load(register() + ' do'.repeat(depth) + ' end'.repeat(depth)));
-    if (depth === 190) expect(reply).toBe('$1\r\nl\r\n');
-  }
-});
-
-it('reads the same functions from a library whenever it is read', async () => {
-  const client = await connect();
-  const listed = async () => {
-    await client.call('FUNCTION', 'FLUSH');
-    await client.call(...load("redis.register_function('f' .. math.random(1e9), type)"));
-    await client.call('FCALL', 'none', '0');
-    return client.call('FUNCTION', 'LIST');
-  };
-  const first = await listed();
-  expect(first).toMatch(/f\d+/);
-  expect(await listed()).toBe(first);
-});
-
 it.each([
-  ['source', `--${LONG.repeat(6)}\n`],
-  ['loadstring', "loadstring((' '):rep(3e5))"],
+  ['loadstring', "loadstring(('a=1 '):rep(1e4))"],
   ['field', `local t = {} for i = 1, 50 do local _ = t.${LONG} end`],
   ['method', `local t = { ${LONG} = type } for i = 1, 50 do t:${LONG}() end`],
   ['row of nils', 'local t = { unpack({}, 1, 5e3) } for i = 1, 1e3 do table.foreach(t, type) end'],
@@ -82,18 +58,31 @@ it.each([
   expect(await (await connect(2)).call(...script(text))).toContain(OVER_BUDGET);
 });
 
-it('counts a source once in a transaction', async () => {
+it.each([
+  "error({ err = ('\\n'):rep(2e6) })",
+  "return { ok = ('\\n'):rep(2e6) }",
+  // Either half alone is within the budget.
+  "for i = 1, 40 do redis.call('get', 'k') end for i = 1, 3e6 do end",
+])('undoes %s', async (text) => {
   const client = await connect();
-  await client.call('MULTI');
-  for (let i = 0; i < 6; i++) await client.call(...script(`return 1 --${LONG}`));
-  expect(await client.call('EXEC')).toBe(`*6\r\n${':1\r\n'.repeat(6)}`);
+  await client.call('SETRANGE', 'k', '1000000', 'x');
+  expect(await client.call(...script(text))).toContain(OVER_BUDGET);
 });
 
-it('keeps no more than a few megabytes of source compiled', () => {
-  const first = compileScript('return 1');
-  expect(compileScript('return 1')).toBe(first);
-  compileScript(`--${LONG.repeat(21)}`);
-  expect(compileScript('return 1')).not.toBe(first);
+it.each([0, 1])('gives commands and scripts of an EXEC one budget, in order %i', async (order) => {
+  const client = await connect(2, 100_000);
+  const halves = [['MGET', ...many(4, 'k')], script('for i = 1, 250000 do end')];
+  await client.call('SETRANGE', 'k', '1000000', 'x');
+  for (const words of halves) expect(await client.call(...words)).not.toMatch(/^-/);
+  await client.call('MULTI');
+  for (const words of order === 0 ? halves : halves.reverse()) await client.call(...words);
+  expect(await client.call('EXEC')).toContain(OVER_BUDGET);
+});
+
+it('gives a script more steps when transactions have more', async () => {
+  const words = script('for i = 1, 5e6 do end');
+  expect(await (await connect(2)).call(...words)).toContain(OVER_BUDGET);
+  expect(await (await connect(2, 2_000_000)).call(...words)).toBe('$-1\r\n');
 });
 
 const NAME = 'a'.repeat(20_000);
@@ -109,8 +98,11 @@ it.each([
   ['looking for a long member', SET, ['SINTER', ...many(400, 'k')]],
   ['storing a long member', SET, loop("'sunionstore', 'to', 'k'")],
   ['moving a long key', ['SET', NAME, '1'], loop("'swapdb', 0, 1")],
-  ['a pattern of libraries', load(register(), NAME), ['FUNCTION', 'LIST', 'LIBRARYNAME', NAME]],
-  ['the source of a library', ['PING'], load(`${register()} --${LONG}`)],
+  [
+    'a pattern of libraries',
+    load(register(), 'a'.repeat(10_000)),
+    ['FUNCTION', 'LIST', 'LIBRARYNAME', NAME],
+  ],
   ['the name of a function', ['PING'], load("redis.register_function(('f'):rep(5e5), type)")],
   ['the flags of functions', ['PING'], load(FLAGS)],
 ])('counts %s', async (_, before, words) => {

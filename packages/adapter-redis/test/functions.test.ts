@@ -9,22 +9,6 @@ import { RawClient } from './raw-client.ts';
 const library = (name: string, first: string): string =>
   `#!lua name=${name}\n${first}\nredis.register_function('${name}', function() return 1 end)`;
 
-it('reads each of many libraries once, not for every call', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
-  const loaded = performance.now();
-  for (let i = 0; i < 120; i++) {
-    const code = library(`lib${i}`, 'for i = 1, 8000 do end');
-    expect(await client.call('FUNCTION', 'LOAD', code)).toContain(`lib${i}`);
-  }
-  const began = performance.now();
-  for (let i = 0; i < 50; i++) expect(await client.call('FCALL', `lib${i}`, '0')).toBe(':1\r\n');
-  // Otherwise each call takes as long as all the loading.
-  expect(performance.now() - began).toBeLessThan(10 * (began - loaded) + 1000);
-  client.close();
-  await door.close();
-});
-
 it('counts what reading new libraries takes', async () => {
   const door = await openDoor();
   const client = await RawClient.open(door.port);

@@ -385,6 +385,10 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.tell({ kind: 'door', door, payload });
   }
 
+  get stepsLeft(): number {
+    return this.#budget - this.#spent;
+  }
+
   spend(steps: number): void {
     this.#spent += steps;
     if (this.#spent > this.#budget) {

@@ -4,31 +4,38 @@ import { GROW, READ, WRITE } from '../collection-command.ts';
 import type { CommandFlag, CommandSpec, DataCommand, Execution } from '../command.ts';
 import { decodeFunctions, encodeFunctions } from '../dump/functions.ts';
 import { CommandError } from '../errors.ts';
-import {
-  callFunction,
-  type FunctionLibrary,
-  functionId,
-  libraryIn,
-  readNewLibrary,
-} from '../function-library.ts';
+import { callFunction, readLibrary } from '../function-library.ts';
 import { clampInteger, parseInteger } from '../integer.ts';
+import { functionId, type KeptLibrary } from '../kept-library.ts';
 import { functionKeyspace } from '../keyspaces.ts';
 import { error, OK, type Reply } from '../reply.ts';
 import { matches } from '../scan-options.ts';
 
 const LEVEL = 2;
-/** A member that starts reads all of them for the first call. */
+/** A call looks for its function in one after another. */
 const LIBRARIES_MAX = 1000;
+/** For looking at a library, or looking a name up in it. */
+const LOOK_STEPS = 2;
+/** For each function in a reply. */
+const SHOWN_STEPS = 32;
+/** Of FUNCTION DUMP, for its checksum. */
+const DUMPED_BYTES_PER_STEP = 4;
 
-/** All libraries by name, each with its text. */
-function libraries(execution: Execution): [library: FunctionLibrary, code: ByteString][] {
-  const found: [FunctionLibrary, ByteString][] = [];
+/** All libraries by name. */
+function libraries(execution: Execution): KeptLibrary[] {
+  const found: KeptLibrary[] = [];
   execution.reader.range(functionKeyspace, '', undefined, (_, record) => {
-    execution.spend(1);
-    found.push([libraryIn(execution, record), record.value]);
+    execution.spend(LOOK_STEPS);
+    found.push(record.value);
     return true;
   });
   return found;
+}
+
+function hasFunction(execution: Execution, { functions }: KeptLibrary, id: ByteString): boolean {
+  // Long names are found by comparing them with all of their length.
+  execution.spend(LOOK_STEPS + (id.length >> 3));
+  return functions.has(id);
 }
 
 function load(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -36,34 +43,37 @@ function load(execution: Execution, argv: readonly ByteString[]): Reply {
   if (argv.length > 3 && !replaces) {
     throw new CommandError(`ERR Unknown option given: ${argv[2]}`);
   }
-  const code = argv.at(-1)!;
-  const library = readNewLibrary(execution, code);
+  const library = readLibrary(execution, argv.at(-1)!);
   if (!replaces && execution.reader.get(functionKeyspace, library.name) !== undefined) {
     throw new CommandError(`ERR Library '${library.name}' already exists`);
   }
-  requireNewFunctions(
-    library,
-    libraries(execution).map(([present]) => present),
-  );
-  writing(execution).put(functionKeyspace, library.name, code);
+  requireNewFunctions(execution, library, libraries(execution));
+  writing(execution).put(functionKeyspace, library.name, library);
   return library.name;
 }
 
 /** Throws when there is no room for it, or it has a function that another library has. */
-function requireNewFunctions(library: FunctionLibrary, present: readonly FunctionLibrary[]): void {
+function requireNewFunctions(
+  execution: Execution,
+  library: KeptLibrary,
+  present: readonly KeptLibrary[],
+): void {
+  execution.spend(LOOK_STEPS * present.length);
   const others = present.filter(({ name }) => name !== library.name);
   if (new Set(others.map(({ name }) => name)).size >= LIBRARIES_MAX) {
     throw new CommandError(`ERR there are ${LIBRARIES_MAX} libraries already`);
   }
   for (const [id, { name }] of library.functions) {
-    if (others.some(({ functions }) => functions.has(id))) {
+    if (others.some((other) => hasFunction(execution, other, id))) {
       throw new CommandError(`ERR Function ${name} already exists`);
     }
   }
 }
 
 function dump(execution: Execution): Reply {
-  return encodeFunctions(libraries(execution).map(([, code]) => code));
+  const codes = libraries(execution).map(({ code }) => code);
+  for (const code of codes) execution.spend(Math.floor(code.length / DUMPED_BYTES_PER_STEP));
+  return encodeFunctions(codes);
 }
 
 const tooMany = (name: string) =>
@@ -80,26 +90,26 @@ function restore(execution: Execution, argv: readonly ByteString[]): Reply {
     );
   }
   const codes = decodeFunctions(argv[2]!, (steps) => execution.spend(steps));
-  const present = policy === 'FLUSH' ? [] : libraries(execution).map(([library]) => library);
-  const restored: [FunctionLibrary, ByteString][] = [];
+  const present = policy === 'FLUSH' ? [] : libraries(execution);
+  const restored: KeptLibrary[] = [];
   for (const code of codes) {
-    const library = readNewLibrary(execution, code);
+    const library = readLibrary(execution, code);
     const { name } = library;
     const isTaken = policy === 'APPEND' && present.some((other) => other.name === name);
-    if (isTaken || restored.some(([other]) => other.name === name)) {
+    if (isTaken || restored.some((other) => other.name === name)) {
       throw new CommandError(`ERR Library ${name} already exists`);
     }
-    requireNewFunctions(library, [...present, ...restored.map(([other]) => other)]);
-    restored.push([library, code]);
+    requireNewFunctions(execution, library, [...present, ...restored]);
+    restored.push(library);
   }
   if (policy === 'FLUSH') flush(execution, ['FUNCTION', 'FLUSH']);
-  for (const [{ name }, code] of restored) writing(execution).put(functionKeyspace, name, code);
+  for (const library of restored) writing(execution).put(functionKeyspace, library.name, library);
   return OK;
 }
 
 function statistics(execution: Execution): Reply {
   const all = libraries(execution);
-  const functions = all.reduce((sum, [library]) => sum + library.functions.size, 0);
+  const functions = all.reduce((sum, library) => sum + library.functions.size, 0);
   const counts: Reply[] = ['libraries_count', all.length, 'functions_count', functions];
   const engines: Reply = { kind: 'map', items: ['LUA', { kind: 'map', items: counts }] };
   // They run at their place in the log: none is under way when this is asked.
@@ -118,8 +128,9 @@ function list(execution: Execution, argv: readonly ByteString[]): Reply {
     } else throw new CommandError(`ERR Unknown argument ${argv[i]}`);
   }
   return libraries(execution)
-    .filter(([{ name }]) => matches(execution, pattern ?? '*', name))
-    .map(([{ name, functions }, code]): Reply => {
+    .filter(({ name }) => matches(execution, pattern ?? '*', name))
+    .map(({ name, functions, code }): Reply => {
+      for (const { flags } of functions.values()) execution.spend(SHOWN_STEPS + flags.length);
       const shown = [...functions.values()].map(
         (one): Reply => ({
           kind: 'map',
@@ -155,15 +166,14 @@ function call(readOnly: boolean): DataCommand {
   return (execution, argv) => {
     const name = argv[1]!;
     const id = functionId(name);
-    const found = libraries(execution).find(([{ functions }]) => functions.has(id));
-    if (found === undefined) throw new CommandError('ERR Function not found');
+    const library = libraries(execution).find((one) => hasFunction(execution, one, id));
+    if (library === undefined) throw new CommandError('ERR Function not found');
     const count = parseInteger(argv[2]!);
     if (count === undefined) throw new CommandError('ERR Bad number of keys provided');
     if (count > argv.length - 3) {
       throw new CommandError("ERR Number of keys can't be greater than number of args");
     }
     if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
-    const [library] = found;
     const never = library.functions.get(id)!.flags.includes('no-writes');
     if (readOnly && !never) {
       throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');

@@ -4,10 +4,9 @@ import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, NO_SCRIPT } from '../errors.ts';
 import { clampInteger, requireInteger } from '../integer.ts';
 import { evaluatedScriptsMax, scriptKeyspace } from '../keyspaces.ts';
-import { compileScript, runScript } from '../lua.ts';
+import { runScript, scripts } from '../lua.ts';
 import { error, OK, type Reply } from '../reply.ts';
 import type { ScriptIndex } from '../script-index.ts';
-import { spendOnSource } from '../script-limits.ts';
 
 interface ScriptCall {
   readonly keys: readonly ByteString[];
@@ -46,8 +45,7 @@ function remember(execution: Execution, sha: ByteString, body: ByteString, loade
 function evaluate(readOnly: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const { keys, args } = parseCall(argv);
-    spendOnSource(execution, argv[1]!);
-    const script = compileScript(argv[1]!);
+    const script = scripts.get(execution, argv[1]!);
     if (!('sha' in script)) return script;
     if (!readOnly) remember(execution, script.sha, argv[1]!, false);
     return runScript(execution, script, keys, args, readOnly);
@@ -59,16 +57,14 @@ function evaluateSha(readOnly: boolean) {
     const { keys, args } = parseCall(argv);
     const record = execution.reader.get(scriptKeyspace, argv[1]!.toLowerCase());
     if (record === undefined) return error(NO_SCRIPT);
-    spendOnSource(execution, record.value.body);
-    const script = compileScript(record.value.body);
+    const script = scripts.get(execution, record.value.body);
     if (!('sha' in script)) return script;
     return runScript(execution, script, keys, args, readOnly);
   };
 }
 
 function load(execution: Execution, argv: readonly ByteString[]): Reply {
-  spendOnSource(execution, argv[2]!);
-  const script = compileScript(argv[2]!);
+  const script = scripts.get(execution, argv[2]!);
   if (!('sha' in script)) return script;
   remember(execution, script.sha, argv[2]!, true);
   return script.sha;

@@ -98,4 +98,5 @@ export interface Transaction extends StateReader {
   emit(door: string, payload: unknown): void;
   /** Counts work against the transaction's budget. Throws BudgetExceeded. */
   spend(steps: number): void;
+  readonly stepsLeft: number;
 }
