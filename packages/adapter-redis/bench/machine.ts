@@ -8,7 +8,7 @@ import {
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
 import { redisExtension } from '../src/index.ts';
-import { encodeWords } from '../src/procedures.ts';
+import { encodeTransaction, encodeWords } from '../src/procedures.ts';
 
 const image = new LocalImage();
 const machine = createStateMachine({
@@ -43,18 +43,30 @@ export function apply(rows: readonly (readonly string[])[]): number {
   return applyCommands(rows.map((words) => encodeWords(writer, ORIGIN, words)));
 }
 
+/** The same for one EXEC of them. */
+export function applyTogether(rows: readonly (readonly string[])[]): number {
+  const commands = rows.map((argv) => ({ db: 0, argv }));
+  return applyCommands([
+    encodeTransaction(writer, 0, { client: undefined, watched: [], commands }),
+  ]);
+}
+
 function applyCommands(commands: Uint8Array[], incarnation = 0): number {
   const entry: LogEntry = {
     kind: EntryKind.Commands,
     ...{ time: 1000 + index, wall: 1000 + index, renewals: [] },
     runs: [{ origin: 1, incarnation, first: incarnation, commands }],
   };
+  const before = process.cpuUsage();
   const startMs = performance.now();
   machine.begin(++index, 1, entry, sink);
   while (machine.next()) {
     // Each call is one transaction.
   }
-  return ((performance.now() - startMs) * 1000) / commands.length;
+  const passed = (performance.now() - startMs) * 1000;
+  // The clock counts other processes too, and the time of this one its other threads.
+  const { user, system } = process.cpuUsage(before);
+  return Math.min(passed, user + system) / commands.length;
 }
 
 const hello = { member: 1, incarnation: 1, name: '', version: '', dataDirectory: 'bench' };
