@@ -21,10 +21,20 @@ apply([
 ]);
 const keys = Array.from({ length: COMMANDS }, (_, i) => `lock:${i}`);
 const owner = 'a-random-owner-of-32-characters-';
+let turn = 0;
 const kinds: Record<string, (key: string) => string[]> = {
   'SET NX PX, taken': (key) => ['SET', key, owner, 'NX', 'PX', '30000'],
   'SET NX PX, held by another': (key) => ['SET', key, 'somebody', 'NX', 'PX', '30000'],
   'EVALSHA get, pexpire': (key) => ['EVALSHA', sha1(EXTEND), '1', key, owner, '30000'],
+  // Two scripts in turn, so that each call moves one to the front of those that are kept.
+  'EVAL get, pexpire': (key) => [
+    'EVAL',
+    EXTEND + ' '.repeat(1 + (turn++ % 2)),
+    '1',
+    key,
+    owner,
+    '30000',
+  ],
   'EVALSHA get, del': (key) => ['EVALSHA', sha1(RELEASE), '1', key, owner],
 };
 const fastest = new Map<string, number>();

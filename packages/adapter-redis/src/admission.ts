@@ -109,6 +109,12 @@ function refusal(
   return error('ERR Command not allowed inside a transaction');
 }
 
+/** False when it must enter the log as a write. */
+export function onlyReads({ door }: DoorSession, spec: CommandSpec, request: Request): boolean {
+  if (!hasFlag(spec, 'readonly') || spec.blocks?.(request.argv()) === true) return false;
+  return spec.keeps?.(door.replica.state, request.argv()) !== true;
+}
+
 /** Refuses a request that was not admitted, and counts it if it names a command. */
 export function reject(session: DoorSession, request: Request, reply: ErrorReply): ErrorReply {
   const word = (at: number) => request.argument(at).toLowerCase();

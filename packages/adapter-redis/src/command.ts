@@ -46,6 +46,8 @@ export interface CommandSpec {
   /** The same for a data command whose arguments decide (a blocking LOCK ACQUIRE). One that reads
    * goes through the log then, for its place in the queue. */
   readonly blocks?: (argv: readonly ByteString[]) => boolean;
+  /** A read that has something for the cluster to keep enters the log as a write does. */
+  readonly keeps?: (reader: StateReader, argv: readonly ByteString[]) => boolean;
   /** Reply of a command that blocked, from the result of its waiter, at its origin. */
   readonly served?: (
     session: DoorSession,

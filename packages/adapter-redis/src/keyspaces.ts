@@ -13,12 +13,13 @@ import {
   FUNCTIONS_TABLE,
   INSTANCES,
   recordsTable,
+  SCRIPT_USES_TABLE,
   SCRIPTS_TABLE,
 } from './keyspace-numbers.ts';
 import { loseLock } from './lock-delay.ts';
 import { notifyKeyspace } from './notification.ts';
 import { ScanIndex } from './scan.ts';
-import { type KeptScript, ScriptIndex } from './script-index.ts';
+import { type KeptScript, ScriptIndex, ScriptUses } from './script-index.ts';
 import { type RedisValue, stringValue, valueCodec } from './value.ts';
 
 export type RedisKeyspace = KeyspaceDefinition<RedisValue>;
@@ -76,6 +77,21 @@ export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
   index: () => new ScriptIndex(),
 };
 
+/** When EVAL used each of its scripts last: apart from the bodies, which are written only once. */
+export const scriptUseKeyspace: KeyspaceDefinition<number> = {
+  id: SCRIPT_USES_TABLE,
+  name: 'redis/script-uses',
+  unnumbered: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer: BinaryWriter, use: number) => void writer.f64(use),
+    decode: (reader: BinaryReader) => reader.f64(),
+    sizeBytes: () => 8,
+  },
+  index: () => new ScriptUses(),
+};
+
 /** Libraries of functions by name. */
 export const functionKeyspace: KeyspaceDefinition<KeptLibrary> = {
   id: FUNCTIONS_TABLE,
@@ -110,7 +126,7 @@ export const databaseOf: ReadonlyMap<unknown, number> = new Map(
   redisKeyspaces.map((keyspace, db) => [keyspace, db]),
 );
 
-/** Scripts kept because EVAL brought them; older ones make room, as in Redis since 7.4. */
+/** Scripts kept because EVAL brought them; the least recent make room, as in Redis since 7.4. */
 export const evaluatedScriptsMax: ClusterOption<number> = {
   name: 'redis-evaluated-scripts-max',
   default: 500,

@@ -36,6 +36,7 @@ import {
   lockQueueMax,
   redisKeyspaces,
   scriptKeyspace,
+  scriptUseKeyspace,
 } from './keyspaces.ts';
 import { lockDelay, loseSessionLocks } from './lock-delay.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
@@ -318,6 +319,7 @@ export const redisExtension: Extension = {
     collectionKeyspace,
     functionKeyspace,
     userKeyspace,
+    scriptUseKeyspace,
   ],
   procedures: [command, read, transaction, transactionUnderLocks, endConnection, postSentries],
   waiters: [

@@ -29,17 +29,56 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
     return this.#evaluated.size;
   }
 
-  /** The oldest by the revision at which it came, then digest: nothing of it depends on how this
-   * index was built. */
-  oldest(): ByteString | undefined {
+  /** The one used longest ago, then by the revision at which it came, then by digest: nothing of
+   * it depends on how this index was built. */
+  oldest(uses: ScriptUses): ByteString | undefined {
     let found: ByteString | undefined;
+    let use = 0;
     let age: Revision = 0;
     for (const [sha, revision] of this.#evaluated) {
-      const older = revision < age || (revision === age && found !== undefined && sha < found);
-      if (found !== undefined && !older) continue;
+      const used = uses.of(sha);
+      if (found !== undefined && (used - use || revision - age || (sha < found ? -1 : 1)) > 0) {
+        continue;
+      }
       found = sha;
+      use = used;
       age = revision;
     }
     return found;
+  }
+}
+
+/** The order in which EVAL used scripts last, as a growing number for each. */
+export class ScriptUses implements KeyspaceIndex<number> {
+  readonly #uses = new Map<ByteString, number>();
+  /** Undefined: to be looked for, as the highest was taken back. */
+  #latest: number | undefined = 0;
+
+  changed(
+    sha: ByteString,
+    before: LiveRecord<number> | undefined,
+    after: LiveRecord<number> | undefined,
+  ): void {
+    if (after === undefined) this.#uses.delete(sha);
+    else this.#uses.set(sha, after.value);
+    if (this.#latest === undefined) return;
+    if (after !== undefined && after.value > this.#latest) this.#latest = after.value;
+    else if (before?.value === this.#latest) this.#latest = undefined;
+  }
+
+  cleared(): void {
+    this.#uses.clear();
+    this.#latest = 0;
+  }
+
+  /** 0 for one that was not used since feature level 2. */
+  of(sha: ByteString): number {
+    return this.#uses.get(sha) ?? 0;
+  }
+
+  /** The highest there is, and so the same after a reload. */
+  get latest(): number {
+    this.#latest ??= [...this.#uses.values()].reduce((a, b) => Math.max(a, b), 0);
+    return this.#latest;
   }
 }

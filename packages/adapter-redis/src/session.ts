@@ -1,8 +1,8 @@
 import { type ByteString, LIMITS, type LockstepError } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { admit, EXEC_ABORT, isErrorReply, RUNS_IN_MULTI, reject } from './admission.ts';
+import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { isProtocolError, type Request, RequestParser } from './codec.ts';
-import { type CommandSpec, hasFlag } from './command.ts';
+import type { CommandSpec } from './command.ts';
 import { ConnectionState } from './connection-state.ts';
 import type { RedisDoorCore } from './door.ts';
 import type { DoorSession, OpenTransaction } from './door-session.ts';
@@ -162,7 +162,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       return true;
     }
     if (spec.door !== undefined) return this.#atDoor(spec, request, size);
-    return hasFlag(spec, 'readonly') && spec.blocks?.(request.argv()) !== true
+    return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
   }

@@ -69,6 +69,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   principal: Principal = 0;
   session: CommandSession | undefined = undefined;
   wanted = false;
+  readOnly = false;
   entryIndex: Index = 0;
   entryTerm: Term = 0;
   readonly registry: MachineRegistry;
@@ -82,7 +83,6 @@ export class MachineTransaction extends StoreReader implements Transaction {
   /** Kinds whose leases were opened or closed. */
   readonly kinds: LeaseKind[] = [];
   #startRevision: Revision = 0;
-  #readOnly = false;
   #budget = 0;
   #spent = 0;
   #events: StateEvent[] | undefined = undefined;
@@ -108,7 +108,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.principal = head.principal;
     this.session = head.session;
     this.wanted = head.wanted;
-    this.#readOnly = head.readOnly;
+    this.readOnly = head.readOnly;
     this.#budget = head.budget;
     this.#spent = 0;
     this.#startRevision = this.store.meta.revision;
@@ -122,7 +122,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   /** Before any write that takes no revision. */
   writing(): void {
-    invariant(!this.#readOnly, 'a read-only procedure writes');
+    invariant(!this.readOnly, 'a read-only procedure writes');
   }
 
   get nextRevision(): Revision {

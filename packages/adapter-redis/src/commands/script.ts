@@ -1,12 +1,14 @@
 import type { ByteString } from '@lockstep/model';
+import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, NO_SCRIPT } from '../errors.ts';
 import { clampInteger, requireInteger } from '../integer.ts';
-import { evaluatedScriptsMax, scriptKeyspace } from '../keyspaces.ts';
+import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../keyspaces.ts';
 import { runScript, scripts } from '../lua.ts';
 import { error, OK, type Reply } from '../reply.ts';
-import type { ScriptIndex } from '../script-index.ts';
+import type { ScriptIndex, ScriptUses } from '../script-index.ts';
+import { sha1 } from '../sha1.ts';
 
 interface ScriptCall {
   readonly keys: readonly ByteString[];
@@ -29,17 +31,38 @@ function keysOfCall(argv: readonly ByteString[]): readonly ByteString[] | undefi
   return argv.slice(3, 3 + count);
 }
 
-/** Kept for EVALSHA at any member. Behind a barrier (EVAL_RO) nothing can be kept. */
-function remember(execution: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
-  const { tx } = execution;
-  if (tx === undefined) return;
+/** Members of the first release keep scripts in the order in which they came, none of EVAL_RO. */
+const RECENCY_LEVEL = 2;
+/** The door does not work out the digest of a longer one. */
+const DIGESTED_BYTES_MAX = 64 * 1024;
+
+/** Kept for EVALSHA at any member. Where only reads run nothing can be kept. */
+function remember({ tx }: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
+  if (tx === undefined || tx.readOnly) return;
   const present = tx.get(scriptKeyspace, sha);
-  if (present !== undefined && (present.value.loaded || !loaded)) return;
+  if (present?.value.loaded === true) return;
+  const uses = tx.index<ScriptUses>(scriptUseKeyspace);
+  if (present === undefined && !loaded) makeRoom(tx, uses);
+  if (present === undefined || loaded) tx.put(scriptKeyspace, sha, { body, loaded });
+  if (tx.featureLevel < RECENCY_LEVEL) return;
+  if (loaded) tx.delete(scriptUseKeyspace, sha);
+  else if (uses.latest === 0 || uses.of(sha) !== uses.latest) {
+    tx.put(scriptUseKeyspace, sha, uses.latest + 1);
+  }
+}
+
+function makeRoom(tx: Transaction, uses: ScriptUses): void {
   const index = tx.index<ScriptIndex>(scriptKeyspace);
-  const isFull = !loaded && index.size >= tx.option(evaluatedScriptsMax);
-  const oldest = isFull ? index.oldest() : undefined;
-  if (oldest !== undefined) tx.delete(scriptKeyspace, oldest);
-  tx.put(scriptKeyspace, sha, { body, loaded });
+  const oldest = index.size >= tx.option(evaluatedScriptsMax) ? index.oldest(uses) : undefined;
+  if (oldest === undefined) return;
+  tx.delete(scriptKeyspace, oldest);
+  tx.delete(scriptUseKeyspace, oldest);
+}
+
+/** EVALSHA_RO may follow EVAL_RO, at any member. */
+function bringsScript(reader: StateReader, [, body = '']: readonly ByteString[]): boolean {
+  if (reader.featureLevel < RECENCY_LEVEL) return false;
+  return body.length > DIGESTED_BYTES_MAX || reader.get(scriptKeyspace, sha1(body)) === undefined;
 }
 
 function evaluate(readOnly: boolean) {
@@ -47,7 +70,8 @@ function evaluate(readOnly: boolean) {
     const { keys, args } = parseCall(argv);
     const script = scripts.get(execution, argv[1]!);
     if (!('sha' in script)) return script;
-    if (!readOnly) remember(execution, script.sha, argv[1]!, false);
+    const isKept = !readOnly || execution.reader.featureLevel >= RECENCY_LEVEL;
+    if (isKept) remember(execution, script.sha, argv[1]!, false);
     return runScript(execution, script, keys, args, readOnly);
   };
 }
@@ -81,7 +105,8 @@ function flush(execution: Execution, argv: readonly ByteString[]): Reply {
   if (argv.length > 3 || (mode !== undefined && mode !== 'SYNC' && mode !== 'ASYNC')) {
     throw new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
   }
-  if (execution.reader.size(scriptKeyspace) > 0) writing(execution).clear(scriptKeyspace);
+  writing(execution).clear(scriptKeyspace);
+  writing(execution).clear(scriptUseKeyspace);
   return OK;
 }
 
@@ -137,7 +162,10 @@ const subcommands = new Map<string, CommandSpec>([
 export const scriptCommands: readonly CommandSpec[] = [
   evalSpec('eval', false, 'Runs a script.', evaluate(false)),
   evalSpec('evalsha', false, 'Runs a script by its digest.', evaluateSha(false)),
-  evalSpec('eval_ro', true, 'Runs a script that only reads.', evaluate(true)),
+  {
+    ...evalSpec('eval_ro', true, 'Runs a script that only reads.', evaluate(true)),
+    keeps: bringsScript,
+  },
   evalSpec('evalsha_ro', true, 'Runs a script that only reads, by its digest.', evaluateSha(true)),
   {
     name: 'script',

@@ -42,6 +42,8 @@ export interface Transaction extends StateReader {
   readonly session: CommandSession | undefined;
   /** True only on the member whose client waits: results nobody reads need not be built. */
   readonly wanted: boolean;
+  /** Its procedure must not write. */
+  readonly readOnly: boolean;
   /** Log index and term of the entry; seeds for what must look random (SPOP). */
   readonly entryIndex: Index;
   readonly entryTerm: Term;
