@@ -75,7 +75,7 @@ function resolveWords(
 
 /** Why the connection's user may not run a command now; undefined when he may. */
 export function forbids(
-  { door, principal }: DoorSession,
+  { door, principal }: Pick<DoorSession, 'door' | 'principal'>,
   spec: CommandSpec,
   request: Pick<Request, 'argv'>,
 ): Refusal | undefined {

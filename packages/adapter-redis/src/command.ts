@@ -85,7 +85,7 @@ export type Completion = (
   reply: Reply,
   db: number,
 ) => Reply;
-export type DoorCommand = (session: DoorSession, argv: readonly ByteString[]) => Reply;
+export type DoorCommand<S = DoorSession> = (session: S, argv: readonly ByteString[]) => Reply;
 
 /** Who sent a command, for the few that store it. */
 export interface ClientIdentity {
@@ -94,7 +94,7 @@ export interface ClientIdentity {
   /** As its library calls itself (CLIENT SETINFO); since feature level 2. */
   readonly library?: ByteString;
   /** What this command reads is remembered (CLIENT TRACKING); since feature level 2. */
-  readonly tracked?: true;
+  readonly tracked?: boolean;
 }
 
 /** Where one command runs: the state it sees, the time that counts, how it calls others. */

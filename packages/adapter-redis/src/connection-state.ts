@@ -1,11 +1,10 @@
 import { ANONYMOUS, type ByteString, type Principal, type Timer } from '@lockstep/model';
 import type { Refusal } from './acl/access.ts';
 import type { DeniedContext } from './acl/denied-log.ts';
-import { hashPassword } from './acl/password.ts';
+import { logIn } from './acl/login.ts';
 import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from './acl/user-table.ts';
 import type { Request } from './codec.ts';
-import { type ClientIdentity, type CommandSpec, hasFlag } from './command.ts';
-import { keysOf } from './command-keys.ts';
+import type { ClientIdentity, CommandSpec } from './command.ts';
 import { commandTable, resolveCommand } from './command-table.ts';
 import { describeClient } from './commands/client.ts';
 import type { Door, DoorSession, OpenTransaction } from './door-session.ts';
@@ -19,8 +18,8 @@ import { isError, type PushReply, type Reply, type StatusReply } from './reply.t
 import type { Protocol } from './reply-writer.ts';
 import type { LoggedSlot, Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
-import { TRACKED_LEVEL, TrackedExecution } from './tracked-execution.ts';
-import type { TrackingMode } from './tracking.ts';
+import { declaredReads, TRACKED_LEVEL, TrackedExecution } from './tracked-execution.ts';
+import { remembersReads, type TrackingMode } from './tracking.ts';
 import { catchUp } from './watch-registry.ts';
 import type { WatchedKey } from './watched-key.ts';
 import type { Wire } from './wire.ts';
@@ -143,6 +142,11 @@ export abstract class ConnectionState {
     this.drained();
   }
 
+  /** Its EXEC has come to a command of the connection itself. */
+  takeTurn(results: readonly Reply[]): void {
+    this.waiting?.held?.takeTurn(results);
+  }
+
   // ---- its user ---------------------------------------------------------------------------
 
   get authenticated(): boolean {
@@ -151,15 +155,10 @@ export abstract class ConnectionState {
   }
 
   authenticate(name: ByteString, password: ByteString): boolean {
-    const { replica, password: expected } = this.door;
-    const user = usersOf(replica.state).user(name);
-    if (user === undefined || !user.enabled) return false;
-    // The member's own password stands before what the cluster says of the default user.
-    const isOwn = name === DEFAULT_NAME && expected !== '';
-    const known = isOwn ? sameSecret(expected, password) : user.nopass;
-    if (!known && !user.passwords.includes(hashPassword(password))) return false;
+    const principal = logIn(this.door, name, password);
+    if (principal === undefined) return false;
     this.user = name;
-    this.principal = principalOf(replica.state, name);
+    this.principal = principal;
     return true;
   }
 
@@ -273,7 +272,7 @@ export abstract class ConnectionState {
   setTracking(mode: TrackingMode | undefined): void {
     this.tracking = mode;
     this.#isToldReads = this.door.replica.state.featureLevel >= TRACKED_LEVEL;
-    this.caching = undefined;
+    if (mode === undefined) this.caching = undefined;
     this.door.tracking.changedMode(this);
   }
 
@@ -282,13 +281,14 @@ export abstract class ConnectionState {
     this.door.lockNews.changedInterest(this);
   }
 
-  /** Whether what the next command reads is to be remembered; CLIENT CACHING counts once. */
-  protected takeCaching(): boolean {
-    const { tracking, caching } = this;
-    if (tracking === undefined || this.transaction !== undefined) return false;
+  /** Whether what the command reads is to be remembered. CLIENT CACHING counts once: not for a
+   * CLIENT command in between, nor for what MULTI holds. */
+  protected takeCaching({ name }: CommandSpec): boolean {
+    if (this.tracking === undefined || this.transaction !== undefined) return false;
+    if (name.startsWith('client|')) return false;
+    const tracked = remembersReads(this);
     this.caching = undefined;
-    if (tracking.prefixes !== undefined) return false;
-    return tracking.remembers === 'optin' ? caching === true : caching !== false;
+    return tracked;
   }
 
   /** Who sent a command whose reads are to be remembered. */
@@ -303,21 +303,10 @@ export abstract class ConnectionState {
   }
 
   /** A command was evaluated: from now on this connection hears when what it read changes. */
-  #remember(spec: CommandSpec, argv: readonly ByteString[]): void {
-    // Where the log does not tell, a script is taken to read what it has declared.
-    const reads = hasFlag(spec, 'noscript') ? spec.keysOf !== undefined : hasFlag(spec, 'readonly');
-    if (this.closed || !reads) return;
-    const level = this.door.replica.state.featureLevel;
-    this.door.tracking.remember(
-      this,
-      keysOf(spec, argv, (words) => resolveCommand(words, level)) ?? [],
-    );
-  }
-
-  protected rememberLogged({ spec, argv, held }: LoggedSlot): void {
-    if (this.#isToldReads && (spec.identified === true || held !== undefined)) return;
-    if (argv !== undefined) this.#remember(spec, argv);
-    for (const one of held ?? []) this.#remember(one.spec, one.argv);
+  protected rememberLogged({ spec, argv }: LoggedSlot): void {
+    if (argv === undefined || this.closed || (this.#isToldReads && spec.identified === true))
+      return;
+    this.door.tracking.remember(this, declaredReads(this.door.replica.state, spec, argv));
   }
 
   // ---- the lease of SESSION locks ---------------------------------------------------------
@@ -384,11 +373,4 @@ export abstract class ConnectionState {
     this.#renewal.cancel();
     this.door.endConnection(this.id);
   }
-}
-
-/** Compares all of it, so that the time tells nothing of where they differ. */
-function sameSecret(a: ByteString, b: ByteString): boolean {
-  let difference = a.length ^ b.length;
-  for (let i = 0; i < b.length; i++) difference |= b.charCodeAt(i) ^ a.charCodeAt(i % a.length);
-  return difference === 0;
 }

@@ -265,6 +265,9 @@ export class RedisDoorCore implements EventSink {
         if (session !== undefined) this.#tracking.remember(session, event.keys);
         return;
       }
+      case 'turn':
+        this.#sessions.get(event.connection)?.takeTurn(event.results);
+        return;
       case 'called':
         this.#called(event);
         return;

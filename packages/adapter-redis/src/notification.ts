@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Refusal } from './acl/access.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
+import type { Reply } from './reply.ts';
 
 /** Name of this door in door events and gossip. */
 export const DOOR = 'redis';
@@ -15,6 +16,7 @@ export type RedisDoorEvent =
   | DeniedEvent
   | ForcedEvent
   | ReadEvent
+  | TurnEvent
   | FlushedEvent
   | RefusedOwnerEvent;
 
@@ -49,6 +51,14 @@ export interface ReadEvent {
   readonly kind: 'read';
   readonly connection: number;
   readonly keys: readonly ByteString[];
+}
+
+/** An EXEC has come to a command of its connection; told only at the member that has this. */
+export interface TurnEvent {
+  readonly kind: 'turn';
+  readonly connection: number;
+  /** Of the commands in the entry. */
+  readonly results: readonly Reply[];
 }
 
 /** FLUSHALL: those who track are told even when there was nothing. */

@@ -17,7 +17,6 @@ import {
   type Transaction,
 } from '@lockstep/state-machine';
 import { postSentries, sentries } from './absent-watch.ts';
-import { permissionLost } from './acl/access.ts';
 import { userKeyspace } from './acl/user-table.ts';
 import { popWaiterKinds } from './blocking.ts';
 import type { Request } from './codec.ts';
@@ -41,6 +40,13 @@ import {
 import { lockDelay, loseSessionLocks } from './lock-delay.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
 import { notifyKeyspaceEvents } from './notification.ts';
+import {
+  type QueuedCommand,
+  readTurns,
+  runQueued,
+  type Turn,
+  writeTurns,
+} from './queued-commands.ts';
 import { error, NULL_ARRAY, type Reply } from './reply.ts';
 import { loggedExecution } from './tracked-execution.ts';
 import { fenceKeySuffix } from './virtual-token.ts';
@@ -53,17 +59,13 @@ export interface CommandArguments {
   readonly argv: readonly ByteString[];
 }
 
-export interface QueuedCommand {
-  readonly db: number;
-  readonly argv: readonly ByteString[];
-}
-
 export interface TransactionArguments {
   readonly client: ClientIdentity | undefined;
   readonly watched: readonly WatchedKey[];
   /** Waiters that stand at the absent ones among them, while these stay unchanged. */
   readonly posted?: readonly number[] | undefined;
   readonly commands: readonly QueuedCommand[];
+  readonly turns?: readonly Turn[];
 }
 
 interface HeldLock {
@@ -87,7 +89,7 @@ const ProcedureNumber = {
   // The next is that of `postSentries`.
 } as const;
 const VERSION = 1;
-/** Of a transaction: it depends on locks or sentries as well. */
+/** Of a transaction: it depends on locks or sentries as well, or has turns. */
 const UNDER_LOCKS = 2;
 const NO_CLIENT = 0;
 const HAS_CLIENT = 1;
@@ -165,13 +167,14 @@ export function encodeTransaction(
 ): Uint8Array {
   const locks = args.watched.filter(({ token }) => token !== undefined);
   const keys = args.watched.filter(({ token }) => token === undefined);
-  const { posted = [] } = args;
-  const version = locks.length + posted.length === 0 ? VERSION : UNDER_LOCKS;
+  const { posted = [], turns = [] } = args;
+  const version = locks.length + posted.length + turns.length === 0 ? VERSION : UNDER_LOCKS;
   writeCommandHead(writer, ProcedureNumber.transaction, version, principal);
   if (version === UNDER_LOCKS) writer.varint(locks.length);
   for (const { db, key, token } of locks) writer.u8(db).byteString(key).varint(token!);
   if (version === UNDER_LOCKS) writer.varint(posted.length);
   for (const sentry of posted) writer.varint(sentry);
+  if (version === UNDER_LOCKS) writeTurns(writer, turns);
   writeClient(writer, args.client);
   writer.varint(keys.length);
   for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
@@ -248,7 +251,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     }
     return { client, watched, commands };
   },
-  run(tx, { client, watched, commands }) {
+  run(tx, { client, watched, commands, turns }) {
     for (const { db, key, revision } of watched) {
       if ((tx.get(keyspaceOf(db), key)?.modRevision ?? 0) !== revision) return NULL_ARRAY;
     }
@@ -258,9 +261,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const { time, wall, principal } = tx;
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
-    const replies = commands.map(({ db, argv }) =>
-      runCommand(loggedExecution({ ...options, db }), argv, permissionLost),
-    );
+    const replies = runQueued(options, commands, turns);
     freeDropped(tx);
     return replies;
   },
@@ -283,7 +284,8 @@ const transactionUnderLocks: Procedure<
     }
     const posted: number[] = [];
     for (let left = reader.varint(); left > 0; left--) posted.push(reader.varint());
-    return [locks, posted, transaction.decode(reader)];
+    const turns = readTurns(reader);
+    return [locks, posted, { ...transaction.decode(reader), turns }];
   },
   run(tx, [locks, posted, args]) {
     const stood = posted.map((sentry) => tx.removeWaiter(sentry));

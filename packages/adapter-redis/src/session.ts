@@ -8,14 +8,8 @@ import type { RedisDoorCore } from './door.ts';
 import type { DoorSession, OpenTransaction } from './door-session.ts';
 import { LOGIN_LATER, OVER_BUDGET, replyOf, tooLarge, WRONG_PASSWORD } from './errors.ts';
 import { CommandExecution, performRead } from './execution.ts';
-import {
-  completedReply,
-  encodeCommand,
-  holdCommand,
-  loggedCommands,
-  mergeReplies,
-  runAtDoor,
-} from './held-commands.ts';
+import { completedReply, encodeCommand, holdCommand, runAtDoor } from './held-commands.ts';
+import { HeldRun } from './held-run.ts';
 import { showCommand } from './monitor.ts';
 import { encodeTransaction } from './procedures.ts';
 import { ReadQueue, type ReadQueueOwner, type ReadTimes } from './read-queue.ts';
@@ -243,7 +237,8 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const hasData = watched.length > 0 || held.some((one) => one.spec.door === undefined);
     // Without data it is the connection's own affair; with WATCH, what stands before it may yet
     // touch a watched key and leave it looking as before.
-    if ((!hasData || watched.length > 0) && this.#replies.length > 0) return false;
+    const isAlone = !hasData || watched.length > 0 || held.some((one) => one.spec.exclusive);
+    if (isAlone && this.#replies.length > 0) return false;
     this.lastCommand = spec.name;
     if (transaction === undefined) {
       this.#answer(spec, error('ERR EXEC without MULTI'), size);
@@ -254,7 +249,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
     else if (dirty) this.#answer(spec, NULL_ARRAY, size);
     else if (hasData) this.#submitTransaction(spec, transaction, watched);
-    else this.#answer(spec, mergeReplies(this, held, [], this.db), size);
+    else this.#answer(spec, new HeldRun(this, held).finish([]), size);
     return true;
   }
 
@@ -263,13 +258,12 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     { held, posted, sizeBytes: size }: OpenTransaction,
     watched: readonly WatchedKey[],
   ): void {
-    const commands = loggedCommands(this, held);
-    const sender = held.some((one) => one.spec.identified === true) ? this.identity : undefined;
-    const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, held);
+    const run = new HeldRun(this, held);
+    const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, run);
     // What EXEC does to the connection itself must be done before anything behind it starts.
-    if (commands.length < held.length) this.#blocking = slot;
-    const client = slot.tracked ? this.trackedIdentity : sender;
-    const args = { client, watched, posted, commands };
+    if (run.hasOwn) this.#blocking = slot;
+    const { client, commands, turns } = run;
+    const args = { client, watched, posted, commands, turns };
     this.#enter(slot, encodeTransaction(this.#core.encoder, this.principal, args));
   }
 
@@ -277,8 +271,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const exempt = spec.name === 'client|reply';
     const silent = !exempt && this.replyMode !== 'on';
     if (!exempt && this.replyMode === 'skip-next') this.replyMode = 'on';
-    // A CLIENT command in between, and what MULTI holds, leave CLIENT CACHING as it is.
-    const tracked = spec.door === undefined || spec.name === 'exec' ? this.takeCaching() : false;
+    const tracked = this.takeCaching(spec);
     return { spec, sizeBytes, silent, tracked, startedMs: this.activeMs };
   }
 

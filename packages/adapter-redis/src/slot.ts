@@ -2,7 +2,7 @@ import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
 import type { BarrierWaiter, CommandWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandSpec } from './command.ts';
-import type { HeldCommand } from './door-session.ts';
+import type { HeldRun } from './held-run.ts';
 import type { Reply } from './reply.ts';
 
 export type Sent = readonly ByteString[] | Uint8Array;
@@ -65,7 +65,7 @@ export class LoggedSlot extends Slot implements CommandWaiter {
   readonly argv: readonly ByteString[] | undefined;
   readonly db: number;
   /** What MULTI held, of an EXEC. */
-  readonly held: readonly HeldCommand[] | undefined;
+  readonly held: HeldRun | undefined;
   /** Its bytes as they stand in the log, kept for SLOWLOG until it is answered. */
   command: Uint8Array | undefined;
   sequence: Sequence = 0;
@@ -75,7 +75,7 @@ export class LoggedSlot extends Slot implements CommandWaiter {
     base: SlotBase,
     db: number,
     argv?: readonly ByteString[],
-    held?: readonly HeldCommand[],
+    held?: HeldRun,
   ) {
     super(base);
     this.owner = owner;

@@ -1,6 +1,8 @@
 import type { ByteString } from '@lockstep/model';
+import type { StateReader } from '@lockstep/state-machine';
 import { type CommandSpec, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';
+import { resolveCommand } from './command-table.ts';
 import { CommandExecution, type ExecutionOptions } from './execution.ts';
 import { DOOR, type ReadEvent } from './notification.ts';
 import type { Reply } from './reply.ts';
@@ -25,6 +27,16 @@ export class TrackedExecution extends CommandExecution {
     }
     return reply;
   }
+}
+
+/** Where the log does not tell: a script is taken to read what it has declared. */
+export function declaredReads(
+  { featureLevel }: StateReader,
+  spec: CommandSpec,
+  argv: readonly ByteString[],
+): readonly ByteString[] {
+  const reads = hasFlag(spec, 'noscript') ? spec.keysOf !== undefined : hasFlag(spec, 'readonly');
+  return reads ? (keysOf(spec, argv, (words) => resolveCommand(words, featureLevel)) ?? []) : [];
 }
 
 /** In the log tracked reads are events, and so in order with what their transaction changes. */

@@ -17,6 +17,13 @@ export interface TrackingMode {
   readonly redirect: number;
 }
 
+/** Whether what a connection reads now is to be remembered. */
+export function remembersReads(session: Pick<DoorSession, 'tracking' | 'caching'>): boolean {
+  const { tracking, caching } = session;
+  if (tracking === undefined || tracking.prefixes !== undefined) return false;
+  return tracking.remembers === 'always' || (caching ?? tracking.remembers === 'optout');
+}
+
 /** Names of databases do not count: a key of that name may have changed in any of them. */
 type Key = ByteString;
 
@@ -169,12 +176,16 @@ export class TrackingTable {
     }
   }
 
-  /** End of a transaction: broadcasts go out, one message for each prefix, as Redis does. */
-  flush(): void {
-    if (this.#news.length === 0 && !this.#all && this.#broadcast.size === 0) return;
+  tellReaders(): void {
     const news = this.#news;
     this.#news = [];
     for (const [id, key] of news) this.#tellReader(id, key);
+  }
+
+  /** End of a transaction: broadcasts go out, one message for each prefix, as Redis does. */
+  flush(): void {
+    if (this.#news.length === 0 && !this.#all && this.#broadcast.size === 0) return;
+    this.tellReaders();
     if (this.#all) {
       this.#all = false;
       for (const session of this.#clients) tell(this.#sessions, session, null);

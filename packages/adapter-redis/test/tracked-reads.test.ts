@@ -17,6 +17,18 @@ it.each([
   [2, 'OPTIN', `EVAL ${READ_B}`, []],
   [2, 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', ['a']],
   [2, 'OPTOUT', 'CLIENT CACHING NO, MULTI, GET a, EXEC, GET b', ['b']],
+  [2, 'OPTOUT', 'CLIENT CACHING NO, PING, GET a', ['a']],
+  [2, 'OPTIN', 'CLIENT CACHING YES, CLIENT TRACKING ON OPTIN, GET a, GET b', ['a']],
+  [2, '', 'CLIENT TRACKING OFF, MULTI, GET a, CLIENT TRACKING ON, GET b, EXEC', ['b']],
+  [1, '', 'CLIENT TRACKING OFF, MULTI, GET a, CLIENT TRACKING ON, GET b, EXEC', ['b']],
+  [2, '', 'CLIENT TRACKING OFF, MULTI, CLIENT TRACKING ON, GET c, SET c 1, EXEC', ['c']],
+  [2, '', 'MULTI, GET c, SET c 1, GET a, CLIENT TRACKING OFF, EXEC', ['c']],
+  [2, 'OPTIN', 'MULTI, GET a, CLIENT CACHING YES, GET b, EXEC', ['b']],
+  [1, 'OPTIN', 'MULTI, GET a, CLIENT CACHING YES, GET b, EXEC', ['b']],
+  [2, 'OPTIN', `MULTI, CLIENT CACHING YES, EVAL ${READ_B}, EXEC, GET a`, ['b']],
+  [2, 'OPTOUT', 'MULTI, GET a, CLIENT CACHING NO, GET b, EXEC', ['a']],
+  [2, 'OPTOUT', 'MULTI, GET c, CLIENT CACHING NO, EXEC, GET b', ['b']],
+  [2, 'BCAST PREFIX c', 'MULTI, SET d 1, CLIENT TRACKING ON BCAST PREFIX d, SET c 1, EXEC', ['c']],
 ])('at level %i tracking %s of %s invalidates %j', async (level, mode, commands, keys) => {
   const door = await openDoor({}, undefined, level);
   const client = await RawClient.open(door.port);

@@ -7,6 +7,7 @@ import { isReplica } from '../face.ts';
 import { parseInteger } from '../integer.ts';
 import { databaseFrom } from '../keyspaces.ts';
 import { error, OK, PONG, type Reply, status } from '../reply.ts';
+import type { Standing } from '../standing.ts';
 import { REPORTED_VERSION } from '../version.ts';
 import { isClientName } from './client.ts';
 
@@ -32,7 +33,16 @@ function databaseArgument(text: ByteString, present: number): number {
   return databaseFrom(present, db);
 }
 
-function auth(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function select(session: Standing, argv: readonly ByteString[]): Reply {
+  const db = databaseArgument(argv[1]!, session.db);
+  if (session.face === 'cluster' && db !== 0) {
+    throw new CommandError('ERR SELECT is not allowed in cluster mode');
+  }
+  session.db = db;
+  return OK;
+}
+
+export function auth(session: Standing, argv: readonly ByteString[]): Reply {
   if (argv.length > 3) return error(SYNTAX_ERROR);
   const isOpen = session.door.password === '' && usersOf(session.door.replica.state).isOpen;
   if (argv.length === 2 && isOpen) return error(NO_PASSWORD);
@@ -59,7 +69,7 @@ function helloOptions(argv: readonly ByteString[]): HelloOptions {
   return options;
 }
 
-function hello(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function hello(session: Standing, argv: readonly ByteString[]): Reply {
   const version = argv[1] === undefined ? session.protocol : parseInteger(argv[1]);
   if (version === undefined) {
     return error('ERR Protocol version is not an integer or out of range');
@@ -112,14 +122,7 @@ export const connectionCommands: readonly CommandSpec[] = [
       execution.db = databaseArgument(argv[1]!, execution.db);
       return OK;
     },
-    door(session, argv) {
-      const db = databaseArgument(argv[1]!, session.db);
-      if (session.face === 'cluster' && db !== 0) {
-        throw new CommandError('ERR SELECT is not allowed in cluster mode');
-      }
-      session.db = db;
-      return OK;
-    },
+    door: select,
   },
   {
     name: 'auth',

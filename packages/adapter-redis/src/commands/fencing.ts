@@ -4,9 +4,10 @@ import type { DoorSession } from '../door-session.ts';
 import { SYNTAX_ERROR, wrongArity } from '../errors.ts';
 import { parseToken } from '../fence.ts';
 import { error, OK, type Reply } from '../reply.ts';
+import type { Standing } from '../standing.ts';
 
 /** CLIENT FENCE lockkey token, CLIENT FENCE OFF. */
-function guard(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function guard(session: Standing, argv: readonly ByteString[]): Reply {
   const { lockInterest, db } = session;
   if (argv.length === 3 && argv[2]!.toUpperCase() === 'OFF') {
     session.setLockInterest({ ...lockInterest, guard: undefined });

@@ -4,6 +4,7 @@ import type { DoorSession } from '../door-session.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { error, OK, type Reply } from '../reply.ts';
+import type { Standing } from '../standing.ts';
 import type { TrackingMode } from '../tracking.ts';
 
 const SWITCHES_BCAST =
@@ -25,7 +26,7 @@ interface Options {
   readonly prefixes: ByteString[];
 }
 
-function parseOptions(session: DoorSession, argv: readonly ByteString[]): Options {
+function parseOptions(session: Standing, argv: readonly ByteString[]): Options {
   const options: Options = {
     ...{ redirect: 0, bcast: false, optin: false, optout: false, noLoop: false },
     prefixes: [],
@@ -63,7 +64,7 @@ function parseOptions(session: DoorSession, argv: readonly ByteString[]): Option
   return options;
 }
 
-function redirection(session: DoorSession, word: ByteString | undefined): number {
+function redirection(session: Standing, word: ByteString | undefined): number {
   if (word === undefined) throw new CommandError(SYNTAX_ERROR);
   const id = parseInteger(word);
   if (id === undefined) {
@@ -99,7 +100,7 @@ function checkPrefixes(provided: readonly ByteString[], existing: readonly ByteS
   );
 }
 
-function track(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function track(session: Standing, argv: readonly ByteString[]): Reply {
   const state = argv[2]!.toUpperCase();
   const options = parseOptions(session, argv);
   if (state === 'ON') session.setTracking(chosenMode(session.tracking, options));
@@ -134,7 +135,7 @@ function chosenMode(present: TrackingMode | undefined, options: Options): Tracki
   return { redirect, remembers, noLoop, prefixes: all.length > 0 ? all : [''] };
 }
 
-function caching(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function caching(session: Standing, argv: readonly ByteString[]): Reply {
   const remembers = session.tracking?.remembers ?? 'always';
   if (remembers === 'always') {
     return error(
