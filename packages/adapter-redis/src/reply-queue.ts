@@ -36,7 +36,7 @@ export class ReplyQueue {
   readonly #scheduler: Scheduler;
   readonly #statistics: DoorStatistics;
   #bytesInFlight = 0;
-  #deferred: (PushReply | StatusReply)[] = [];
+  #deferred: ReplyWriter | undefined;
   #flushPosted = false;
   #ending = false;
   #wantsRoom = false;
@@ -57,8 +57,13 @@ export class ReplyQueue {
     return this.#slots.length;
   }
 
-  get head(): Slot | undefined {
-    return this.#slots.head;
+  get unanswered(): Slot | undefined {
+    return this.#slots.unanswered;
+  }
+
+  /** Replies wait for the client to read. */
+  get isBehind(): boolean {
+    return this.#slots.head?.reply !== undefined;
   }
 
   get ending(): boolean {
@@ -112,9 +117,9 @@ export class ReplyQueue {
         this.#output.write(head.reply, this.#owner.protocol);
       }
     }
-    if (this.#deferred.length > 0) {
-      for (const message of this.#deferred) this.#output.write(message, this.#owner.protocol);
-      this.#deferred = [];
+    if (this.#deferred !== undefined && !this.isBehind) {
+      this.#output.append(this.#deferred.take());
+      this.#deferred = undefined;
     }
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }
@@ -126,19 +131,16 @@ export class ReplyQueue {
     return full;
   }
 
-  /** Out of band; `afterReply` keeps it until the next reply is written. */
+  /** Out of band; `afterReply` keeps it until all replies that are known by then are written. */
   message(message: PushReply | StatusReply, afterReply: boolean): void {
-    if (afterReply) {
-      this.#deferred.push(message);
-      return;
-    }
     // One transaction may publish much: what is over the limit is not even written.
-    const unsent = this.#wire.unsentBytes() + this.#output.length;
+    const unsent = this.#wire.unsentBytes() + this.#output.length + (this.#deferred?.length ?? 0);
     if (unsent > LIMITS.subscriberBytesUnsentMax) {
       this.#owner.destroy();
       return;
     }
-    this.#output.write(message, this.#owner.protocol);
+    if (afterReply) this.#deferred ??= new ReplyWriter();
+    (afterReply ? this.#deferred! : this.#output).write(message, this.#owner.protocol);
     this.#postFlush();
   }
 

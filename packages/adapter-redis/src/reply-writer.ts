@@ -50,6 +50,12 @@ export class ReplyWriter {
     else this.#resp2(reply);
   }
 
+  /** What another writer has made. */
+  append(bytes: Buffer): void {
+    this.#reserve(bytes.length);
+    this.#at += bytes.copy(this.#buffer, this.#at);
+  }
+
   #resp2(reply: Tagged): void {
     switch (reply.kind) {
       case 'status':

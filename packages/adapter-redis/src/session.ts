@@ -358,14 +358,15 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   // ---- out of band, and the end -----------------------------------------------------------
 
   get isAuthor(): boolean {
-    const { head } = this.#replies;
-    return head instanceof LoggedSlot && this.#core.isApplying(head.sequence);
+    const slot = this.#replies.unanswered;
+    return slot instanceof LoggedSlot && this.#core.isApplying(slot.sequence);
   }
 
   deliver(message: PushReply | StatusReply, ahead = false): void {
     if (this.closed) return;
     // Newer servers, and we, send what a command published to its own sender after its reply.
-    this.#replies.message(message, !ahead && this.isAuthor);
+    // No invalidation may pass the reply that it is about.
+    this.#replies.message(message, !ahead && (this.#replies.isBehind || this.isAuthor));
   }
 
   end(): void {

@@ -144,6 +144,13 @@ export class SlotQueue {
     return this.#slots[this.#head];
   }
 
+  /** The oldest without a reply: those before it wait for a client that does not read. */
+  get unanswered(): Slot | undefined {
+    let at = this.#head;
+    while (this.#slots[at]?.reply !== undefined) at++;
+    return this.#slots[at];
+  }
+
   /** How many have their reply. */
   countAnswered(): number {
     return this.#slots.filter((slot) => slot?.reply !== undefined).length;
