@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Redis, type Reply } from '../support/redis.ts';
-import { isLong, rounds } from '../support/rounds.ts';
+import { rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 
 /** One lock, a long queue, and a leader that is killed again and again while it moves on. */
@@ -75,55 +75,52 @@ it(`${WAITERS} waiters get a lock one by one in their order, while the leader is
   expect(new Set(granted.map(({ owner }) => owner)).size).toBe(WAITERS);
 }, 900_000);
 
-it.runIf(isLong)(
-  'waiters at a killed leader lose their places, and may ask again at another member',
-  async () => {
-    const doomed = await cluster.leader();
-    const home = cluster.members.find((member) => member !== doomed)!;
-    const control = await Redis.open(home.ports.redis);
-    clients.push(control);
-    const replies = new Map<string, Promise<Reply>>();
-    const wait = async (owner: string, member: Member): Promise<void> => {
-      const client = await Redis.open(member.ports.redis);
-      clients.push(client);
-      replies.set(owner, client.call('LOCK', 'ACQUIRE', KEY, owner, ...LOCK, 'BLOCK', 0));
-      await until(async () => (await queue(control)).includes(owner), 60_000);
-    };
-    const holding = await Redis.open(doomed.ports.redis);
-    const first = await holding.call('LOCK', 'ACQUIRE', KEY, 'first', ...LOCK);
-    expect(first).toBeTypeOf('number');
-    for (const i of [1, 2, 3]) {
-      await wait(`cut-off${i}`, doomed);
-      await wait(`staying${i}`, home);
-    }
+it('waiters at a killed leader keep their places when they ask again at another member', async () => {
+  const doomed = await cluster.leader();
+  const home = cluster.members.find((member) => member !== doomed)!;
+  const open = async (member: Member): Promise<Redis> => {
+    clients.push(await Redis.open(member.ports.redis));
+    return clients.at(-1)!;
+  };
+  const control = await open(home);
+  const replies = new Map<string, Promise<Reply>>();
+  const wait = (owner: string, client: Redis): void => {
+    const reply = client.call('LOCK', 'ACQUIRE', KEY, owner, ...LOCK, 'BLOCK', 0);
+    reply.catch(() => undefined);
+    replies.set(owner, reply);
+  };
+  const first = await (await open(doomed)).call('LOCK', 'ACQUIRE', KEY, 'first', ...LOCK);
+  expect(first).toBeTypeOf('number');
+  const came = ['back1', 'staying1', 'late', 'back2', 'never', 'staying2'];
+  for (const owner of came) {
+    wait(owner, await open(owner.startsWith('staying') ? home : doomed));
+    await until(async () => (await queue(control)).includes(owner), 60_000);
+  }
 
-    await doomed.stop('SIGKILL');
-    for (const i of [1, 2, 3]) {
-      await expect(replies.get(`cut-off${i}`)).rejects.toThrow('connection closed');
-    }
-    // One comes back at once, one late, and one never: that holds nobody up.
-    await until(
-      async () => typeof (await control.call('LOCK', 'CANCEL', KEY, 'cut-off3')) === 'number',
-      60_000,
-    );
-    await wait('cut-off3', home);
-    const order = ['staying1', 'staying2', 'staying3', 'cut-off3'];
-    await expect.poll(() => queue(control), { timeout: 60_000 }).toEqual(order);
-    await wait('cut-off1', home);
+  const spare = { back2: await open(home), back1: await open(home) };
+  await doomed.stop('SIGKILL');
+  for (const [owner, client] of Object.entries(spare)) {
+    await expect(replies.get(owner)).rejects.toThrow('connection closed');
+    wait(owner, client);
+  }
+  // Those who do not come back in time hold nobody up.
+  const order = ['back1', 'staying1', 'back2', 'staying2'];
+  await expect.poll(() => queue(control), { timeout: 60_000 }).toEqual(order);
+  wait('late', await open(home));
+  await until(async () => (await queue(control)).includes('late'), 60_000);
 
-    let holder = { owner: 'first', token: Number(first) };
-    for (const owner of [...order, 'cut-off1']) {
-      expect(await control.call('FENCE', KEY, holder.owner)).toBe(holder.token);
-      await release(home, holder.owner, holder.token);
-      expect(await control.call('GET', KEY)).toBe(owner);
-      const token = Number(await replies.get(owner));
-      expect(token).toBeGreaterThan(holder.token);
-      holder = { owner, token };
-    }
+  let holder = { owner: 'first', token: Number(first) };
+  for (const owner of [...order, 'late']) {
+    expect(await control.call('FENCE', KEY, holder.owner)).toBe(holder.token);
     await release(home, holder.owner, holder.token);
-    expect(await control.call('FENCE', KEY)).toBeNull();
-  },
-);
+    expect(await control.call('GET', KEY)).toBe(owner);
+    const token = Number(await replies.get(owner));
+    expect(token).toBeGreaterThan(holder.token);
+    holder = { owner, token };
+  }
+  await release(home, holder.owner, holder.token);
+  expect(await control.call('FENCE', KEY)).toBeNull();
+});
 
 async function queue(client: Redis): Promise<string[]> {
   const entries = await client.call('LOCK', 'QUEUE', KEY);

@@ -25,6 +25,10 @@ interface Wait {
 }
 
 const UNBLOCKED = error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+const REPLACED = error(
+  'UNBLOCKED another connection asked as the same owner and has its place in the queue: ' +
+    'give each contender an owner of its own',
+);
 /** Nothing that waits wraps another command. */
 const NO_WRAPPERS = () => UNBLOCKED;
 
@@ -98,7 +102,7 @@ export class WaitTable {
     this.#waits.delete(waiter.request);
     const { slot, session, unserved } = wait;
     const argv = slot.argv ?? [];
-    if (outcome !== 'served') session.unblock(slot, unserved);
+    if (outcome !== 'served') session.unblock(slot, outcome === 'replaced' ? REPLACED : unserved);
     else if (session.closed) this.#giveBack(slot, argv, result);
     else session.unblock(slot, this.#reply(session, slot, argv, result));
   }

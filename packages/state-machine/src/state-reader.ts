@@ -130,6 +130,10 @@ export class StoreReader implements StateReader {
     return queue === undefined ? [] : [...queue.values()];
   }
 
+  lockWaiter(keyspace: AnyKeyspace, key: ByteString, claimant: string): Waiter | undefined {
+    return this.store.table(keyspace).queues.get(key)?.oldestOf(claimant);
+  }
+
   fence(resource: ByteString): Token {
     return this.store.fences.get(resource)?.token ?? 0;
   }

@@ -336,6 +336,10 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return this.waiterWrites.enqueue(kind, keyspace, keys, deadline, copyBytes(args));
   }
 
+  replaceWaiter(id: number, deadline: ClusterTimeMs, args: Uint8Array): Waiter {
+    return this.waiterWrites.replace(id, deadline, copyBytes(args));
+  }
+
   removeWaiter(id: number): boolean {
     const waiter = this.store.queues.byId.get(id);
     if (waiter === undefined) return false;

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/state-machine';
 import { isNoSentry } from '../absent-watch.ts';
 import { getText, writing } from '../access.ts';
+import { MEMBER } from '../acl/user-table.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
 import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
@@ -127,7 +128,10 @@ function tokenOption(argv: readonly ByteString[], at: number): Token | undefined
 function release(execution: Execution, argv: readonly ByteString[]): Reply {
   const token = tokenOption(argv, 4);
   const keyspace = keyspaceOf(execution.db);
-  const outcome = releaseLock(writing(execution), keyspace, argv[2]!, argv[3]!, token);
+  const tx = writing(execution);
+  // A member gives back what its client is gone for, but that may have come back at another.
+  if (tx.principal === MEMBER && tx.lockNote(keyspace, argv[2]!)?.askedAgain) return 0;
+  const outcome = releaseLock(tx, keyspace, argv[2]!, argv[3]!, token);
   if (outcome.kind === 'not-held') return 0;
   if (outcome.kind === 'still-held') return 2;
   // Others may share it yet.

@@ -86,6 +86,8 @@ export interface LockNote {
   readonly meta: Uint8Array;
   /** Holders of a shared lock, in the order in which they came; undefined: it is exclusive. */
   readonly sharers?: readonly Sharer[];
+  /** A holder has asked for it once more, and so knows of it whoever was told of the grant. */
+  readonly askedAgain?: true;
 }
 
 /** One holder of a shared lock: each has a time of its own. */

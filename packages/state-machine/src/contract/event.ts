@@ -47,7 +47,8 @@ export interface DoorEvent {
 export interface WaiterEvent {
   readonly kind: 'waiter';
   readonly waiter: Waiter;
-  readonly outcome: 'served' | 'timed-out' | 'cancelled';
+  /** `replaced`: another command has taken its place. */
+  readonly outcome: 'served' | 'timed-out' | 'cancelled' | 'replaced';
   /** Result of `serve`; undefined unless served. */
   readonly result: unknown;
 }

@@ -75,6 +75,8 @@ export interface StateReader {
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number;
   /** Queue of a key, oldest first. */
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[];
+  /** The oldest lock waiter of a key with that `claimantOf`; O(1). */
+  lockWaiter(keyspace: AnyKeyspace, key: ByteString, claimant: string): Waiter | undefined;
   /** High-water mark of a fenced resource; 0 when there is none. */
   fence(resource: ByteString): Token;
   /** Every fenced resource in byte order, until `visit` returns false. */

@@ -88,6 +88,8 @@ export interface Transaction extends StateReader {
     deadline: ClusterTimeMs,
     args: Uint8Array,
   ): Waiter;
+  /** Gives its place to this command, of the same claimant; its origin is told `replaced`. */
+  replaceWaiter(id: number, deadline: ClusterTimeMs, args: Uint8Array): Waiter;
   /** Takes a waiter out of its queues; its origin is told `cancelled`. False when there is none. */
   removeWaiter(id: number): boolean;
   /** Sets or removes the lock table's note on a present record; it must carry its token. */

@@ -27,10 +27,12 @@ export class LockNoteRow extends SystemRow {
   encode(writer: BinaryWriter): void {
     const { token, acquiredAt, acquiredWall, origin, holds, meta, sharers } = this.note;
     writer.f64(token).f64(acquiredAt).f64(acquiredWall).varint(origin).varint(holds).bytes(meta);
-    // Feature level 2: shared locks.
-    if (sharers === undefined) return;
-    writer.varint(sharers.length);
-    for (const { owner, deadline } of sharers) writer.byteString(owner).f64(deadline);
+    // Feature level 2: who shares it, and whether it was asked for again.
+    const { askedAgain } = this.note;
+    if (sharers === undefined && !askedAgain) return;
+    writer.varint(sharers?.length ?? 0);
+    for (const { owner, deadline } of sharers ?? []) writer.byteString(owner).f64(deadline);
+    if (askedAgain) writer.u8(1);
   }
 }
 
@@ -55,5 +57,6 @@ export function decodeLockNote(reader: BinaryReader): LockNote {
   for (let left = reader.varint(); left > 0; left--) {
     sharers.push({ owner: reader.byteString(), deadline: reader.f64() });
   }
-  return { ...note, sharers };
+  const askedAgain = reader.remaining > 0;
+  return { ...note, ...(sharers.length > 0 && { sharers }), ...(askedAgain && { askedAgain }) };
 }

@@ -11,7 +11,13 @@ import { LOCK_BARGING_OPTION } from '../system/option-table.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
 import { grantLock, lockFacet } from './lock-grant.ts';
 import { releaseShare, shareLock, sharersOf } from './lock-sharing.ts';
-import { decodeClaim, encodeClaim, LOCK_WAITER_KIND, type LockClaim } from './lock-waiter.ts';
+import {
+  claimantOf,
+  decodeClaim,
+  encodeClaim,
+  LOCK_WAITER_KIND,
+  type LockClaim,
+} from './lock-waiter.ts';
 
 /**
  * The lock table: what LOCK procedures do with records of a keyspace that has a `lock` facet.
@@ -19,6 +25,9 @@ import { decodeClaim, encodeClaim, LOCK_WAITER_KIND, type LockClaim } from './lo
  * SET NX is the same lock. Whatever deletes the record hands it over to the queue at the end of
  * the same transaction. All functions decide first, then write.
  */
+
+/** Members of the first release queue an owner as often as it asks, and note nothing of it. */
+const ASKING_AGAIN_LEVEL = 2;
 
 export interface AcquireRequest extends LockClaim {
   /** Opens the lease to hang the lock on instead of `lease`. Called only once it is decided that
@@ -46,12 +55,13 @@ export type AcquireOutcome =
       readonly holds: number;
     }
   | { readonly kind: 'held'; readonly record: LiveRecord | undefined }
-  | { readonly kind: 'queued'; readonly waiter: Waiter; readonly position: number }
+  | { readonly kind: 'queued'; readonly waiter: Waiter }
   | { readonly kind: 'queue-full'; readonly length: number }
   /** The record is of a kind that cannot be a lock. */
   | { readonly kind: 'wrong-type' };
 
-/** Takes a lock: absent → granted; same owner → extended, token kept; held → queued or refused. */
+/** Takes a lock: absent → granted; same owner → extended, token kept; held → refused, or
+ * queued: in the place that the owner has already, or else in the last. */
 export function acquireLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -81,17 +91,30 @@ export function acquireLock(
           ? shareLock(tx, keyspace, name, request, tx.origin)
           : undefined;
       if (joined !== undefined) {
+        if (isIn) noteAskedAgain(tx, keyspace, name);
         return { kind: 'granted', token: joined.token, record: joined, holds: 1 };
       }
     }
   }
   if (request.wait === undefined) return { kind: 'held', record };
+  const { deadline, queueMax } = request.wait;
   const length = tx.waiterCount(keyspace, name);
-  if (length >= request.wait.queueMax) return { kind: 'queue-full', length };
+  // Nobody can tell whether the connection that asked before is still there.
+  const isKnown = tx.featureLevel >= ASKING_AGAIN_LEVEL;
+  const former = isKnown ? tx.lockWaiter(keyspace, name, claimantOf(request)) : undefined;
+  if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
   const args = encodeClaim(leased(request));
-  const { deadline } = request.wait;
-  const waiter = tx.enqueueWaiter(LOCK_WAITER_KIND, keyspace, [name], deadline, args);
-  return { kind: 'queued', waiter, position: length };
+  const waiter =
+    former === undefined
+      ? tx.enqueueWaiter(LOCK_WAITER_KIND, keyspace, [name], deadline, args)
+      : tx.replaceWaiter(former.id, deadline, args);
+  return { kind: 'queued', waiter };
+}
+
+function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
+  const note = tx.lockNote(keyspace, name);
+  if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;
+  tx.setLockNote(keyspace, name, { ...note, askedAgain: true });
 }
 
 /** The request with its lease open: the first write of an acquisition. */
@@ -111,6 +134,7 @@ function reacquire(
   const extended = prolong(tx, keyspace, name, record, request.ttlMs, request.lease);
   if (request.reentrant === true) {
     tx.setLockNote(keyspace, name, {
+      ...note,
       token: record.token,
       acquiredAt: note?.acquiredAt ?? tx.time,
       acquiredWall: note?.acquiredWall ?? tx.wall,
@@ -118,7 +142,7 @@ function reacquire(
       meta: note?.meta ?? request.meta,
       holds,
     });
-  }
+  } else noteAskedAgain(tx, keyspace, name);
   return { kind: 'granted', token: extended.token, record: extended, holds };
 }
 

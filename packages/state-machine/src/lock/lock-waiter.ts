@@ -46,6 +46,11 @@ export function decodeClaim(args: Uint8Array): LockClaim {
   return reader.remaining === 0 ? claim : { ...claim, shared: true };
 }
 
+/** Who has one place in a queue: an owner, apart for sharing and for having the lock alone. */
+export function claimantOf({ owner, shared }: LockClaim): string {
+  return (shared === true ? 's' : 'x') + owner;
+}
+
 /** Name of the waiters that the lock table queues. */
 export const LOCK_WAITER_KIND = 'lock';
 

@@ -12,6 +12,7 @@ import type { AnyKeyspace, Waiter } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../image.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
 import { DeadlineEntry } from '../lease/deadline-index.ts';
+import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from './lock-waiter.ts';
 
 /** Waiters of one key by id. Ids only grow and a waiter joins once, so the Map's order is queue
  * order, also after a reload in id order. */
@@ -19,13 +20,23 @@ export class KeyQueue extends Map<number, WaiterRow> {
   /** How many waiters of each kind; counted exactly, so that it is the same after a reload. */
   readonly #kinds = new Map<string, number>();
 
+  /** Ids of lock waiters, ascending; more than one only from before feature level 2. */
+  readonly #claimants = new Map<string, Set<number>>();
+
   join(waiter: WaiterRow): void {
-    this.set(waiter.id, waiter);
+    const { id, claimant } = waiter;
+    this.set(id, waiter);
+    if (claimant !== undefined) {
+      this.#claimants.set(claimant, (this.#claimants.get(claimant) ?? new Set<number>()).add(id));
+    }
     this.#kinds.set(waiter.kind, (this.#kinds.get(waiter.kind) ?? 0) + 1);
   }
 
   leave(waiter: WaiterRow): void {
-    this.delete(waiter.id);
+    const { id, claimant = '' } = waiter;
+    this.delete(id);
+    const same = this.#claimants.get(claimant);
+    if (same?.delete(id) === true && same.size === 0) this.#claimants.delete(claimant);
     const left = this.#kinds.get(waiter.kind)! - 1;
     if (left === 0) this.#kinds.delete(waiter.kind);
     else this.#kinds.set(waiter.kind, left);
@@ -34,6 +45,11 @@ export class KeyQueue extends Map<number, WaiterRow> {
   /** The kind of all its waiters; undefined when they are of several. */
   get onlyKind(): string | undefined {
     return this.#kinds.size === 1 ? this.#kinds.keys().next().value : undefined;
+  }
+
+  oldestOf(claimant: string): WaiterRow | undefined {
+    const [id] = this.#claimants.get(claimant) ?? [];
+    return id === undefined ? undefined : this.get(id);
   }
 
   /** The oldest waiter. */
@@ -54,6 +70,8 @@ export class WaiterRow extends SystemRow implements Waiter {
   readonly deadline: ClusterTimeMs;
   readonly since: ClusterTimeMs;
   readonly args: Uint8Array;
+  /** Of a lock waiter. */
+  readonly claimant: string | undefined;
   readonly space: KeyspaceTable;
   readonly timer: DeadlineEntry<WaiterRow>;
 
@@ -69,6 +87,7 @@ export class WaiterRow extends SystemRow implements Waiter {
     this.deadline = fields.deadline;
     this.since = fields.since;
     this.args = fields.args;
+    this.claimant = this.kind === LOCK_WAITER_KIND ? claimantOf(decodeClaim(this.args)) : undefined;
     this.space = space;
     this.timer = new DeadlineEntry(this, Table.Waiters, fields.id);
   }
@@ -146,12 +165,23 @@ export class WaitQueues {
     }
   }
 
-  remove(waiter: WaiterRow): void {
+  #exit(waiter: WaiterRow): void {
     this.byId.delete(waiter.id);
     this.liveBytes -= waiter.sizeBytes;
     const same = this.#byRequest.get(waiter.request);
     same?.delete(waiter);
     if (same?.size === 0) this.#byRequest.delete(waiter.request);
+  }
+
+  /** Puts a waiter of the same id, kind, keys and claimant in the place of another. */
+  exchange(former: WaiterRow, waiter: WaiterRow): void {
+    this.#exit(former);
+    this.#enter(waiter);
+    for (const key of waiter.keys) waiter.space.queues.get(key)!.set(waiter.id, waiter);
+  }
+
+  remove(waiter: WaiterRow): void {
+    this.#exit(waiter);
     for (const key of waiter.keys) {
       const queue = waiter.space.queues.get(key);
       queue?.leave(waiter);

@@ -49,6 +49,31 @@ export class WaiterWrites {
     return waiter;
   }
 
+  /** Touches no key: what could not be served before cannot be now. */
+  replace(id: number, deadline: ClusterTimeMs, args: Uint8Array): WaiterRow {
+    const tx = this.#tx;
+    const { store, origin, incarnation, sequence: request } = tx;
+    const former = store.queues.byId.get(id);
+    invariant(former !== undefined, () => `unknown waiter ${id} is replaced`);
+    tx.writing();
+    const fields = { ...former, origin, incarnation, request, deadline, args };
+    const waiter = new WaiterRow(former.space, fields);
+    const exchange = (from: WaiterRow, to: WaiterRow) => {
+      store.queues.exchange(from, to);
+      store.setWaiterDeadline(from, 0);
+      store.setWaiterDeadline(to, to.deadline);
+      from.removed = true;
+      to.removed = false;
+    };
+    exchange(former, waiter);
+    // Both have one key in the image: the one that stays is written last.
+    tx.touchRow(former);
+    tx.touchRow(waiter);
+    tx.tell({ kind: 'waiter', waiter: former, outcome: 'replaced', result: undefined });
+    tx.undoWith(() => exchange(waiter, former));
+    return waiter;
+  }
+
   remove(waiter: WaiterRow, outcome: 'served' | 'timed-out' | 'cancelled', result: unknown): void {
     const tx = this.#tx;
     const { store } = tx;
