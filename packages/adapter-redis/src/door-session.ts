@@ -13,6 +13,7 @@ import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
 import type { RedlockDetector } from './redlock.ts';
 import type { PushReply, StatusReply } from './reply.ts';
 import type { Protocol } from './reply-writer.ts';
+import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -152,6 +153,7 @@ export interface Door {
   readonly port: number;
   /** What SENTINEL MASTERS calls the cluster; asked for by any name it answers as well. */
   readonly sentinelName: ByteString;
+  readonly masterNews: MasterNews;
   readonly startedMs: number;
   readonly runId: ByteString;
   readonly sessions: ReadonlyMap<number, DoorSession>;

@@ -36,6 +36,7 @@ import { encodeEndConnection } from './procedures.ts';
 import { PubSub } from './pubsub.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { REDLOCK_WARNING, RedlockDetector } from './redlock.ts';
+import { MasterNews } from './sentinel-master.ts';
 import { Session } from './session.ts';
 import { initialSettings } from './settings.ts';
 import type { Slot } from './slot.ts';
@@ -114,6 +115,7 @@ export class RedisDoorCore implements EventSink {
       password,
       port,
       sentinelName,
+      masterNews: new MasterNews(),
       startedMs: clock.monotonicMs(),
       runId: randomHex(random, 20),
       sessions: this.#sessions,
@@ -325,6 +327,7 @@ export class RedisDoorCore implements EventSink {
 
   /** A new incarnation: what the old one's connections held or waited for is gone. */
   changed(): void {
+    this.door.masterNews.changed(this.door);
     const { incarnation } = this.door.replica;
     if (incarnation === this.#incarnation) return;
     this.#incarnation = incarnation;

@@ -1,4 +1,5 @@
 import { BinaryReader, BinaryWriter, type ByteString, type MemberId } from '@lockstep/model';
+import type { Face } from './face.ts';
 import { globMatches, globSteps } from './glob.ts';
 import type { PushReply } from './reply.ts';
 
@@ -6,6 +7,7 @@ import type { PushReply } from './reply.ts';
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
 
 export interface Subscriber {
+  readonly face: Face;
   /** In log order with everything else; a subscriber that falls too far behind is closed. */
   deliver(message: PushReply): void;
   /** Whether it may know what happens to a key. */
@@ -68,12 +70,14 @@ export class PubSub {
     this.changed();
   }
 
-  publish(channel: ByteString, message: ByteString): void {
+  /** With a face: only for those who came in by such a port. */
+  publish(channel: ByteString, message: ByteString, face?: Face): void {
     const exact = this.#local.channel.get(channel);
-    if (exact !== undefined) send(exact, { kind: 'push', items: ['message', channel, message] });
+    if (exact !== undefined)
+      send(exact, { kind: 'push', items: ['message', channel, message] }, face);
     for (const [pattern, subscribers] of this.#local.pattern) {
       if (!reaches(pattern, channel)) continue;
-      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] });
+      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, face);
     }
   }
 
@@ -193,6 +197,8 @@ function reaches(pattern: ByteString, channel: ByteString): boolean {
   return globSteps(pattern, channel) <= MATCH_STEPS_MAX && globMatches(pattern, channel);
 }
 
-function send(subscribers: ReadonlySet<Subscriber>, message: PushReply): void {
-  for (const subscriber of subscribers) subscriber.deliver(message);
+function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, face?: Face): void {
+  for (const subscriber of subscribers) {
+    if (face === undefined || subscriber.face === face) subscriber.deliver(message);
+  }
 }

@@ -4,23 +4,14 @@ import type { Door, DoorSession } from '../door-session.ts';
 import { unknownCommand } from '../errors.ts';
 import { type FacedMember, publishedMembers } from '../face.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../reply.ts';
-
-/**
- * The master that a Sentinel names: this member, since every member takes writes. A member that has
- * lost its majority names none, so that clients ask the next Sentinel.
- */
-function master(door: Door): FacedMember | undefined {
-  if (!door.replica.inContact) return undefined;
-  const { member } = door.replica;
-  return publishedMembers(door, 'redis').find((one) => one.member === member);
-}
+import { masterOf } from '../sentinel-master.ts';
 
 function fields(name: ByteString, { host, port, id }: FacedMember, flags: string): Reply[] {
   return ['name', name, 'ip', host, 'port', String(port), 'runid', id, 'flags', flags];
 }
 
 function masterFields(door: Door, name: ByteString): Reply | undefined {
-  const found = master(door);
+  const found = masterOf(door);
   if (found === undefined) return undefined;
   const others = publishedMembers(door, 'redis-sentinel').length - 1;
   const items = fields(name, found, 'master');
@@ -50,8 +41,9 @@ const rows: readonly Row[] = [
     'get-master-addr-by-name',
     3,
     'Where to write.',
-    ({ door }) => {
-      const found = master(door);
+    ({ door }, argv) => {
+      door.masterNews.asked(argv[2]!);
+      const found = masterOf(door);
       return found === undefined ? NULL_ARRAY : [found.host, String(found.port)];
     },
   ],

@@ -1,0 +1,37 @@
+import { afterAll, expect, it } from 'vitest';
+import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
+import { Cluster, type Member } from '../support/cluster.ts';
+import { freePorts } from '../support/ports.ts';
+
+let cluster: Cluster;
+
+afterAll(() => cluster?.stop());
+
+it('Sentinel ports name the leader, and tell of the next', async () => {
+  const ports = await freePorts(3);
+  const portOf = ({ name }: Member) => ports[Number(name.slice(1)) - 1]!;
+  const prepare = (member: Member) =>
+    void (member.args as string[]).push('--listen-redis-sentinel', `127.0.0.1:${portOf(member)}`);
+  cluster = await Cluster.start(3, [], { prepare });
+  const lost = await cluster.leader();
+  const staying = cluster.members.filter((member) => member !== lost);
+  const open = (port: number) => RawClient.open(port);
+  const sentinels = await Promise.all(staying.map(portOf).map(open));
+  const plain = await open(staying[0]!.ports.redis);
+  await plain.call('PSUBSCRIBE', '*');
+  for (const sentinel of sentinels) {
+    await expect
+      .poll(() => sentinel.call('SENTINEL', 'get-master-addr-by-name', 'orders'))
+      .toContain(`\r\n${lost.ports.redis}\r\n`);
+    await sentinel.call('SUBSCRIBE', '+switch-master');
+  }
+
+  await lost.stop('SIGKILL');
+  const next = staying.map(({ ports }) => ports.redis).join('|');
+  for (const sentinel of sentinels) {
+    expect(await sentinel.next()).toContain('mymaster ');
+    expect(await sentinel.next()).toMatch(new RegExp(`orders \\S+ \\d+ 127.0.0.1 (${next})\r`));
+  }
+  expect(await plain.call('PING')).toContain('pong');
+  for (const client of [...sentinels, plain]) client.close();
+});
