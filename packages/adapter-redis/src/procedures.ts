@@ -49,6 +49,7 @@ import {
 } from './queued-commands.ts';
 import { error, NULL_ARRAY, type Reply } from './reply.ts';
 import { loggedExecution } from './tracked-execution.ts';
+import { reportedVersion } from './version.ts';
 import { fenceKeySuffix } from './virtual-token.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -339,6 +340,7 @@ export const redisExtension: Extension = {
     sessionLockTtl,
     fenceKeySuffix,
     lockDelay,
+    reportedVersion,
   ],
   leaseEnded: new Map([[LeaseKind.RedisConnection, loseSessionLocks]]),
 };

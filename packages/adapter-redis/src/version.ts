@@ -1,4 +1,14 @@
+import type { ClusterOption } from '@lockstep/state-machine';
+
 /** Version that clients gate on; the commands of 8.4 work as well. */
 export const REPORTED_VERSION = '7.2.4';
+/** For clients that use newer commands only when they are told of a newer server. */
+export const reportedVersion: ClusterOption<string> = {
+  name: 'redis-reported-version',
+  default: REPORTED_VERSION,
+  doc: 'version of Redis that INFO and HELLO report',
+  since: 2,
+  form: { fits: (text) => /^\d{1,3}(\.\d{1,3}){2}$/.test(text), words: 'three numbers: 8.4.0' },
+};
 /** Our own, in INFO as `lockstep_version`. */
 export const LOCKSTEP_VERSION = '0.1.0';

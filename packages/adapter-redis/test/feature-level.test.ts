@@ -3,6 +3,7 @@ import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
 const NOT_ALLOWED = '-ERR This Redis command is not allowed from script';
+const UNKNOWN_DIRECTIVE = '-ERR Unknown option or number of arguments for CONFIG SET';
 const script = (words: string) => `EVAL return(redis.pcall(${words})) 0`;
 
 // A script can store any reply, so that even errors must be those of the oldest member.
@@ -32,6 +33,8 @@ it.each([
   [1, 'INCRBYFLOAT k 0x10', '-ERR value is not a valid float'],
   [2, 'INCRBYFLOAT k 0x10', '$2\r\n16'],
   [1, 'SLOWLOG RESET', '+OK'],
+  [1, 'CONFIG SET lock-barging yes', `${UNKNOWN_DIRECTIVE} - 'lock-barging'`],
+  [1, 'CONFIG SET reported-version 8.4.0', `${UNKNOWN_DIRECTIVE} - 'reported-version'`],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
   const door = await openDoor({}, undefined, level);
   const client = await RawClient.open(door.port);

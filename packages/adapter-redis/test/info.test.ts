@@ -16,3 +16,15 @@ it('counts the keys that expire', async () => {
   client.close();
   await door.close();
 });
+
+it('reports the version of Redis that it is told to', async () => {
+  const door = await openDoor();
+  const client = await RawClient.open(door.port);
+  expect(await client.call('CONFIG', 'SET', 'reported-version', '8\r\n')).toContain('8.4.0');
+  expect(await client.call('INFO', 'server')).toContain('redis_version:7.2.4\r\n');
+  await client.call('CONFIG', 'SET', 'reported-version', '8.4.0');
+  expect(await client.call('INFO', 'server')).toContain('redis_version:8.4.0\r\n');
+  expect(await client.call('HELLO')).toContain('version\r\n$5\r\n8.4.0\r\n');
+  client.close();
+  await door.close();
+});

@@ -1,5 +1,11 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClusterOption, StateReader } from '@lockstep/state-machine';
+import {
+  acceptedValues,
+  acceptsOption,
+  type ClusterOption,
+  LOCK_BARGING_OPTION,
+  type StateReader,
+} from '@lockstep/state-machine';
 import { writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
@@ -10,6 +16,7 @@ import { lockDelay, parseDelays, showDelays } from '../lock-delay.ts';
 import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../notification.ts';
 import { type ErrorReply, error, isError, OK, type Reply } from '../reply.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../settings.ts';
+import { reportedVersion } from '../version.ts';
 import { fenceKeySuffix } from '../virtual-token.ts';
 
 /** There are fewer directives, and each is compared with every pattern. */
@@ -33,6 +40,8 @@ const REPLICATED: ReadonlyMap<string, ClusterOption<string>> = new Map([
   [NOTIFY_DIRECTIVE, notifyKeyspaceEvents],
   ['fence-key-suffix', fenceKeySuffix],
   ['lock-delay', lockDelay],
+  ['lock-barging', LOCK_BARGING_OPTION],
+  ['reported-version', reportedVersion],
 ]);
 
 interface Setting {
@@ -103,7 +112,9 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
     if (text === undefined) {
       return failed(name, ACCEPTED[name]!);
     }
-    if (option !== undefined) changes.push([option, text]);
+    if (option === undefined) continue;
+    if (!acceptsOption(option, text)) return failed(name, `it ${acceptedValues(option)}`);
+    changes.push([option, text]);
   }
   for (const [option, text] of changes) writing(execution).setOption(option, text);
   return OK;

@@ -8,7 +8,7 @@ import { parseInteger } from '../integer.ts';
 import { databaseFrom } from '../keyspaces.ts';
 import { error, OK, PONG, type Reply, status } from '../reply.ts';
 import type { Standing } from '../standing.ts';
-import { REPORTED_VERSION } from '../version.ts';
+import { reportedVersion } from '../version.ts';
 import { isClientName } from './client.ts';
 
 const NO_PASSWORD =
@@ -86,7 +86,8 @@ export function hello(session: Standing, argv: readonly ByteString[]): Reply {
   }
   session.protocol = version;
   const role = isReplica(session.door, session.face) ? 'replica' : 'master';
-  const items: Reply[] = ['server', 'redis', 'version', REPORTED_VERSION, 'proto', version];
+  const reported = session.door.replica.state.option(reportedVersion);
+  const items: Reply[] = ['server', 'redis', 'version', reported, 'proto', version];
   items.push('id', session.id, 'mode', session.face, 'role', role, 'modules', []);
   return { kind: 'map', items };
 }

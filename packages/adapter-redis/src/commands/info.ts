@@ -6,7 +6,7 @@ import { type Face, isReplica, publishedMembers } from '../face.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../keyspaces.ts';
 import type { Reply } from '../reply.ts';
 import type { ScanIndex } from '../scan.ts';
-import { LOCKSTEP_VERSION, REPORTED_VERSION } from '../version.ts';
+import { LOCKSTEP_VERSION, reportedVersion } from '../version.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = (session: DoorSession) => Fields;
@@ -14,7 +14,7 @@ type Section = (session: DoorSession) => Fields;
 const server: Section = ({ door, face }) => {
   const uptime = Math.floor((door.clock.monotonicMs() - door.startedMs) / 1000);
   return [
-    ['redis_version', REPORTED_VERSION],
+    ['redis_version', door.replica.state.option(reportedVersion)],
     ['server_name', 'lockstep'],
     ['lockstep_version', LOCKSTEP_VERSION],
     ['redis_mode', face],
