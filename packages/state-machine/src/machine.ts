@@ -224,7 +224,7 @@ class Machine extends StoreReader implements StateMachine {
     else if (subject instanceof LeaseRow) {
       tx.endLease(subject, 'expired');
       if (subject.kind === LeaseKind.Member) endIncarnation(tx, Number(subject.id));
-    } else tx.expireWaiter(subject);
+    } else tx.waiterWrites.expire(subject);
     tx.waiterWrites.serve();
     this.#commit(0, 0);
     return true;

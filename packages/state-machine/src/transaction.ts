@@ -35,7 +35,6 @@ import type { LeaseRow } from './lease/lease-table.ts';
 import { LeaseWrites } from './lease/lease-writes.ts';
 import { raiseFence, removeFence } from './lock/fence-writes.ts';
 import { setLockNote } from './lock/note-writes.ts';
-import type { WaiterRow } from './lock/wait-queue.ts';
 import { WaiterWrites } from './lock/waiter-writes.ts';
 import type { MachineRegistry } from './procedure.ts';
 import { commitChange, RecordChange } from './record-change.ts';
@@ -345,12 +344,6 @@ export class MachineTransaction extends StoreReader implements Transaction {
     if (waiter === undefined) return false;
     this.waiterWrites.remove(waiter, 'cancelled', undefined);
     return true;
-  }
-
-  /** Ends a waiter whose time has run out. */
-  expireWaiter(waiter: WaiterRow): void {
-    mark('waiter expired');
-    this.waiterWrites.remove(waiter, 'timed-out', undefined);
   }
 
   /** Told of each changed key, for the queues. */

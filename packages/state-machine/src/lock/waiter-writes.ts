@@ -1,4 +1,4 @@
-import { type ByteString, type ClusterTimeMs, invariant } from '@lockstep/model';
+import { type ByteString, type ClusterTimeMs, invariant, mark } from '@lockstep/model';
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
 import type { MachineTransaction } from '../transaction.ts';
@@ -92,6 +92,12 @@ export class WaiterWrites {
       store.queues.restore(waiter);
       store.setWaiterDeadline(waiter, waiter.deadline);
     });
+  }
+
+  /** Ends a waiter whose time has run out. */
+  expire(waiter: WaiterRow): void {
+    mark('waiter expired');
+    this.remove(waiter, 'timed-out', undefined);
   }
 
   /** A key changed: its queue is asked at the end of the transaction. */

@@ -51,8 +51,8 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
-        find: 'else tx.expireWaiter(subject); tx.waiterWrites.serve();',
-        replace: 'else tx.expireWaiter(subject); tx.waiterWrites.forget();',
+        find: 'else tx.waiterWrites.expire(subject); tx.waiterWrites.serve();',
+        replace: 'else tx.waiterWrites.expire(subject); tx.waiterWrites.forget();',
       },
     ],
   },
