@@ -1,4 +1,4 @@
-import type { ByteString, Clock, Timer, Token } from '@lockstep/model';
+import { type ByteString, type Clock, NameMap, type Timer, type Token } from '@lockstep/model';
 import type { DoorSession } from './door-session.ts';
 import type { RedisRecord } from './keyspaces.ts';
 
@@ -22,7 +22,7 @@ export class LockAlarms {
   readonly #session: DoorSession;
   readonly #clock: Clock;
   /** By database and key. */
-  readonly #alarms = new Map<ByteString, Alarm>();
+  readonly #alarms = new NameMap<Alarm>();
 
   constructor(session: DoorSession, clock: Clock) {
     this.#session = session;
@@ -59,9 +59,9 @@ export class LockAlarms {
 
   /** FLUSHDB, FLUSHALL: its locks of that database are gone. */
   cleared(db: number): void {
-    for (const [name, { timer }] of [...this.#alarms]) {
+    for (const name of this.#alarms.keys()) {
       if (!name.startsWith(`${db}/`)) continue;
-      timer.cancel();
+      this.#alarms.get(name)!.timer.cancel();
       this.#alarms.delete(name);
     }
   }

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, NameMap } from '@lockstep/model';
 import type { DoorSession } from './door-session.ts';
 import type { Reply } from './reply.ts';
 
@@ -54,7 +54,7 @@ export class TrackingTable {
   readonly #bytesMax: number;
   #bytes = 0;
   /** Connections by number, so that one that is gone is not kept. */
-  readonly #readers = new Map<Key, Set<number>>();
+  readonly #readers = new NameMap<Set<number>>();
   readonly #broadcast = new Map<DoorSession, Key[]>();
   readonly #clients = new Set<DoorSession>();
   /** Who is to be told of which key at the end of the transaction: behind the reply of whoever
@@ -224,14 +224,14 @@ function prefixOf(prefixes: readonly ByteString[], key: Key): ByteString | undef
 
 /** Keys in groups of one prefix, in the order of the prefixes. */
 function byPrefix(prefixes: readonly ByteString[], keys: readonly Key[]): Key[][] {
-  const groups = new Map<ByteString, Key[]>();
+  const groups = new NameMap<Key[]>();
   for (const key of keys) {
     const prefix = prefixOf(prefixes, key)!;
     const group = groups.get(prefix);
     if (group === undefined) groups.set(prefix, [key]);
     else group.push(key);
   }
-  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group);
+  return [...groups.keys()].sort().map((prefix) => groups.get(prefix)!);
 }
 
 /** Null stands for all keys. RESP2 knows no push: there only a redirection tells. */

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, NameMap } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import { encodeSentries, SENTRY_KEYS_MAX, SENTRY_LEVEL } from './absent-watch.ts';
@@ -12,7 +12,7 @@ const WATCHED_OVERHEAD_BYTES = 16;
  * key looks as before (absent, set, deleted again); the entry's own preconditions do the rest.
  */
 export class WatchTable implements WatchRegistry {
-  readonly #watchers = new Map<string, Set<WatchingSession>>();
+  readonly #watchers = new NameMap<Set<WatchingSession>>();
 
   add(session: WatchingSession, watched: WatchedKey): void {
     const { db, key, token } = watched;

@@ -9,4 +9,5 @@ export * from './invariant.ts';
 export * from './lease.ts';
 export * from './limits.ts';
 export * from './mark.ts';
+export * from './name-map.ts';
 export * from './ports.ts';

@@ -1,6 +1,6 @@
-import { type ByteString, type ImageChange, writeByteString } from '@lockstep/model';
+import { type ByteString, type ImageChange, NameMap, writeByteString } from '@lockstep/model';
 
-type Rows = Map<ByteString, Uint8Array | undefined>;
+type Rows = NameMap<Uint8Array | undefined>;
 
 /** What the objects of a change take beside its bytes. */
 const CHANGE_BYTES = 64;
@@ -19,7 +19,7 @@ export class ImageChanges implements Iterable<ImageChange> {
   set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
     let rows = this.#byPrefix.get(prefix);
     if (rows === undefined) {
-      rows = new Map();
+      rows = new NameMap();
       this.#byPrefix.set(prefix, rows);
     }
     rows.set(key, value);

@@ -1,4 +1,10 @@
-import type { BinaryWriter, ByteString, ClusterTimeMs, Revision } from '@lockstep/model';
+import {
+  type BinaryWriter,
+  type ByteString,
+  type ClusterTimeMs,
+  NameMap,
+  type Revision,
+} from '@lockstep/model';
 import type { AnyKeyspace, Keyspace, KeyspaceIndex, LiveRecord } from './contract.ts';
 import { HistoryTable, type KeyHistory } from './history.ts';
 import { SystemRow, Table, u16Key, u32Key } from './image.ts';
@@ -85,8 +91,8 @@ export class KeyspaceTable implements Keyspace {
   index: KeyspaceIndex | undefined = undefined;
   lastRevision: Revision = 0;
   /** Waiters by key, oldest first. */
-  readonly queues = new Map<ByteString, KeyQueue>();
-  readonly notes = new Map<ByteString, LockNoteRow>();
+  readonly queues = new NameMap<KeyQueue>();
+  readonly notes = new NameMap<LockNoteRow>();
 
   constructor(definition: AnyKeyspace) {
     this.definition = definition;

@@ -9,20 +9,9 @@ const BTree: BTreeClass =
 
 const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** V8 hashes longer strings by their length alone: a Map compares with all of that length. */
-export const HASHED_BYTES_MAX = 16_383;
-
 /** Keys in byte order over a B+ tree. Exact look-ups belong to the Map that stands beside it. */
 export class OrderedMap<T> {
   readonly #tree = new BTree<ByteString, T>(undefined, compare);
-
-  get size(): number {
-    return this.#tree.size;
-  }
-
-  has(key: ByteString): boolean {
-    return this.#tree.has(key);
-  }
 
   get(key: ByteString): T | undefined {
     return this.#tree.get(key);
@@ -32,16 +21,8 @@ export class OrderedMap<T> {
     this.#tree.set(key, item);
   }
 
-  delete(key: ByteString): boolean {
-    return this.#tree.delete(key);
-  }
-
-  keys(): Iterable<ByteString> {
-    return this.#tree.keysArray();
-  }
-
-  values(): Iterable<T> {
-    return this.#tree.valuesArray();
+  delete(key: ByteString): void {
+    this.#tree.delete(key);
   }
 
   /** Ascending over from ≤ key < to until `visit` returns false. Must not change meanwhile. */

@@ -1,5 +1,4 @@
-import type { ByteString } from '@lockstep/model';
-import { HASHED_BYTES_MAX, OrderedMap } from './ordered-map.ts';
+import { type ByteString, isLongName, NameMap } from '@lockstep/model';
 
 const PARTS = 64;
 /** One more, for keys that are too long to be hashed. */
@@ -7,7 +6,7 @@ const LONG_PART = PARTS;
 /** So many characters at a key's end choose its part: that is where names differ that are many. */
 const CHARACTERS = 16;
 
-type Part<T> = Map<ByteString, T> | OrderedMap<T>;
+type Part<T> = Map<ByteString, T> | NameMap<T>;
 
 /**
  * A Map in parts. One that is full is copied into another of twice the size in one go, which holds
@@ -41,7 +40,7 @@ export class PartedMap<T> {
     const number = partOf(key);
     let part = this.#parts[number];
     if (part === undefined) {
-      part = number === LONG_PART ? new OrderedMap<T>() : new Map<ByteString, T>();
+      part = number === LONG_PART ? new NameMap<T>() : new Map<ByteString, T>();
       this.#parts[number] = part;
     }
     const before = part.size;
@@ -66,7 +65,7 @@ export class PartedMap<T> {
 
 function partOf(key: ByteString): number {
   const { length } = key;
-  if (length > HASHED_BYTES_MAX) return LONG_PART;
+  if (isLongName(key)) return LONG_PART;
   let hash = length;
   for (let at = Math.max(0, length - CHARACTERS); at < length; at++) {
     hash = (Math.imul(hash, 31) + key.charCodeAt(at)) | 0;

@@ -1,4 +1,4 @@
-import { type ByteString, invariant, type Revision, type Token } from '@lockstep/model';
+import { type ByteString, invariant, NameMap, type Revision, type Token } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, PutOptions } from './contract.ts';
 import { Generation, type KeyspaceTable, type Slot, VersionedSlot } from './keyspace.ts';
 import { dropStaleNote } from './lock/note-writes.ts';
@@ -11,7 +11,7 @@ export class RecordWrites {
   readonly #tx: MachineTransaction;
   /** Tokens of records deleted in this transaction, by keyspace and key: a key that comes back
    * must not get the same one again. Undefined while there are none. */
-  #dropped: Map<string, Token> | undefined = undefined;
+  #dropped: NameMap<Token> | undefined = undefined;
 
   constructor(tx: MachineTransaction) {
     this.#tx = tx;
@@ -172,7 +172,7 @@ export class RecordWrites {
 
   #noteDropped(keyspace: AnyKeyspace, key: ByteString, token: Token): void {
     if (keyspace.unnumbered === true) return;
-    this.#dropped ??= new Map();
+    this.#dropped ??= new NameMap();
     this.#dropped.set(tokenKey(keyspace, key), token);
   }
 }

@@ -224,7 +224,8 @@ test('whoever leaves without having stood before others has nobody asked', () =>
   const asked: string[] = [];
   const kind: WaiterKind = {
     name: 'reader',
-    serve: (_tx, { id }, changed) => void asked.push(`${id} ${[...changed]}`),
+    serve: (_tx, { id }, changed) =>
+      void asked.push(`${id} ${['p', 'q'].filter((key) => changed.has(key))}`),
   };
   const queue: Procedure<undefined, number> = {
     id: 0x0e00,

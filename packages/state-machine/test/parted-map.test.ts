@@ -20,9 +20,3 @@ it.each([0, 16_381])('holds what a Map would hold, with %i bytes behind each key
   expect([...map.keys()].sort()).toEqual([...model.keys()].sort());
   expect([...map.values()].sort()).toEqual([...model.values()].sort());
 });
-
-it('keeps keys in a tree that a Map would not hash', () => {
-  const map = new PartedMap<number>();
-  for (const i of [3, 1, 2]) map.set(`${i}`.padEnd(16_384), i);
-  expect([...map.values()]).toEqual([1, 2, 3]);
-});

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
 import { getCollection } from '../access.ts';
 import {
   collectionCommand as command,
@@ -31,9 +31,9 @@ function fieldOf(execution: Execution, argv: readonly ByteString[]): ByteString 
 /** HSET and HMSET: of a field given twice the last value counts, in the place of the first. */
 function setFields(execution: Execution, argv: readonly ByteString[]): number {
   const hash = getHash(execution, argv[1]!);
-  const fields = new Map<ByteString, ByteString>();
+  const fields = new NameMap<ByteString>();
   for (let i = 2; i < argv.length; i += 2) fields.set(argv[i]!, argv[i + 1]!);
-  const elements = [...fields].map(([name, value]) => ({ name, value }));
+  const elements = fields.map((name, value) => ({ name, value }));
   const added = putMembers(execution, argv[1]!, 'hash', hash, elements);
   execution.notify('h', 'hset', argv[1]!);
   return added;
@@ -65,7 +65,7 @@ function hmget(execution: Execution, argv: readonly ByteString[]): Reply {
 function hdel(execution: Execution, argv: readonly ByteString[]): Reply {
   const hash = getHash(execution, argv[1]!);
   if (hash === undefined) return 0;
-  const names = [...new Set(argv.slice(2))];
+  const names = distinctNames(argv.slice(2));
   const gone = names.filter((name) => memberValue(execution, hash, name) !== undefined);
   if (gone.length > 0) removeMembers(execution, argv[1]!, hash, gone, 'h', 'hdel');
   return gone.length;

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, distinctNames } from '@lockstep/model';
 import { getCollection } from '../access.ts';
 import {
   ALL_KEYS,
@@ -55,7 +55,7 @@ function insert(
 function sadd(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
   const set = getSet(execution, key);
-  const added = [...new Set(argv.slice(2))].filter((member) => !has(execution, set, member));
+  const added = distinctNames(argv.slice(2)).filter((member) => !has(execution, set, member));
   if (added.length === 0) return 0;
   insert(execution, key, set, added);
   execution.notify('s', 'sadd', key);
@@ -65,7 +65,7 @@ function sadd(execution: Execution, argv: readonly ByteString[]): Reply {
 function srem(execution: Execution, argv: readonly ByteString[]): Reply {
   const set = getSet(execution, argv[1]!);
   if (set === undefined) return 0;
-  const gone = [...new Set(argv.slice(2))].filter((member) => has(execution, set, member));
+  const gone = distinctNames(argv.slice(2)).filter((member) => has(execution, set, member));
   if (gone.length > 0) removeMembers(execution, argv[1]!, set, gone, 's', 'srem');
   return gone.length;
 }

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, NameMap } from '@lockstep/model';
 import { collectionCommand, GROW, notNegative, READ } from '../collection-command.ts';
 import type { CommandSpec, DataCommand, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
@@ -92,7 +92,7 @@ function weighted(value: ElementValue, weight: number): number {
 
 function combine(execution: Execution, operation: Operation, combination: Combination): Element[] {
   const { sets, weights, aggregate } = combination;
-  const scores = new Map<ByteString, number>();
+  const scores = new NameMap<number>();
   for (const [i, set] of (operation === 'union' ? sets : sets.slice(0, 1)).entries()) {
     for (const { name, value } of membersOf(execution, set)) {
       const score = weighted(value, weights[i]!);
@@ -101,15 +101,15 @@ function combine(execution: Execution, operation: Operation, combination: Combin
     }
   }
   for (const [i, set] of operation === 'union' ? [] : sets.slice(1).entries()) {
-    for (const [name, score] of scores) {
+    for (const name of scores.keys()) {
       const value = memberValue(execution, set, name);
       if ((value === undefined) === (operation === 'inter')) scores.delete(name);
       else if (value !== undefined) {
-        scores.set(name, aggregate(score, weighted(value, weights[i + 1]!)));
+        scores.set(name, aggregate(scores.get(name)!, weighted(value, weights[i + 1]!)));
       }
     }
   }
-  const elements = [...scores].map(([name, value]) => ({ name, value }));
+  const elements = scores.map((name, value) => ({ name, value }));
   return elements.sort((a, b) => (comesBefore(a, b) ? -1 : 1));
 }
 

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
 import { getCollection } from '../access.ts';
 import {
   collectionCommand as command,
@@ -98,7 +98,7 @@ function zadd(execution: Execution, argv: readonly ByteString[]): Reply {
   const { options, pairs } = addition;
   const set = getSorted(execution, argv[1]!);
   if (options.has('INCR')) return increment(execution, argv[1]!, addition);
-  const changes = new Map<ByteString, number>();
+  const changes = new NameMap<number>();
   let updated = 0;
   for (const [value, member] of pairs) {
     const present = changes.get(member) ?? scoreOf(execution, set, member);
@@ -108,7 +108,7 @@ function zadd(execution: Execution, argv: readonly ByteString[]): Reply {
     changes.set(member, next);
   }
   if (changes.size === 0) return 0;
-  const elements = [...changes].map(([name, value]) => ({ name, value }));
+  const elements = changes.map((name, value) => ({ name, value }));
   const added = putMembers(execution, argv[1]!, 'zset', set, elements);
   execution.notify('z', 'zadd', argv[1]!);
   return options.has('CH') ? added + updated : added;
@@ -136,7 +136,7 @@ function zincrby(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function zrem(execution: Execution, argv: readonly ByteString[]): Reply {
   const set = getSorted(execution, argv[1]!);
-  const members = [...new Set(argv.slice(2))];
+  const members = distinctNames(argv.slice(2));
   const gone = members.filter((member) => scoreOf(execution, set, member) !== undefined);
   if (set !== undefined && gone.length > 0) {
     removeMembers(execution, argv[1]!, set, gone, 'z', 'zrem');

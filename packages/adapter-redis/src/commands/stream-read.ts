@@ -1,4 +1,4 @@
-import { type ByteString, copyBytes, fromByteString, toByteString } from '@lockstep/model';
+import { type ByteString, copyBytes, fromByteString, NameMap, toByteString } from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
 import { writing } from '../access.ts';
 import { collectionCommand } from '../collection-command.ts';
@@ -91,7 +91,7 @@ function xread(execution: Execution, argv: readonly ByteString[]): Reply {
   if (items.length > 0) return { kind: 'map', items, paired: true };
   if (blockMs === undefined || execution.nested) return NULL_ARRAY;
   const deadline = blockMs === 0 ? 0 : execution.time + blockMs;
-  const behind = new Map<ByteString, StreamId>();
+  const behind = new NameMap<StreamId>();
   // As in Redis, of a key that is named twice the first ID counts.
   for (const [i, key] of keys.entries()) if (!behind.has(key)) behind.set(key, after[i]!);
   const waiter = writing(execution).enqueueWaiter(
@@ -115,7 +115,7 @@ export const streamReaders: WaiterKind = {
   serve(
     tx: Transaction,
     { keyspace, keys, args }: Waiter,
-    changed: ReadonlySet<ByteString>,
+    changed: Pick<ReadonlySet<ByteString>, 'has'>,
   ): Ready | undefined {
     const db = databaseOf.get(keyspace)!;
     for (const [i, key] of keys.entries()) {

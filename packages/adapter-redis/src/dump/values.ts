@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, distinctNames } from '@lockstep/model';
 import { parseFloatStrict } from '../float.ts';
 import type { NamedKind } from '../members.ts';
 import type { Element, StringValue } from '../value.ts';
@@ -55,7 +55,7 @@ function list(items: readonly ByteString[]): Dumped {
 
 function named(kind: NamedKind, elements: readonly Element[]): Dumped {
   wellFormed(elements.length > 0 && !elements.some(({ value }) => Number.isNaN(value)));
-  wellFormed(new Set(elements.map(({ name }) => name)).size === elements.length);
+  wellFormed(distinctNames(elements.map(({ name }) => name)).length === elements.length);
   return { kind, elements };
 }
 

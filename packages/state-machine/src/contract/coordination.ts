@@ -63,7 +63,7 @@ export interface WaiterKind {
    * returns `WAITER_CANCELLED` and it leaves the queue with outcome `cancelled`. `changed` has
    * those of its keys, among others.
    */
-  serve(tx: Transaction, waiter: Waiter, changed: ReadonlySet<ByteString>): unknown;
+  serve(tx: Transaction, waiter: Waiter, changed: Pick<ReadonlySet<ByteString>, 'has'>): unknown;
 }
 
 /** Returned by `WaiterKind.serve` for a waiter that can never be served any more. */

@@ -1,6 +1,6 @@
-import type { BinaryWriter, ByteString, Token } from '@lockstep/model';
+import { type BinaryWriter, type ByteString, NameMap, type Token } from '@lockstep/model';
 import { SystemRow, Table } from '../image.ts';
-import { HASHED_BYTES_MAX, OrderedMap } from '../ordered-map.ts';
+import { OrderedMap } from '../ordered-map.ts';
 
 /** High-water mark of one resource. */
 export class FenceRow extends SystemRow {
@@ -31,16 +31,16 @@ const FENCE_OVERHEAD_BYTES = 64;
 
 /** Highest token seen by each resource. Survives the locks; removed by command only. */
 export class FenceTable {
-  readonly #rows = new Map<ByteString, FenceRow>();
+  readonly #rows = new NameMap<FenceRow>();
   readonly #ordered = new OrderedMap<FenceRow>();
   liveBytes = 0;
 
   get(resource: ByteString): FenceRow | undefined {
-    return (resource.length > HASHED_BYTES_MAX ? this.#ordered : this.#rows).get(resource);
+    return this.#rows.get(resource);
   }
 
   add(row: FenceRow): void {
-    if (row.resource.length <= HASHED_BYTES_MAX) this.#rows.set(row.resource, row);
+    this.#rows.set(row.resource, row);
     this.#ordered.set(row.resource, row);
     this.liveBytes += FENCE_OVERHEAD_BYTES + row.resource.length;
   }

@@ -1,10 +1,17 @@
-import { type ByteString, type ClusterTimeMs, invariant, mark } from '@lockstep/model';
+import {
+  type ByteString,
+  type ClusterTimeMs,
+  distinctNames,
+  invariant,
+  mark,
+  NameMap,
+} from '@lockstep/model';
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import { WaiterRow } from './wait-queue.ts';
 
-type TouchedKeys = Map<KeyspaceTable, Set<ByteString>>;
+type TouchedKeys = Map<KeyspaceTable, NameMap<true>>;
 
 /** Waiters queued, served and removed by one transaction. */
 export class WaiterWrites {
@@ -30,7 +37,7 @@ export class WaiterWrites {
     const waiter = new WaiterRow(store.table(keyspace), {
       id: ++store.meta.lastWaiter,
       kind,
-      keys: [...new Set(keys)],
+      keys: distinctNames(keys),
       origin: tx.origin,
       incarnation: tx.incarnation,
       request: tx.sequence,
@@ -104,8 +111,8 @@ export class WaiterWrites {
   touch(table: KeyspaceTable, key: ByteString): void {
     if (!table.queues.has(key)) return;
     const keys = this.#touched.get(table);
-    if (keys === undefined) this.#touched.set(table, new Set([key]));
-    else keys.add(key);
+    if (keys === undefined) this.#touched.set(table, new NameMap<true>().set(key, true));
+    else keys.set(key, true);
   }
 
   forget(): void {
@@ -133,7 +140,7 @@ export class WaiterWrites {
     const { registry } = this.#tx;
     const found = new Set<WaiterRow>();
     for (const [table, keys] of touched) {
-      for (const key of keys) {
+      for (const key of keys.keys()) {
         const queue = table.queues.get(key);
         if (queue === undefined) continue;
         const { onlyKind } = queue;

@@ -1,0 +1,124 @@
+import type { ByteString } from './bytes.ts';
+
+/** V8 hashes longer strings by their length alone: a Map compares with all of that length. */
+const HASHED_BYTES_MAX = 16_383;
+
+/** A part of long names that is short enough to be hashed, and the parts that follow it. */
+interface Piece {
+  /** The name that ends with it. */
+  name?: ByteString | undefined;
+  next?: Map<ByteString, Piece>;
+}
+
+const NOWHERE: Piece = {};
+
+export const isLongName = (name: ByteString): boolean => name.length > HASHED_BYTES_MAX;
+
+/**
+ * A Map for names that clients choose, in the order in which they came. A long one is found piece
+ * by piece, in a time that depends on its own length and not on how many are like it.
+ */
+export class NameMap<T> {
+  /** A long name stands here as its last piece. */
+  readonly #items = new Map<ByteString | Piece, T>();
+  #root: Piece = {};
+
+  get size(): number {
+    return this.#items.size;
+  }
+
+  get(name: ByteString): T | undefined {
+    return this.#items.get(isLongName(name) ? this.#find(name) : name);
+  }
+
+  has(name: ByteString): boolean {
+    return this.#items.has(isLongName(name) ? this.#find(name) : name);
+  }
+
+  set(name: ByteString, item: T): this {
+    this.#items.set(isLongName(name) ? this.#make(name) : name, item);
+    return this;
+  }
+
+  delete(name: ByteString): boolean {
+    return this.#items.delete(isLongName(name) ? unlink(this.#root, cut(name), 0) : name);
+  }
+
+  clear(): void {
+    this.#items.clear();
+    this.#root = {};
+  }
+
+  /** No name may be added meanwhile. */
+  [Symbol.iterator](): Iterator<readonly [ByteString, T]> {
+    if (this.#root.next?.size) return this.map((name, item) => [name, item] as const).values();
+    return (this.#items as Map<ByteString, T>).entries();
+  }
+
+  *keys(): Generator<ByteString> {
+    for (const key of this.#items.keys()) yield nameOf(key);
+  }
+
+  values(): Iterable<T> {
+    return this.#items.values();
+  }
+
+  map<R>(make: (name: ByteString, item: T) => R): R[] {
+    const made: R[] = [];
+    for (const [key, item] of this.#items) made.push(make(nameOf(key), item));
+    return made;
+  }
+
+  #find(name: ByteString): Piece {
+    let piece = this.#root;
+    for (const text of cut(name)) piece = piece.next?.get(text) ?? NOWHERE;
+    return piece;
+  }
+
+  #make(name: ByteString): Piece {
+    let piece = this.#root;
+    for (const text of cut(name)) {
+      piece.next ??= new Map();
+      if (!piece.next.has(text)) piece.next.set(text, {});
+      piece = piece.next.get(text)!;
+    }
+    piece.name ??= name;
+    return piece;
+  }
+}
+
+/** Each name once, in the order in which they first stand. */
+export function distinctNames(names: readonly ByteString[]): ByteString[] {
+  const seen = new NameMap<true>();
+  for (const name of names) seen.set(name, true);
+  return seen.map((name) => name);
+}
+
+const nameOf = (key: ByteString | Piece): ByteString => (typeof key === 'string' ? key : key.name!);
+
+/** A name is mostly asked for several times in a row, and its texts keep their hashes. */
+let recent = { name: '', texts: [] as readonly ByteString[] };
+
+function cut(name: ByteString): readonly ByteString[] {
+  if (name === recent.name) return recent.texts;
+  const texts: ByteString[] = [];
+  for (let at = 0; at < name.length; at += HASHED_BYTES_MAX) {
+    texts.push(name.slice(at, at + HASHED_BYTES_MAX));
+  }
+  recent = { name, texts };
+  return texts;
+}
+
+/** Gives the last piece of a name; those that no other name needs are dropped. */
+function unlink(piece: Piece, texts: readonly ByteString[], at: number): Piece {
+  const text = texts[at];
+  if (text === undefined) {
+    piece.name = undefined;
+    return piece;
+  }
+  const follower = piece.next?.get(text);
+  if (follower === undefined) return NOWHERE;
+  const last = unlink(follower, texts, at + 1);
+  if (follower.name === undefined && !follower.next?.size) piece.next!.delete(text);
+  return last;
+}
