@@ -17,8 +17,12 @@ export function numberKey(number: number): ByteString {
   const high = Math.floor(number / 2 ** 24);
   const low = number % 2 ** 24;
   return String.fromCharCode(
-    ...[(high >>> 16) & 0xff, (high >>> 8) & 0xff, high & 0xff],
-    ...[(low >>> 16) & 0xff, (low >>> 8) & 0xff, low & 0xff],
+    (high >>> 16) & 0xff,
+    (high >>> 8) & 0xff,
+    high & 0xff,
+    (low >>> 16) & 0xff,
+    (low >>> 8) & 0xff,
+    low & 0xff,
   );
 }
 
@@ -56,10 +60,6 @@ export class ElementIndex implements KeyspaceIndex<ElementValue> {
     if (from !== undefined) elements.scores.remove({ name, value: from });
     if (to !== undefined) elements.scores.add({ name, value: to });
     if (elements.names.isEmpty) this.#collections.delete(collection);
-  }
-
-  cleared(): void {
-    this.#collections.clear();
   }
 
   of(collection: number): ElementNames | undefined {

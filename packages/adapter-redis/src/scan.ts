@@ -75,13 +75,6 @@ export class ScanIndex implements KeyspaceIndex {
     return this.#size === 0;
   }
 
-  cleared(): void {
-    this.#depth = 0;
-    this.#size = 0;
-    this.#expiring = 0;
-    this.#directory = [emptyBucket(0)];
-  }
-
   /**
    * Keys whose hash is at least `from`, in hash order, at least `count` of them if there are as
    * many; keys of equal hash share a page.

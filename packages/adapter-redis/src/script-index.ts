@@ -21,10 +21,6 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
     else this.#evaluated.set(sha, after.createRevision);
   }
 
-  cleared(): void {
-    this.#evaluated.clear();
-  }
-
   get size(): number {
     return this.#evaluated.size;
   }

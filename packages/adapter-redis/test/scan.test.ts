@@ -78,7 +78,7 @@ describe('the scan index', () => {
   it('empties and fills again', () => {
     const index = new ScanIndex();
     for (let i = 0; i < 500; i++) add(index, `${i}`);
-    index.cleared();
+    for (let i = 0; i < 500; i++) remove(index, `${i}`);
     expect(walk(index, 10)).toEqual([]);
     expect(index.choose(5)).toBeUndefined();
     add(index, 'x');

@@ -48,14 +48,6 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     if (value.mode === CONTAINER || value.mode === TTL) this.#reapable.add(key.slice(1));
   }
 
-  cleared(): void {
-    this.#families.clear();
-    this.#reapable.clear();
-    this.#nodes = 0;
-    this.#dataBytes = 0;
-    this.#addPermanent();
-  }
-
   /** Keeps the record's own key: names of their own would cost a million nodes 32 MB. */
   #add(key: ByteString): void {
     const path = key.slice(1);

@@ -152,15 +152,14 @@ export class RecordWrites {
     const attached = [...old.attached];
     for (const slot of attached) store.moveLease(slot, slot.record!.lease, 0);
     table.generation = new Generation(table, old.number + 1);
-    table.index?.cleared();
+    const { index } = table;
+    table.open();
     tx.tell({ kind: 'clear', keyspace: table.definition, revision });
     tx.sub++;
     tx.undoWith(() => {
       table.generation = old;
+      table.index = index;
       for (const slot of attached) store.moveLease(slot, 0, slot.record!.lease);
-      for (const slot of old.slots.values()) {
-        table.index?.changed(slot.key, undefined, slot.record);
-      }
     });
     for (const key of table.notes.keys()) dropStaleNote(tx, table, key, undefined);
     for (const key of table.queues.keys()) tx.touchKey(table, key);

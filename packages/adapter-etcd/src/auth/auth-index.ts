@@ -45,11 +45,6 @@ export class AuthIndex implements KeyspaceIndex<AuthRecord> {
     if (after?.value.kind === 'role') this.#roles.set(key, after.value);
   }
 
-  cleared(): void {
-    this.settings = INITIAL_SETTINGS;
-    for (const map of [this.#roles, this.#users, this.#accesses]) map.clear();
-  }
-
   /** Of a user whose password is still the one he had when he got this number. */
   user(principal: Principal): User | undefined {
     return this.#users.get(principal);

@@ -60,10 +60,6 @@ class UserIndex implements KeyspaceIndex<UserRecord> {
     this.#users.set(name, after.value.modifiers.reduce(modifyUser, NEW_USER));
   }
 
-  cleared(): void {
-    for (const map of [this.#names, this.#users, this.#accesses]) map.clear();
-  }
-
   user(name: ByteString): User | undefined {
     return this.#users.get(name) ?? (name === DEFAULT_NAME ? OPEN_USER : undefined);
   }

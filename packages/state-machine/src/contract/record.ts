@@ -88,14 +88,12 @@ export interface Keyspace<V = unknown> {
   readonly definition: KeyspaceDefinition<V>;
 }
 
-/** Kept beside a keyspace, rebuilt at load, never in the image; must not hold what a procedure can
- * see in an order that depends on history. */
+/** Kept beside a keyspace, rebuilt at load, made anew by a clear, never in the image; must not hold
+ * what a procedure can see in an order that depends on history. */
 export interface KeyspaceIndex<V = unknown> {
   changed(
     key: ByteString,
     before: LiveRecord<V> | undefined,
     after: LiveRecord<V> | undefined,
   ): void;
-  /** The keyspace was emptied by a generation swap. */
-  cleared(): void;
 }
