@@ -3,9 +3,6 @@ import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { ImageWriter } from './image-writer.ts';
 
-/** The clock is asked once per so many transactions: that costs more than a small transaction. */
-const TRANSACTIONS_PER_LOOK = 32;
-
 /** Under steady load the queue never empties: its used part is cut off now and then. */
 const QUEUE_TRIM = 1024;
 
@@ -68,14 +65,11 @@ export class Applier {
   run(): boolean {
     const { clock, backlogBytesMax } = this.#options;
     const endMs = clock.monotonicMs() + LIMITS.applySliceMs;
-    let look = TRANSACTIONS_PER_LOOK;
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       if (!this.#machine.next()) this.#finish();
-      if (--look === 0) {
-        if (clock.monotonicMs() >= endMs) return true;
-        look = TRANSACTIONS_PER_LOOK;
-      }
+      // After each: any of them may take all of its budget.
+      if (clock.monotonicMs() >= endMs) return true;
     }
   }
 

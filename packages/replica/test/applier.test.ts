@@ -1,0 +1,22 @@
+import { EntryKind, encodeEntry, LIMITS } from '@lockstep/model';
+import { type Configuration, EntryType } from '@lockstep/raft';
+import type { StateMachine } from '@lockstep/state-machine';
+import { expect, it } from 'vitest';
+import { Applier, type ApplierOptions } from '../src/applier.ts';
+
+it('ends a slice with the first transaction that takes long', () => {
+  let transactions = 0;
+  const machine = { appliedIndex: 0, begin: () => {}, next: () => ++transactions < 100 };
+  const options = {
+    clock: { monotonicMs: () => transactions * LIMITS.applySliceMs },
+    writer: () => ({ backlogBytes: 0, entryBegun: () => {} }),
+  };
+  const applier = new Applier(
+    machine as unknown as StateMachine,
+    {} as Configuration,
+    options as ApplierOptions,
+  );
+  const data = encodeEntry({ kind: EntryKind.Commands, time: 0, wall: 0, renewals: [], runs: [] });
+  applier.push([{ index: 1, term: 1, type: EntryType.Normal, data }]);
+  expect([applier.run(), transactions]).toEqual([true, 1]);
+});
