@@ -1,6 +1,6 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
-import { dropElements } from './collections.ts';
+import { dropElements, spendOnName } from './collections.ts';
 import type { Execution } from './command.ts';
 import { CommandError, WRONG_TYPE } from './errors.ts';
 import type { Expiry } from './expiry.ts';
@@ -30,6 +30,7 @@ export function putRecord(
 ): RedisRecord {
   const tx = writing(execution);
   const keyspace = keyspaceOf(db);
+  spendOnName(tx, key);
   if (tx.option(notifyKeyspaceEvents).includes('n') && tx.get(keyspace, key) === undefined) {
     notifyKeyspace(tx, db, 'n', 'new', key);
   }
@@ -39,7 +40,19 @@ export function putRecord(
 /** NX: nobody has the key, nor a right to have it before us (option lock-barging). */
 export function isFree(execution: Execution, key: ByteString): boolean {
   const { reader, db } = execution;
-  return execution.get(key) === undefined && mayTake(reader, keyspaceOf(db), key);
+  if (execution.get(key) !== undefined) return false;
+  spendOnQueue(execution, key, 1);
+  return mayTake(reader, keyspaceOf(db), key);
+}
+
+/** Members of the first release count no waiters. */
+const QUEUE_LEVEL = 2;
+
+/** One look through a queue is bounded by its length; a script or EXEC may take thousands. */
+export function spendOnQueue(execution: Execution, key: ByteString, stepsEach: number): void {
+  const { reader, db, nested } = execution;
+  if (!nested || reader.featureLevel < QUEUE_LEVEL) return;
+  execution.spend(stepsEach * reader.waiterCount(keyspaceOf(db), key));
 }
 
 /** Text of a string record; throws WRONGTYPE for other kinds. */
@@ -128,8 +141,12 @@ export function getCollection(
   return value;
 }
 
+const COPIED_STEPS = 6;
+
 /** Writes the record of a collection: same deadline, same token while it exists. */
 export function putCollection(execution: Execution, key: ByteString, value: Collection): void {
+  // A small one is copied and encoded whole.
+  execution.spend(COPIED_STEPS * (value.elements?.length ?? 0));
   execution.spendBytes(writtenBytes(value));
   putRecord(execution, execution.db, key, value);
 }

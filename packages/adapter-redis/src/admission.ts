@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, LIMITS } from '@lockstep/model';
 import { noPermission, type Refusal } from './acl/access.ts';
 import { usersOf } from './acl/user-table.ts';
 import type { Request } from './codec.ts';
@@ -7,7 +7,7 @@ import { WRAPPERS_MAX } from './command-keys.ts';
 import { commandTable, resolveCommand } from './command-table.ts';
 import { NOT_GUARDED } from './commands/guard.ts';
 import type { DoorSession } from './door-session.ts';
-import { NO_AUTH } from './errors.ts';
+import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from './errors.ts';
 import { DATABASES } from './keyspace-numbers.ts';
 import { INSTANCE_LEVEL } from './redlock.ts';
 import { type ErrorReply, error } from './reply.ts';
@@ -43,8 +43,11 @@ const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');
 export function admit(
   session: DoorSession,
   request: Request,
+  sizeBytes: number,
   simple: ReadonlyMap<string, CommandSpec>,
 ): CommandSpec | ErrorReply | 'close' {
+  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
+  if (request.count > NAMES_MAX) return tooMany('arguments');
   const name = request.argument(0);
   const known = simple.get(name);
   const level = session.door.replica.state.featureLevel;

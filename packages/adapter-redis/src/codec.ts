@@ -1,5 +1,5 @@
 import { type BinaryWriter, type ByteString, LIMITS, readByteString } from '@lockstep/model';
-import { splitInline } from './inline.ts';
+import { isSpace, splitInline } from './inline.ts';
 
 /** One parsed request: arguments as ranges of the buffer they arrived in, nothing copied. Valid
  * until the parser is asked for the next one. */
@@ -128,6 +128,7 @@ export class RequestParser {
   }
 
   #inline(): Request | ProtocolError | undefined | 'skip' {
+    if (this.#skipBlankLine()) return 'skip';
     const lineEnd = this.#buffer.subarray(this.#at, this.#end).indexOf(LF);
     if (lineEnd < 0) {
       if (this.#end - this.#at <= LINE_BYTES_MAX) return undefined;
@@ -143,9 +144,18 @@ export class RequestParser {
     this.#start = this.#at;
     const words = splitInline(text);
     if (words === undefined) return protocolError('unbalanced quotes in request');
-    if (words.length === 0) return 'skip';
     this.#collect(words);
     return this.request;
+  }
+
+  /** Without making anything of it: millions may come at once, and none is a request. */
+  #skipBlankLine(): boolean {
+    for (let at = this.#at; at < this.#end && isSpace(this.#buffer[at]!); at++) {
+      if (this.#buffer[at] !== LF) continue;
+      this.#at = at + 1;
+      return true;
+    }
+    return false;
   }
 
   #collect(words: readonly ByteString[]): void {

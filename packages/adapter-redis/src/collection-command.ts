@@ -4,8 +4,8 @@ import type { CommandFlag, CommandSpec, DataCommand, Execution, KeyPositions } f
 import { CommandError, NOT_AN_INTEGER } from './errors.ts';
 import { clampInteger, parseInteger } from './integer.ts';
 import { membersOf, memberValue } from './members.ts';
-import type { Reply } from './reply.ts';
-import { matches, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from './scan-options.ts';
+import { flatItems, type Reply } from './reply.ts';
+import { matches, pageOf, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from './scan-options.ts';
 import type { Collection, Element } from './value.ts';
 
 /** Collections came with this feature level. */
@@ -66,20 +66,21 @@ export function scanCommand(
     if (value === undefined) return ['0', []];
     const { count, pattern, flagged } = parseScanOptions(argv, 3, undefined, flagName);
     if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
-    const [next, elements] = pageOf(execution, value, cursor, count);
+    const [next, elements] = elementsFrom(execution, value, cursor, count);
     const found = elements.filter(({ name }) => matches(execution, pattern, name));
-    return [String(next), found.flatMap(flagged ? withoutValue! : shown)];
+    return [String(next), flatItems(found, flagged ? withoutValue! : shown)];
   };
 }
 
-function pageOf(
+function elementsFrom(
   execution: Execution,
   value: Collection,
   cursor: number,
   count: number,
 ): readonly [next: number, elements: readonly Element[]] {
   if (value.elements !== undefined) return [0, [...membersOf(execution, value)]];
-  const page = elementsOf(execution.reader, execution.db, value).names.page(cursor, count);
+  const { names } = elementsOf(execution.reader, execution.db, value);
+  const page = pageOf(execution, names, cursor, count);
   const elements = page.keys.map((name) => ({
     name,
     value: memberValue(execution, value, name)!,

@@ -22,6 +22,9 @@ import {
  * about 4 µs, image and all: ten thousand are what the others may be kept waiting for. */
 const ELEMENT_STEPS = 100;
 const SHORT_NAME_BYTES = 1024;
+/** For one that is read: out of the record of a small collection, or as a record of its own. */
+const SMALL_READ_STEPS = 8;
+const LARGE_READ_STEPS = 24;
 
 /** Elements freed in the transaction that drops their collection, and in each one after it. */
 const FREED_AT_ONCE = 100;
@@ -84,19 +87,36 @@ export function elementValue(
   return reader.get(elementKeyspaces[db]!, elementKey(number, name))?.value;
 }
 
+/** Steps for reading one element of that collection, beside its bytes. */
+export function readSteps(value: Collection | undefined): number {
+  return value === undefined || value.elements !== undefined ? SMALL_READ_STEPS : LARGE_READ_STEPS;
+}
+
+export function spendOnSorting(execution: Pick<Transaction, 'spend'>, count: number): void {
+  execution.spend(2 * count * (32 - Math.clz32(count)));
+}
+
 /** What would be too much is refused before it writes: to write and undo it takes as long. */
 export function spendOnElements(tx: Transaction, count: number): void {
   tx.spend(ELEMENT_STEPS * count);
 }
 
-/** The caller has spent on it, but for a long name: that is hashed when it comes and goes. */
+/** Members of the first release count a long key like any other argument. */
+const LONG_NAME_LEVEL = 2;
+
+/** A key or an element's name that is written is hashed several times over. */
+export function spendOnName(tx: Transaction, { length }: ByteString): void {
+  if (length > SHORT_NAME_BYTES && tx.featureLevel >= LONG_NAME_LEVEL) tx.spend(length >> 1);
+}
+
+/** The caller has spent on it, but for its name. */
 export function putElement(
   tx: Transaction,
   db: number,
   { number }: LargeCollection,
   { name, value }: Element,
 ): void {
-  if (name.length > SHORT_NAME_BYTES) tx.spend(name.length >> 3);
+  spendOnName(tx, name);
   tx.put(elementKeyspaces[db]!, elementKey(number, name), value);
 }
 

@@ -1,6 +1,7 @@
 import { ANONYMOUS, type ByteString, type Principal, type Timer } from '@lockstep/model';
 import type { Refusal } from './acl/access.ts';
 import type { DeniedContext } from './acl/denied-log.ts';
+import { READ } from './acl/key-access.ts';
 import { logIn } from './acl/login.ts';
 import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from './acl/user-table.ts';
 import type { Request } from './codec.ts';
@@ -10,6 +11,7 @@ import { describeClient } from './commands/client.ts';
 import type { Door, DoorSession, OpenTransaction } from './door-session.ts';
 import type { ExecutionOptions } from './execution.ts';
 import type { Face } from './face.ts';
+import { Matcher } from './glob.ts';
 import { type LockInterest, NO_INTEREST } from './lock-news.ts';
 import { connectionLease, sessionLockTtl } from './lock-session.ts';
 import { monitorsOfProcess } from './monitored.ts';
@@ -177,12 +179,12 @@ export abstract class ConnectionState {
 
   mayRead(key: ByteString): boolean {
     const access = usersOf(this.door.replica.state).accessOf(this.principal);
-    return access === undefined || access.allowsKey(key, { read: true, write: false });
+    return access?.allowsKey(key, READ, this.door.pubsub.matching.of(this)) ?? true;
   }
 
-  mayHear(kind: SubscriptionKind, name: ByteString): boolean {
+  mayHear(kind: SubscriptionKind, name: ByteString, matcher = new Matcher()): boolean {
     const access = usersOf(this.door.replica.state).accessOf(this.principal);
-    return access === undefined || access.allowsChannel(name, kind === 'pattern');
+    return access === undefined || access.allowsChannel(name, kind === 'pattern', matcher);
   }
 
   /** `AUTH [name] password`, `HELLO … AUTH name password …`. */
@@ -202,8 +204,9 @@ export abstract class ConnectionState {
     }
     const access = users.accessOf(this.principal);
     if (access === undefined) return true;
+    const matcher = new Matcher();
     const mayHear = (kind: SubscriptionKind) =>
-      this.subscriptions(kind).every((name) => this.mayHear(kind, name));
+      this.subscriptions(kind).every((name) => this.mayHear(kind, name, matcher));
     const { waiting } = this;
     const resolve = (words: readonly ByteString[]) => resolveCommand(words, state.featureLevel);
     const monitor = commandTable.get('monitor')!;

@@ -26,6 +26,10 @@ export interface HeldCommand {
 export interface OpenTransaction {
   readonly held: HeldCommand[];
   sizeBytes: number;
+  /** How many were sent, also those that were refused as too many. */
+  commands: number;
+  words: number;
+  slowAtDoor: number;
   /** A command was refused when queued: EXEC answers EXECABORT. */
   failed: boolean;
   /** This member has applied all that was committed when EXEC came; with the sentries that

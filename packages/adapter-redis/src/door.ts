@@ -87,6 +87,8 @@ export class RedisDoorCore implements EventSink {
   /** The last FLUSHDB of each database in the transaction given out: a script may have thousands,
    * and each is news to every lock and listener. */
   #clears: ReadonlyMap<unknown, StateEvent> | undefined;
+  /** The last transaction that changed users: it may have removed thousands. */
+  #usersSeen: AppliedTransaction | undefined;
   #lastConnection = 0;
   #gossip: Timer | undefined;
   #refresh: Timer | undefined;
@@ -206,6 +208,7 @@ export class RedisDoorCore implements EventSink {
     if (events.length === 0) return;
     const own = transaction.origin === this.door.replica.member;
     this.#applying = own ? transaction.sequence : 0;
+    this.#pubsub.renew();
     for (const event of events) this.#event(event, transaction);
     this.#tracking.flush();
     this.#author = undefined;
@@ -216,7 +219,10 @@ export class RedisDoorCore implements EventSink {
   #event(event: StateEvent, transaction: AppliedTransaction): void {
     switch (event.kind) {
       case 'change': {
-        if (event.keyspace === userKeyspace) this.#usersChanged();
+        if (event.keyspace === userKeyspace && this.#usersSeen !== transaction) {
+          this.#usersSeen = transaction;
+          this.#usersChanged();
+        }
         const db = databaseOf.get(event.keyspace);
         if (db === undefined) return;
         const { lockHistory, lockNews, replica, statistics } = this.door;

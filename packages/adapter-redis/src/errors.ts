@@ -69,6 +69,14 @@ export function tooLarge(sizeBytes: number): ErrorReply {
   return error(`ERR command of ${sizeBytes} bytes exceeds the limit of ${limit} bytes`);
 }
 
+/** Words of a request, and what a connection watches or listens to: each takes a microsecond or
+ * two, and all are gone through at once. */
+export const NAMES_MAX = 25_000;
+
+export function tooMany(what: string, most = NAMES_MAX): ErrorReply {
+  return error(`ERR more than ${most} ${what} would hold up others: use fewer at a time`);
+}
+
 export function invalidExpire(name: ByteString): ByteString {
   return `ERR invalid expire time in '${name}' command`;
 }

@@ -18,6 +18,7 @@ import type { ClientIdentity, CommandSpec, Execution } from './command.ts';
 import { keysOf } from './command-keys.ts';
 import { resolveInLog } from './command-table.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from './errors.ts';
+import { Matcher } from './glob.ts';
 import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
 import { type CalledEvent, DOOR, notifyKeyspace, tellsMisses } from './notification.ts';
 import { type ErrorReply, error, type Reply } from './reply.ts';
@@ -30,7 +31,11 @@ const BYTES_PER_STEP = 64;
  * Counted first, so that what is too much is refused before it writes. */
 const WRITTEN_KEY_STEPS = 80;
 /** Members of the first release count otherwise. */
-const WRITTEN_KEY_LEVEL = 2;
+const COUNTED_LEVEL = 2;
+/** For a command that fails in an EXEC or a script, and how many times more its words count: it
+ * may have folded a long one to upper case, looking for an option. */
+const FAILURE_STEPS = 100;
+const FAILURE_FACTOR = 16;
 /** For a notification of a missing key, which every member gives out. */
 const KEY_MISS_STEPS = 40;
 /** What an item of a reply takes beside its own bytes. */
@@ -105,12 +110,19 @@ export class CommandExecution implements Execution {
 
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
     const access = usersOf(this.reader).accessOf(this.#principal);
-    return access?.refuses(spec, argv, (words) => this.resolve(words));
+    if (access === undefined) return undefined;
+    const matcher = new Matcher();
+    const refusal = access.refuses(spec, argv, (words) => this.resolve(words), matcher);
+    this.spend(matcher.budgetSteps);
+    return refusal;
   }
 
   mayReadAll(argv: readonly ByteString[]): boolean {
     const access = usersOf(this.reader).accessOf(this.#principal);
-    return access?.allowsReadingAll(argv, (words) => this.resolve(words)) ?? true;
+    const matcher = new Matcher();
+    const may = access?.allowsReadingAll(argv, (words) => this.resolve(words), matcher) ?? true;
+    this.spend(matcher.budgetSteps);
+    return may;
   }
 
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
@@ -119,7 +131,7 @@ export class CommandExecution implements Execution {
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
     this.spend(cost(argv));
-    if (this.reader.featureLevel >= WRITTEN_KEY_LEVEL) {
+    if (this.reader.featureLevel >= COUNTED_LEVEL) {
       this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
     }
     try {
@@ -128,8 +140,11 @@ export class CommandExecution implements Execution {
       this.spendBytes(replyBytes(reply));
       return reply;
     } catch (failure) {
-      if (failure instanceof CommandError) return failure.reply;
-      throw failure;
+      if (!(failure instanceof CommandError)) throw failure;
+      if (this.nested && this.reader.featureLevel >= COUNTED_LEVEL) {
+        this.spend(FAILURE_STEPS + FAILURE_FACTOR * cost(argv));
+      }
+      return failure.reply;
     }
   }
 
@@ -188,10 +203,9 @@ export function performRead(
   spec: CommandSpec,
   argv: readonly ByteString[],
 ): Reply {
-  const refusal = execution.refuses(spec, argv);
-  if (refusal !== undefined) return error(noPermission(refusal));
   try {
-    return execution.perform(spec, argv);
+    const refusal = execution.refuses(spec, argv);
+    return refusal === undefined ? execution.perform(spec, argv) : error(noPermission(refusal));
   } catch (failure) {
     if (failure instanceof BudgetExceeded) return error(OVER_BUDGET);
     throw failure;

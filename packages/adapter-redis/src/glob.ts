@@ -1,74 +1,113 @@
 import type { ByteString } from '@lockstep/model';
 import { CommandError } from './errors.ts';
 
+/** Some 15 ms. */
+const STEPS_MAX = 1_500_000;
+/** To try a pattern at all. */
+const ATTEMPT_STEPS = 8;
+
+const STAR = 0x2a;
+const ANY = 0x3f;
+const CLASS = 0x5b;
+const ESCAPE = 0x5c;
+const END = -1;
+
 /**
  * Redis' glob patterns (KEYS, SCAN MATCH, PSUBSCRIBE): `*`, `?`, `[a-c]`, `[^x]`, backslash
- * escapes. Matches bytes. Backtracks to the last star only, so time is at most the product of
- * the two lengths: patterns come from clients.
+ * escapes. Matches bytes, and backtracks to the last star only. Patterns and names come from
+ * clients, so that all matches of one purpose share a Matcher, and with it a limit.
  */
-export function globMatches(pattern: ByteString, text: ByteString): boolean {
-  let p = 0;
-  let t = 0;
-  let starPattern = -1;
-  let starText = 0;
-  while (t < text.length) {
-    if (pattern[p] === '*') {
-      starPattern = ++p;
-      starText = t;
-      continue;
-    }
-    const next = p < pattern.length ? matchOne(pattern, p, text.charCodeAt(t)) : -1;
-    if (next >= 0) {
-      p = next;
-      t++;
-    } else if (starPattern >= 0) {
-      p = starPattern;
-      t = ++starText;
-    } else {
-      return false;
-    }
+export class Matcher {
+  /** About one for each character that was compared. */
+  steps = 0;
+  readonly #stepsMax: number;
+  /** Called whenever a match is given up. */
+  readonly #spent: (() => void) | undefined;
+
+  constructor(stepsMax = STEPS_MAX, spent?: () => void) {
+    this.#spent = spent;
+    this.#stepsMax = stepsMax;
   }
-  while (pattern[p] === '*') p++;
-  return p >= pattern.length;
+
+  /** From then on nothing matches. */
+  get isSpent(): boolean {
+    return this.steps > this.#stepsMax;
+  }
+
+  /** What they count in the budget of a transaction. */
+  get budgetSteps(): number {
+    return this.steps >> 1;
+  }
+
+  matches(pattern: ByteString, text: ByteString): boolean {
+    const stepsMax = this.#stepsMax;
+    let steps = this.steps + ATTEMPT_STEPS;
+    let p = 0;
+    let t = 0;
+    let starPattern = -1;
+    let starText = 0;
+    let fits = false;
+    for (; steps <= stepsMax; steps++) {
+      const code = p < pattern.length ? pattern.charCodeAt(p) : END;
+      if (code === STAR && p + 1 < pattern.length) {
+        starPattern = ++p;
+        starText = t;
+        continue;
+      }
+      if (code === STAR || t === text.length) {
+        fits = code === STAR || code === END;
+        break;
+      }
+      const next = code === END ? ~p : matchOne(pattern, p, code, text.charCodeAt(t));
+      if (code === CLASS) steps += 2 * (Math.abs(next) - p);
+      if (next >= 0) {
+        p = next;
+        t++;
+        continue;
+      }
+      if (starPattern < 0) break;
+      p = starPattern;
+      t = nextStart(pattern[p]!, text, starText + 1);
+      steps += 4 + ((t - starText) >> 5);
+      starText = t;
+    }
+    this.steps = steps;
+    if (steps > stepsMax) this.#spent?.();
+    return fits;
+  }
 }
 
-/** Steps of the budget that a match may take at worst: one per sixteen characters compared. */
-export function globSteps(pattern: ByteString, text: ByteString): number {
-  return pattern === '*' ? 0 : Math.floor((pattern.length * text.length) / 16);
+/** Where what stands behind a star may begin: a plain character is found far sooner natively. */
+function nextStart(first: string, text: ByteString, from: number): number {
+  if (first === '?' || first === '[' || first === '\\') return from;
+  const found = text.indexOf(first, from);
+  return found < 0 ? text.length : found;
 }
-
-/** A pattern up to here takes time in proportion to the names, as listing them does. */
-const SHORT_PATTERN_BYTES = 64;
-const FILTER_STEPS_MAX = 2_000_000;
 
 /** The names that match any pattern, where no transaction counts the work. Throws CommandError. */
 export function globFilter(
   patterns: readonly ByteString[],
   names: readonly ByteString[],
 ): ByteString[] {
-  let steps = 0;
-  return names.filter((name) =>
-    patterns.some((pattern) => {
-      if (pattern.length > SHORT_PATTERN_BYTES) steps += globSteps(pattern, name);
-      if (steps > FILTER_STEPS_MAX) throw new CommandError('ERR pattern is too long');
-      return globMatches(pattern, name);
-    }),
-  );
+  const matcher = new Matcher();
+  const found = names.filter((name) => patterns.some((one) => matcher.matches(one, name)));
+  if (!matcher.isSpent) return found;
+  throw new CommandError('ERR matching takes too long: use a simpler pattern');
 }
 
-/** Position in the pattern after the element at `p` if that matches `char`, else −1. */
-function matchOne(pattern: ByteString, p: number, char: number): number {
-  switch (pattern[p]) {
-    case '?':
+/** Position in the pattern after the element at `p`; its complement unless that matches `char`. */
+function matchOne(pattern: ByteString, p: number, code: number, char: number): number {
+  switch (code) {
+    case ANY:
       return p + 1;
-    case '[':
+    case CLASS:
       return matchClass(pattern, p + 1, char);
-    case '\\': {
+    case ESCAPE: {
       const at = p + 1 < pattern.length ? p + 1 : p;
-      return pattern.charCodeAt(at) === char ? at + 1 : -1;
+      return pattern.charCodeAt(at) === char ? at + 1 : ~(at + 1);
     }
     default:
-      return pattern.charCodeAt(p) === char ? p + 1 : -1;
+      return code === char ? p + 1 : ~(p + 1);
   }
 }
 
@@ -91,6 +130,6 @@ function matchClass(pattern: ByteString, start: number, char: number): number {
       matched = true;
     }
   }
-  if (matched === inverted) return -1;
-  return Math.min(p + 1, pattern.length);
+  const end = Math.min(p + 1, pattern.length);
+  return matched === inverted ? ~end : end;
 }

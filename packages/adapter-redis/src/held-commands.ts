@@ -1,9 +1,9 @@
 import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
 import { refuse } from './admission.ts';
 import type { Request } from './codec.ts';
-import type { ClientIdentity, CommandSpec, DoorCommand } from './command.ts';
+import { type ClientIdentity, type CommandSpec, type DoorCommand, hasFlag } from './command.ts';
 import type { DoorSession, OpenTransaction } from './door-session.ts';
-import { CommandError, tooLarge } from './errors.ts';
+import { CommandError, NAMES_MAX, tooLarge, tooMany } from './errors.ts';
 import { guardedWords } from './lock-news.ts';
 import { countLookups } from './lookups.ts';
 import { encodeRequest, encodeWords } from './procedures.ts';
@@ -27,6 +27,20 @@ export function runAtDoor<S>(
 /** Counts against the limit beside the words of a held command. */
 const HELD_OVERHEAD_BYTES = 16;
 
+/** EXEC runs them in one go. */
+const COMMANDS_MAX = 10_000;
+const WORDS_MAX = 2 * NAMES_MAX;
+/** No budget counts these, and some list all commands or connections. */
+const SLOW_AT_DOOR_MAX = 16;
+
+function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
+  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
+  if (commands > COMMANDS_MAX) return tooMany('commands in MULTI', COMMANDS_MAX);
+  if (words > WORDS_MAX) return tooMany('arguments in MULTI', WORDS_MAX);
+  if (slowAtDoor <= SLOW_AT_DOOR_MAX) return undefined;
+  return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_AT_DOOR_MAX);
+}
+
 /** What MULTI holds becomes one entry, so that the limit of one command is that of all. */
 export function holdCommand(
   session: DoorSession,
@@ -35,9 +49,13 @@ export function holdCommand(
   request: Request,
 ): Reply {
   open.sizeBytes += request.sizeBytes + HELD_OVERHEAD_BYTES;
-  if (open.sizeBytes > LIMITS.commandBytesMaxRedis) {
+  open.commands++;
+  open.words += request.count;
+  if (spec.door !== undefined && !hasFlag(spec, 'fast')) open.slowAtDoor++;
+  const excess = excessOf(open);
+  if (excess !== undefined) {
     open.held.length = 0;
-    return refuse(session, tooLarge(open.sizeBytes));
+    return refuse(session, excess);
   }
   const argv = request.argv();
   open.held.push({ spec, argv: spec.sealed?.(argv) ?? argv });

@@ -7,7 +7,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   b: '\b',
   a: '\x07',
 };
-const isSpace = (char: string) => char === ' ' || (char >= '\t' && char <= '\r');
+export const isSpace = (code: number) => code === 0x20 || (code >= 0x09 && code <= 0x0d);
 
 /**
  * Splits an inline request like a shell: double quotes with escapes, single quotes with `\'`
@@ -17,7 +17,7 @@ export function splitInline(line: ByteString): ByteString[] | undefined {
   const words: ByteString[] = [];
   let at = 0;
   for (;;) {
-    while (at < line.length && isSpace(line[at]!)) at++;
+    while (at < line.length && isSpace(line.charCodeAt(at))) at++;
     if (at >= line.length) return words;
     const word = readWord(line, at);
     if (word === undefined) return undefined;
@@ -34,13 +34,13 @@ interface Piece {
 function readWord(line: ByteString, start: number): Piece | undefined {
   let text = '';
   let at = start;
-  while (at < line.length && !isSpace(line[at]!)) {
+  while (at < line.length && !isSpace(line.charCodeAt(at))) {
     const char = line[at]!;
     if (char === '"' || char === "'") {
       const quoted = char === '"' ? readDouble(line, at + 1) : readSingle(line, at + 1);
       if (quoted === undefined) return undefined;
       // A closing quote must end the word.
-      if (quoted.end < line.length && !isSpace(line[quoted.end]!)) return undefined;
+      if (quoted.end < line.length && !isSpace(line.charCodeAt(quoted.end))) return undefined;
       return { text: text + quoted.text, end: quoted.end };
     }
     text += char;

@@ -5,6 +5,7 @@ import {
   elementValue,
   enlarge,
   putElement,
+  readSteps,
   removeElement,
   spendOnElements,
 } from './collections.ts';
@@ -23,7 +24,11 @@ export type End = 'head' | 'tail';
 const asElement = (text: ByteString) => ({ name: '', value: text });
 
 export function itemAt(execution: Execution, list: Collection, index: number): ByteString {
-  execution.spend(1);
+  execution.spend(readSteps(list));
+  return readItem(execution, list, index);
+}
+
+function readItem(execution: Execution, list: Collection, index: number): ByteString {
   const text = (
     list.elements === undefined
       ? elementValue(execution.reader, execution.db, list, numberKey(list.first + index))
@@ -40,8 +45,9 @@ export function itemsOf(
   from = 0,
   to = sizeOf(list),
 ): ByteString[] {
+  execution.spend(Math.max(0, to - from) * readSteps(list));
   const items: ByteString[] = [];
-  for (let i = from; i < to; i++) items.push(itemAt(execution, list!, i));
+  for (let i = from; i < to; i++) items.push(readItem(execution, list!, i));
   return items;
 }
 

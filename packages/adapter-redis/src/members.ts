@@ -5,8 +5,10 @@ import {
   elementValue,
   enlarge,
   putElement,
+  readSteps,
   removeElement,
   spendOnElements,
+  spendOnSorting,
 } from './collections.ts';
 import type { Execution } from './command.ts';
 import { parseInteger } from './integer.ts';
@@ -35,7 +37,8 @@ export function memberValue(
   value: Collection | undefined,
   name: ByteString,
 ): ElementValue | undefined {
-  execution.spend(1 + (name.length >> 5));
+  // A small one is searched from its beginning.
+  execution.spend(readSteps(value) + ((value?.elements?.length ?? 0) >> 2) + (name.length >> 4));
   if (value === undefined) return undefined;
   if (value.elements === undefined) {
     return elementValue(execution.reader, execution.db, value, name);
@@ -43,14 +46,17 @@ export function memberValue(
   return value.elements.find((element) => element.name === name)?.value;
 }
 
-/** By score in a sorted set; else in the order of the record, or of a hash when it is large. */
+/** By score in a sorted set; else in the order of the record, or of a hash when it is large.
+ * Unless the caller may stop early, all are paid for first: too many are refused unread. */
 export function* membersOf(
   execution: Execution,
   value: Collection | undefined,
+  mayStop = false,
 ): Generator<Element> {
   if (value === undefined) return;
+  if (!mayStop) execution.spend(sizeOf(value) * readSteps(value));
   for (const element of inOrder(execution, value)) {
-    execution.spend(1);
+    if (mayStop) execution.spend(readSteps(value));
     execution.spendBytes(elementBytes(element));
     yield element;
   }
@@ -59,7 +65,9 @@ export function* membersOf(
 function inOrder(execution: Execution, value: Collection): Iterable<Element> {
   if (value.kind === 'zset') return scoresOf(execution, value).from(0, 1);
   if (value.elements === undefined) return byHash(execution, value);
-  return value.kind === 'set' ? integersFirst(value.elements) : value.elements;
+  if (value.kind !== 'set') return value.elements;
+  spendOnSorting(execution, value.elements.length);
+  return integersFirst(value.elements);
 }
 
 function* byHash(execution: Execution, value: LargeCollection): Generator<Element> {
@@ -94,11 +102,11 @@ export function scoresOf(
  */
 export function chooseMembers(execution: Execution, value: Collection, count: number): Element[] {
   if (count < 0) {
-    execution.spend(-count);
+    execution.spend(-count * 2 * readSteps(value));
     return Array.from({ length: -count }, () => chooseMembers(execution, value, 1)[0]!);
   }
   if (count >= sizeOf(value)) return [...membersOf(execution, value)];
-  execution.spend(count);
+  execution.spend(count * readSteps(value));
   const seed = execution.seed();
   const { reader, db } = execution;
   const chosen: Element[] = [];
@@ -124,6 +132,8 @@ export function putMembers(
 ): number {
   const before = former === undefined ? [] : former.elements;
   if (before !== undefined && staysSmall(before, added)) {
+    // Each is looked for among the others.
+    execution.spend((added.length * (before.length + added.length)) >> 1);
     const elements = merged(kind, before, added);
     putCollection(execution, key, { ...former, kind, elements });
     return elements.length - before.length;

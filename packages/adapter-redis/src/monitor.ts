@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { Request } from './codec.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
+import { excerpt } from './command-log.ts';
 import type { Door, DoorSession } from './door-session.ts';
 import type { CalledEvent } from './notification.ts';
 import { status } from './reply.ts';
@@ -15,11 +16,26 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',
 };
 
+/** Of the words of one line; those beyond are cut as in SLOWLOG. */
+const SHOWN_BYTES_MAX = 64 * 1024;
+
+const SHOWN = Array.from({ length: 256 }, (_, code) => {
+  const char = String.fromCharCode(code);
+  const isPlain = char >= ' ' && char <= '~';
+  return Buffer.from(
+    ESCAPES[char] ?? (isPlain ? char : `\\x${code.toString(16).padStart(2, '0')}`),
+  );
+});
+
 function quoted(text: ByteString): ByteString {
-  const shown = text.replace(/[^ !#-[\]-~]/g, (char) => {
-    return ESCAPES[char] ?? `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  });
-  return `"${shown}"`;
+  if (!/[^ !#-[\]-~]/.test(text)) return `"${text}"`;
+  const shown = Buffer.allocUnsafe(4 * text.length);
+  let end = 0;
+  for (let i = 0; i < text.length; i++) {
+    const bytes = SHOWN[text.charCodeAt(i)]!;
+    for (let at = 0; at < bytes.length; at++) shown[end++] = bytes[at]!;
+  }
+  return `"${shown.toString('latin1', 0, end)}"`;
 }
 
 /** MONITOR: shows a command to all who watch, as it arrives; never passwords or operators' own. */
@@ -35,7 +51,12 @@ export function showCall(door: Door, { db, argv }: CalledEvent): void {
 
 function show({ clock, monitors }: Door, source: string, argv: readonly ByteString[]): void {
   const seconds = (clock.wallMs() / 1000).toFixed(6);
-  const words = argv.map(quoted).join(' ');
+  let bytes = 0;
+  const shown = (word: ByteString) => {
+    bytes += word.length;
+    return quoted(bytes > SHOWN_BYTES_MAX ? excerpt(word) : word);
+  };
+  const words = argv.map(shown).join(' ');
   const line = status(`${seconds} [${source}] ${words}`);
   for (const monitor of [...monitors]) monitor.deliver(line, true);
 }

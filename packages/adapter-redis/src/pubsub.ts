@@ -1,6 +1,7 @@
 import { BinaryReader, BinaryWriter, type ByteString, type MemberId } from '@lockstep/model';
 import type { Face } from './face.ts';
-import { globMatches, globSteps } from './glob.ts';
+import { Matcher } from './glob.ts';
+import { ListenerMatching } from './listener-matching.ts';
 import type { PushReply } from './reply.ts';
 
 /** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */
@@ -12,6 +13,7 @@ export interface Subscriber {
   deliver(message: PushReply): void;
   /** Whether it may know what happens to a key. */
   mayRead(key: ByteString): boolean;
+  destroy(): void;
 }
 
 /** Channels that tell of locks. */
@@ -32,10 +34,13 @@ const noSubscriptions = (): Record<SubscriptionKind, Table> => ({
 });
 
 const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
+const COUNTING_STEPS_MAX = 500_000;
 /** Gossip is refreshed more often than that; a member that fell silent is forgotten. */
 const REMOTE_AGE_MS_MAX = 30_000;
-/** Rows of one gossip message; counts beyond are left out. */
-const GOSSIP_ROWS_MAX = 50_000;
+/** Of each kind in one gossip message; counts beyond are left out. */
+const GOSSIP_BYTES_MAX = 1 << 20;
+/** What a row counts beside its name. */
+const GOSSIP_ROW_BYTES = 32;
 
 /**
  * Subscriptions of this member's connections, and how many the other members have: messages ride
@@ -46,8 +51,17 @@ export class PubSub {
   /** Those of them to channels about locks: every lock that changes hands asks for them. */
   readonly #aboutLocks = noSubscriptions();
   readonly #remote = new Map<MemberId, RemoteCounts>();
+  readonly matching = new ListenerMatching();
+  /** For the numbers that PUBLISH answers in one transaction. */
+  #counting: Matcher | undefined;
   /** Called when what `encodeCounts` gives has changed. */
   changed: () => void = () => {};
+
+  /** The news of another transaction begins. */
+  renew(): void {
+    this.matching.renew();
+    this.#counting = undefined;
+  }
 
   subscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
     const table = this.#local[kind];
@@ -76,9 +90,19 @@ export class PubSub {
     if (exact !== undefined)
       send(exact, { kind: 'push', items: ['message', channel, message] }, face);
     for (const [pattern, subscribers] of this.#local.pattern) {
-      if (!reaches(pattern, channel)) continue;
+      if (!this.#reaches(pattern, subscribers, channel)) continue;
       send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, face);
     }
+  }
+
+  /** Tried once, at the cost of its oldest subscriber that can afford it. */
+  #reaches(pattern: ByteString, subscribers: Set<Subscriber>, channel: ByteString): boolean {
+    for (const payer of subscribers) {
+      const matcher = this.matching.of(payer);
+      const fits = matcher.matches(pattern, channel);
+      if (!matcher.isSpent) return fits;
+    }
+    return false;
   }
 
   /** News of the lock `key`, for those who may read it. Patterns hear them only if they begin like
@@ -91,7 +115,7 @@ export class PubSub {
     const exact = this.#local.channel.get(channel);
     if (exact !== undefined) tell(exact, ['message', channel, news]);
     for (const [pattern, subscribers] of this.#aboutLocks.pattern) {
-      if (!reaches(pattern, channel)) continue;
+      if (!this.#reaches(pattern, subscribers, channel)) continue;
       tell(subscribers, ['pmessage', pattern, channel, news]);
     }
   }
@@ -107,16 +131,21 @@ export class PubSub {
     send(subscribers, { kind: 'push', items: ['smessage', channel, message] });
   }
 
-  /** Subscriptions in the cluster that a message on `channel` reaches. */
+  /** Subscriptions in the cluster that a message on `channel` reaches; of patterns as many as
+   * can be tried. */
   receivers(channel: ByteString, sharded: boolean): number {
     if (sharded) return this.count('shard', channel);
     let total = this.count('channel', channel);
+    this.#counting ??= new Matcher(COUNTING_STEPS_MAX);
+    const matcher = this.#counting;
     for (const [pattern, subscribers] of this.#local.pattern) {
-      if (reaches(pattern, channel)) total += subscribers.size;
+      if (matcher.isSpent) return total;
+      if (matcher.matches(pattern, channel)) total += subscribers.size;
     }
     for (const { tables } of this.#remote.values()) {
       for (const [pattern, count] of tables.pattern) {
-        if (reaches(pattern, channel)) total += count;
+        if (matcher.isSpent) return total;
+        if (matcher.matches(pattern, channel)) total += count;
       }
     }
     return total;
@@ -129,13 +158,13 @@ export class PubSub {
     return total;
   }
 
-  /** Names with subscribers in the cluster, sorted. */
+  /** Names with subscribers in the cluster. */
   names(kind: SubscriptionKind): ByteString[] {
     const names = new Set(this.#local[kind].keys());
     for (const { tables } of this.#remote.values()) {
       for (const name of tables[kind].keys()) names.add(name);
     }
-    return [...names].sort();
+    return [...names];
   }
 
   /** Closes in on whoever listens here: after a snapshot install messages are missing. */
@@ -151,7 +180,13 @@ export class PubSub {
   encodeCounts(): Uint8Array {
     const writer = new BinaryWriter();
     for (const kind of KINDS) {
-      const rows = [...this.#local[kind]].slice(0, GOSSIP_ROWS_MAX);
+      const rows: [ByteString, Set<Subscriber>][] = [];
+      let bytes = 0;
+      for (const row of this.#local[kind]) {
+        bytes += GOSSIP_ROW_BYTES + row[0].length;
+        if (bytes > GOSSIP_BYTES_MAX) break;
+        rows.push(row);
+      }
       writer.varint(rows.length);
       for (const [name, subscribers] of rows) writer.byteString(name).varint(subscribers.size);
     }
@@ -186,15 +221,6 @@ export class PubSub {
   get isEmpty(): boolean {
     return KINDS.every((kind) => this.#local[kind].size === 0);
   }
-}
-
-/** Steps of one match at most: a channel may be named after a key of megabytes. */
-const MATCH_STEPS_MAX = 1_000_000;
-
-/** Too long to be tried means that only `*` gets it. */
-function reaches(pattern: ByteString, channel: ByteString): boolean {
-  if (pattern === '*') return true;
-  return globSteps(pattern, channel) <= MATCH_STEPS_MAX && globMatches(pattern, channel);
 }
 
 function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, face?: Face): void {

@@ -1,5 +1,6 @@
-import type { Scheduler } from '@lockstep/model';
+import type { Clock, Scheduler } from '@lockstep/model';
 import { hasFlag } from './command.ts';
+import { Pace } from './pace.ts';
 import type { ReadBatch, ReadSlot } from './slot.ts';
 
 /** The leader's times that came with a barrier. */
@@ -16,18 +17,21 @@ export interface ReadQueueOwner {
   readsAnswered(): void;
 }
 
+/** A fast command up to here is over too soon to be worth a look at the clock. */
+const UNTIMED_BYTES_MAX = 256;
+
 /**
- * Reads of one connection whose barrier was reached, in their order. After one that may take long
- * the rest waits for a turn of its own: a pipeline of scripts must not hold up the member.
+ * Reads of one connection whose barrier was reached, in their order and in slices: a pipeline of
+ * scripts must not hold up the member.
  */
 export class ReadQueue {
   readonly #owner: ReadQueueOwner;
-  readonly #scheduler: Scheduler;
+  readonly #pace: Pace;
   readonly #due: { readonly batch: ReadBatch; readonly times: ReadTimes; done: number }[] = [];
 
-  constructor(owner: ReadQueueOwner, scheduler: Scheduler) {
+  constructor(owner: ReadQueueOwner, clock: Clock, scheduler: Scheduler) {
     this.#owner = owner;
-    this.#scheduler = scheduler;
+    this.#pace = new Pace(clock, scheduler, () => this.#run());
   }
 
   push(batch: ReadBatch, times: ReadTimes): void {
@@ -43,10 +47,11 @@ export class ReadQueue {
         this.#due.shift();
         continue;
       }
+      const isTimed = slot.sizeBytes > UNTIMED_BYTES_MAX || !hasFlag(slot.spec, 'fast');
+      if (isTimed) this.#pace.start();
       this.#owner.answerRead(slot, times);
-      if (hasFlag(slot.spec, 'fast') || due.done === batch.slots.length) continue;
-      this.#scheduler.post(() => this.#run());
-      return;
+      if (isTimed) this.#pace.count();
+      if (this.#pace.isResting) return;
     }
     this.#owner.readsAnswered();
   }

@@ -8,6 +8,9 @@ const CHUNK_BYTES_MIN = 512;
 const CHUNK_BYTES_MAX = 16 * 1024;
 const ROOM_BYTES_MIN = 64;
 const CRLF = 0x0a0d;
+const CR = 0x0d;
+const LF = 0x0a;
+const SPACE = 0x20;
 
 /**
  * Turns replies into bytes, corked: everything of one turn becomes one buffer. Taken bytes are
@@ -59,10 +62,10 @@ export class ReplyWriter {
   #resp2(reply: Tagged): void {
     switch (reply.kind) {
       case 'status':
-        this.#line('+', oneLine(reply.text));
+        this.#oneLine('+', reply.text);
         break;
       case 'error':
-        this.#line('-', oneLine(reply.text));
+        this.#oneLine('-', reply.text);
         break;
       case 'null-array':
         this.#text('*-1\r\n');
@@ -96,10 +99,10 @@ export class ReplyWriter {
   #resp3(reply: Tagged): void {
     switch (reply.kind) {
       case 'status':
-        this.#line('+', oneLine(reply.text));
+        this.#oneLine('+', reply.text);
         break;
       case 'error':
-        this.#line('-', oneLine(reply.text));
+        this.#oneLine('-', reply.text);
         break;
       case 'null-array':
         this.#text('_\r\n');
@@ -123,7 +126,7 @@ export class ReplyWriter {
         this.#line('#', reply.value ? 't' : 'f');
         break;
       case 'big-number':
-        this.#line('(', oneLine(reply.text));
+        this.#oneLine('(', reply.text);
         break;
       case 'verbatim':
         this.#bulk('=', `${reply.format}:${reply.text}`);
@@ -155,6 +158,17 @@ export class ReplyWriter {
     this.#at = this.#buffer.writeUInt16LE(CRLF, this.#at);
   }
 
+  /** A line break inside a one-line reply would let its text forge the next reply. */
+  #oneLine(mark: string, text: ByteString): void {
+    this.#line(mark, text);
+    // In the bytes: an error may repeat an argument, and replacing much in a string is slow.
+    const buffer = this.#buffer;
+    const end = this.#at - 2;
+    for (let at = end - text.length; at < end; at++) {
+      if (buffer[at] === CR || buffer[at] === LF) buffer[at] = SPACE;
+    }
+  }
+
   #text(text: string): void {
     this.#reserve(text.length);
     this.#at = writeByteString(this.#buffer, this.#at, text);
@@ -180,11 +194,6 @@ function unanswered(): InvariantError {
 
 function isArray(reply: Reply): reply is readonly Reply[] {
   return Array.isArray(reply);
-}
-
-/** A line break inside a one-line reply would let its text forge the next reply. */
-function oneLine(text: ByteString): ByteString {
-  return /[\r\n]/.test(text) ? text.replace(/[\r\n]/g, ' ') : text;
 }
 
 /** Shortest form that reads back the same; `inf`, `-inf`, `nan` as RESP3 spells them. */

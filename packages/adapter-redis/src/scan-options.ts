@@ -1,8 +1,11 @@
 import type { ByteString } from '@lockstep/model';
+import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Execution } from './command.ts';
 import { CommandError, SYNTAX_ERROR } from './errors.ts';
-import { globMatches, globSteps } from './glob.ts';
+import { Matcher } from './glob.ts';
 import { clampInteger, requireInteger } from './integer.ts';
+import type { RedisRecord } from './keyspaces.ts';
+import type { ScanIndex, ScanPage } from './scan.ts';
 
 /** Hashes have 48 bits; a cursor beyond them is at the end. */
 export const SCAN_CURSOR_MAX = 2 ** 48;
@@ -52,8 +55,44 @@ export function parseScanOptions(
   return { count, pattern, other, flagged };
 }
 
+/** Members of the first release count what a match may take at worst, and pages once they are
+ * made. */
+const COUNTED_LEVEL = 2;
+/** COUNT is a hint: a longer page would hold up others. */
+const PAGE_MAX = 10_000;
+/** For each name that is gone through. */
+const NAME_STEPS = 6;
+const RECORD_STEPS = 40;
+
+/** So many names from a cursor on, paid for. */
+export function pageOf(
+  execution: Execution,
+  index: ScanIndex,
+  cursor: number,
+  count: number,
+): ScanPage {
+  const isCounted = execution.reader.featureLevel >= COUNTED_LEVEL;
+  const page = index.page(cursor, isCounted ? Math.min(count, PAGE_MAX) : count);
+  execution.spend(page.keys.length * (isCounted ? NAME_STEPS : 1));
+  return page;
+}
+
+/** The record of a key that a page has named, paid for. */
+export function recordOnPage(execution: Execution, key: ByteString): RedisRecord | undefined {
+  if (execution.reader.featureLevel >= COUNTED_LEVEL) execution.spend(RECORD_STEPS);
+  return execution.get(key);
+}
+
 /** Whether a key or member matches; the work is counted. */
 export function matches(execution: Execution, pattern: ByteString, name: ByteString): boolean {
-  execution.spend(globSteps(pattern, name));
-  return pattern === '*' || globMatches(pattern, name);
+  if (pattern === '*') return true;
+  if (execution.reader.featureLevel < COUNTED_LEVEL) {
+    execution.spend(Math.floor((pattern.length * name.length) / 16));
+    return new Matcher(Number.POSITIVE_INFINITY).matches(pattern, name);
+  }
+  const matcher = new Matcher();
+  const fits = matcher.matches(pattern, name);
+  if (matcher.isSpent) throw new BudgetExceeded('a pattern takes too long');
+  execution.spend(matcher.budgetSteps);
+  return fits;
 }

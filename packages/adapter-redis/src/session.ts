@@ -6,11 +6,12 @@ import type { CommandSpec } from './command.ts';
 import { ConnectionState } from './connection-state.ts';
 import type { RedisDoorCore } from './door.ts';
 import type { DoorSession, OpenTransaction } from './door-session.ts';
-import { LOGIN_LATER, OVER_BUDGET, replyOf, tooLarge, WRONG_PASSWORD } from './errors.ts';
+import { LOGIN_LATER, OVER_BUDGET, replyOf, WRONG_PASSWORD } from './errors.ts';
 import { CommandExecution, performRead } from './execution.ts';
 import { completedReply, encodeCommand, holdCommand, runAtDoor } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import { showCommand } from './monitor.ts';
+import { Pace } from './pace.ts';
 import { encodeTransaction } from './procedures.ts';
 import { ReadQueue, type ReadQueueOwner, type ReadTimes } from './read-queue.ts';
 import {
@@ -37,6 +38,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   readonly #core: RedisDoorCore;
   readonly #reads: ReadQueue;
   readonly #wire: Wire;
+  readonly #pace: Pace;
   /** Parsed, but its turn has not come. */
   #waiting: Request | undefined;
   #gathered: ReadBatch | undefined;
@@ -52,7 +54,8 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     super(core.door, wire, id);
     this.#core = core;
     this.#wire = wire;
-    this.#reads = new ReadQueue(this, core.scheduler);
+    this.#reads = new ReadQueue(this, core.door.clock, core.scheduler);
+    this.#pace = new Pace(core.door.clock, core.scheduler, () => this.#process());
     this.#replies = new ReplyQueue(this, wire, core.scheduler, core.door.statistics);
     this.#parser.limited = !this.authenticated;
   }
@@ -91,7 +94,8 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     if (this.#processing || this.closed) return;
     this.#processing = true;
     try {
-      while (this.#mayStart() && this.#next());
+      if (this.#parser.buffered > 0) this.#pace.start();
+      while (this.#mayStart() && this.#next()) if (this.#parser.buffered > 0) this.#pace.count();
     } finally {
       this.#processing = false;
     }
@@ -102,7 +106,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   /** False while enough is in flight, or nothing may overtake what is. */
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom && !this.postponed;
+    return this.#replies.hasRoom && !this.postponed && !this.#pace.isResting;
   }
 
   /** Starts one request; false when there is none, or its turn has not come. */
@@ -135,17 +139,13 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
 
   #start(request: Request): boolean {
     const size = request.sizeBytes;
-    const spec = admit(this, request, this.#core.simple);
+    const spec = admit(this, request, size, this.#core.simple);
     if (spec === 'close') {
       this.destroy();
       return false;
     }
     if (isErrorReply(spec)) {
       this.#answer(NO_COMMAND, reject(this, request, spec), size);
-      return true;
-    }
-    if (size > LIMITS.commandBytesMaxRedis) {
-      this.#answer(NO_COMMAND, reject(this, request, tooLarge(size)), size);
       return true;
     }
     if (this.postpones(spec, request)) return false;

@@ -5,6 +5,7 @@ import {
   elementValue,
   enlarge,
   putElement,
+  readSteps,
   removeElement,
   spendOnElements,
 } from './collections.ts';
@@ -28,6 +29,10 @@ export const NEW_STREAM: Collection = {
 /** A longer run gets no more entries. */
 const RUN_ENTRIES_MAX = 100;
 const RUN_BYTES_MAX = 1024;
+
+/** Steps of the budget for an entry that is shown, and for each of its fields and values. */
+const ENTRY_STEPS = 32;
+const FIELD_STEPS = 4;
 
 /** What reading takes. */
 type Place = Pick<Execution, 'reader' | 'db'>;
@@ -118,13 +123,15 @@ export function showEntries(
     ? rankOf(execution, stream, last)
     : Math.max(0, rankOf(execution, stream, first));
   for (const { value } of runsFrom(execution, stream, from, isReverse ? -1 : 1)) {
+    execution.spend(FIELD_STEPS * value.length);
     for (const entry of isReverse ? value.toReversed() : value) {
       const id = idOf(entry);
       if (isReverse ? id < first : id > last) return shown;
       if (isReverse ? id > last : id < first) continue;
-      execution.spend(1);
+      const fields = fieldsOf(entry);
+      execution.spend(ENTRY_STEPS + FIELD_STEPS * fields.length);
       execution.spendBytes(entry.length);
-      shown.push([idText(id), fieldsOf(entry)]);
+      shown.push([idText(id), fields]);
       if (shown.length === count) return shown;
     }
   }
@@ -192,7 +199,7 @@ export function removeEntry(
   stream: Collection,
   id: StreamId,
 ): Collection | undefined {
-  execution.spend(1);
+  execution.spend(RUN_ENTRIES_MAX);
   for (const { name, value } of runsFrom(execution, stream, rankOf(execution, stream, id), 1)) {
     const left = value.filter((entry) => !entry.startsWith(id));
     if (left.length === value.length) return undefined;
@@ -217,7 +224,7 @@ export function removeOldest(execution: Execution, stream: Collection, count: nu
   const names: StreamId[] = [];
   let left = count;
   for (const { name, value } of runsFrom(execution, stream, 0, 1)) {
-    execution.spend(1);
+    execution.spend(readSteps(stream));
     if (value.length <= left) {
       names.push(name);
       left -= value.length;
@@ -269,7 +276,7 @@ export function trimmedCount(execution: Execution, stream: Collection, trim: Tri
 function countBelow(execution: Execution, stream: Collection, id: StreamId): number {
   let count = 0;
   for (const { value } of runsFrom(execution, stream, 0, 1)) {
-    execution.spend(1);
+    execution.spend(readSteps(stream) + FIELD_STEPS * value.length);
     const below = value.filter((entry) => entry < id).length;
     count += below;
     if (below < value.length) break;

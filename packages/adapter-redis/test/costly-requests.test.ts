@@ -19,6 +19,7 @@ async function connect(level = 2, steps = 1_000_000): Promise<RawClient> {
 const LONG = 'a'.repeat(100_000);
 const NOT_ALLOWED = 'not allowed from script';
 const many = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat();
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`);
 const script = (text: string) => ['EVAL', text, '0'];
 const load = (text: string, name = 'l') => ['FUNCTION', 'LOAD', `#!lua name=${name}\n${text}`];
 const register = (body = 'return 7') => `redis.register_function('f', function() ${body} end)`;
@@ -86,9 +87,11 @@ it('gives a script more steps when transactions have more', async () => {
 });
 
 const NAME = 'a'.repeat(20_000);
+const SLOW = `*${'a'.repeat(100)}b`;
 const LIST = ['RPUSH', 'k', ...many(60, '1')];
 const SET = ['SADD', 'k', NAME];
-const loop = (words: string) => script(`for i = 1, 80 do redis.call(${words}) end`);
+const loop = (words: string, count = 80) =>
+  script(`for i = 1, ${count} do redis.call(${words}) end`);
 const FLAGS = `local t = {} for i = 1, 1e3 do t[i] = 'no-writes' end for i = 1, 60 do
   redis.register_function{ function_name = 'f' .. i, callback = type, flags = t } end`;
 
@@ -101,10 +104,23 @@ it.each([
   [
     'a pattern of libraries',
     load(register(), 'a'.repeat(10_000)),
-    ['FUNCTION', 'LIST', 'LIBRARYNAME', NAME],
+    ['FUNCTION', 'LIST', 'LIBRARYNAME', SLOW],
   ],
   ['the name of a function', ['PING'], load("redis.register_function(('f'):rep(5e5), type)")],
   ['the flags of functions', ['PING'], load(FLAGS)],
+  ['the sets of a union', ['SADD', 'k', ...numbers(100)], ['ZUNION', '100', ...many(100, 'k')]],
+  ['items that are searched', ['RPUSH', 'k', ...numbers(200)], loop("'lpos', 'k', 'x'")],
+  ['copies of a small list', ['RPUSH', 'k', ...numbers(120)], loop("'lset', 'k', 0, 1", 200)],
+  ['entries of a stream', ['XADD', 'k', '1', ...numbers(600)], loop("'xrange', 'k', '-', '+'")],
+  ['records that a page names', ['MSET', ...numbers(200)], loop("'lock', 'list', 0, 'count', 99")],
+  ['commands that fail', ['PING'], script("for i = 1, 700 do redis.pcall('incrby', 'k', 'x') end")],
+  ['a long key that is written', ['PING'], ['SET', LONG.repeat(3), '1']],
+  ['rules of a user', ['PING'], ['ACL', 'SETUSER', 'u', ...numbers(500).map((n) => `~${n}`)]],
+  [
+    'the holders of a shared lock',
+    ['PING'],
+    loop("'lock', 'acquire', 'k', i, 'ex', 9, 'shared'", 200),
+  ],
 ])('counts %s', async (_, before, words) => {
   const client = await connect(2, 100_000);
   expect(await client.call(...before)).not.toMatch(/^-/);
@@ -117,6 +133,7 @@ it.each(['CONFIG GET', 'COMMAND LIST FILTERBY PATTERN', 'PUBSUB CHANNELS'])(
     const client = await connect();
     await client.call('HELLO', '3');
     await client.call('SUBSCRIBE', 'c'.repeat(100));
-    expect(await client.call(...command.split(' '), LONG.repeat(10))).toContain('too long');
+    const pattern = `*[${LONG}]`;
+    expect(await client.call(...command.split(' '), pattern)).toContain('too long');
   },
 );

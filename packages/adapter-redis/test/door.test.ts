@@ -323,7 +323,7 @@ describe('the door', () => {
 
   it.each([
     ["redis.pcall('nope')", 10_000],
-    ["redis.pcall('getrange', 'k', 'x', 'y')", 5000],
+    ["redis.pcall('getrange', 'k', 'x', 'y')", 2000],
     ["math.abs(('1'):rep(100000))", 15],
     ['tostring(i + .1)', 5000],
     ["cjson.encode(('/'):rep(10000))", 20],

@@ -113,7 +113,7 @@ it('refuses to restore a stream of 3000 entries', async () => {
 });
 
 it('refuses to dump 18,000 elements', async () => {
-  for (const from of [0, 9000]) await client.call('SADD', 'k', ...numbers(9000, from));
+  for (const from of [0, 6000, 12_000]) await client.call('SADD', 'k', ...numbers(6000, from));
   expect((await call('DUMP k')).slice(0, 100)).toContain('budget');
 });
 

@@ -3,7 +3,7 @@ import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatFloat, parseFloatStrict } from '../src/float.ts';
-import { globMatches } from '../src/glob.ts';
+import { Matcher } from '../src/glob.ts';
 import { addIntegers, parseInteger } from '../src/integer.ts';
 import { isTuning } from '../src/settings.ts';
 import { sha1 } from '../src/sha1.ts';
@@ -80,11 +80,28 @@ describe('glob patterns', () => {
     ['', '', true],
     ['**', '', true],
   ])('%s against %s: %s', (pattern, text, matches) => {
-    expect(globMatches(pattern, text)).toBe(matches);
+    expect(new Matcher().matches(pattern, text)).toBe(matches);
+  });
+
+  it('match what a regular expression matches', () => {
+    const sources = { a: 'a', b: 'b', '*': '.*', '?': '.', '[^a]': '[^a]', '\\*': '\\*' };
+    const parts = fc.array(fc.constantFrom(...Object.entries(sources)), { maxLength: 6 });
+    const texts = fc.string({ unit: fc.constantFrom('a', 'b', '*'), maxLength: 6 });
+    const agrees = fc.property(parts, texts, (row, text) => {
+      const [pattern, source] = [0, 1].map((at) => row.map((part) => part[at]).join(''));
+      return new Matcher().matches(pattern!, text) === new RegExp(`^${source}$`).test(text);
+    });
+    fc.assert(agrees, { numRuns: 3000 });
+  });
+
+  it('match nothing once their steps are used up', () => {
+    const matcher = new Matcher(100);
+    expect(matcher.matches(`[${'b'.repeat(100)}a]`, 'a')).toBe(false);
+    expect([matcher.isSpent, matcher.matches('*', 'a')]).toEqual([true, false]);
   });
 
   it('do not take exponential time', () => {
-    expect(globMatches(`${'*a'.repeat(50)}b`, 'a'.repeat(2000))).toBe(false);
+    expect(new Matcher().matches(`${'*a'.repeat(50)}b`, 'a'.repeat(2000))).toBe(false);
   });
 });
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { commandTable } from '../src/command-table.ts';
 import { ReadQueue } from '../src/read-queue.ts';
 import { ReadBatch, ReadSlot, type SlotOwner } from '../src/slot.ts';
+import { ManualClock } from './node-ports.ts';
 
 const nobody = {} as SlotOwner;
 
@@ -17,27 +18,34 @@ function batchOf(...names: string[]): ReadBatch {
 }
 
 describe('reads whose barrier was reached', () => {
-  it('give way after each one that may take long, and keep their order over batches', () => {
+  it('give way after each slice, and keep their order over batches', () => {
     const posted: (() => void)[] = [];
     const answered: string[] = [];
+    const clock = new ManualClock();
     const owner = {
       closed: false,
-      answerRead: (slot: ReadSlot) => void answered.push(slot.spec.name),
+      answerRead: ({ spec }: ReadSlot) => {
+        answered.push(spec.name);
+        if (spec.name === 'eval_ro' || spec.name === 'keys') clock.advance(5);
+      },
       readsAnswered: () => void answered.push('-'),
     };
-    const queue = new ReadQueue(owner, { post: (callback) => void posted.push(callback) });
+    const queue = new ReadQueue(owner, clock, { post: (callback) => void posted.push(callback) });
+    const round = () => {
+      for (let i = 0; i < 2; i++) posted.shift()!();
+    };
     const times = { clusterMs: 0, wallMs: 0 };
     queue.push(batchOf('get', 'eval_ro', 'get', 'keys', 'get'), times);
     queue.push(batchOf('exists'), times);
     expect(answered).toEqual(['get', 'eval_ro']);
-    posted.shift()!();
+    round();
     expect(answered).toEqual(['get', 'eval_ro', 'get', 'keys']);
-    posted.shift()!();
+    round();
     expect(answered).toEqual(['get', 'eval_ro', 'get', 'keys', 'get', 'exists', '-']);
     expect(posted).toEqual([]);
     queue.push(batchOf('get', 'eval_ro', 'get'), times);
     owner.closed = true;
-    posted.shift()!();
+    round();
     expect(answered.slice(7)).toEqual(['get', 'eval_ro', '-']);
   });
 });

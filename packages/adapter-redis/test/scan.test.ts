@@ -89,11 +89,11 @@ describe('the scan index', () => {
 it('KEYS names SCAN where it would hold up others', async () => {
   const door = await openDoor();
   const client = await RawClient.open(door.port);
-  for (let i = 0; i < 11; i++) {
+  for (let i = 0; i < 6; i++) {
     const pairs = Array.from({ length: 10_000 }, (_, n) => [`${i}:${n}`, 'x']).flat();
     expect(await client.call('MSET', ...pairs)).toBe('+OK\r\n');
   }
-  expect(await client.call('KEYS', '3:77')).toContain('reads 110000 keys: use SCAN');
+  expect(await client.call('KEYS', '3:77')).toContain('reads 60000 keys: use SCAN');
   client.close();
   await door.close();
 });

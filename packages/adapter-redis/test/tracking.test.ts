@@ -80,7 +80,7 @@ describe('CLIENT TRACKING', () => {
         ...['CLIENT', 'TRACKING', 'ON', 'BCAST'],
         ...prefixes.flatMap((prefix) => ['PREFIX', prefix]),
       );
-    const many = Array.from({ length: 60_000 }, (_, i) => `prefix-${100_000 + i}`);
+    const many = Array.from({ length: 12_000 }, (_, i) => `prefix-${100_000 + i}`);
     expect(await track(many)).toBe('+OK\r\n');
     expect(await track(['prefix-10'])).toContain(
       "Prefix 'prefix-10' overlaps with an existing prefix 'prefix-100000'",
@@ -88,6 +88,7 @@ describe('CLIENT TRACKING', () => {
     expect(await track(['b', 'a', 'bc'])).toContain(
       "Prefix 'b' overlaps with another provided prefix 'bc'",
     );
+    expect(await track(many.map((prefix) => `y${prefix}`))).toBe('+OK\r\n');
     expect(await track(many.map((prefix) => `x${prefix}`))).toContain('ERR too many prefixes');
     client.close();
     await door.close();

@@ -16,6 +16,6 @@ export const LIMITS = {
   /** One entry: a turn that gathers more makes several. */
   entryBytesMax: 4 * 1024 * 1024,
   entryCommandsMax: 10_000,
-  /** Apply yields between transactions after this long. */
+  /** Apply yields between transactions after this long, a Redis connection between requests. */
   applySliceMs: 5,
 } as const;

@@ -3,7 +3,7 @@ import { type CommandSpec, hasFlag } from '../command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../command-keys.ts';
 import { NO_AUTH } from '../errors.ts';
 import { raisesFence } from '../fence.ts';
-import { globMatches } from '../glob.ts';
+import { Matcher } from '../glob.ts';
 import { isInCategory } from './categories.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
@@ -12,10 +12,15 @@ import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
 export interface Refusal {
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
   readonly object: ByteString;
+  /** Nobody knows: it took too long to find out. */
+  readonly isUndecided?: true;
 }
 
 /** Of two selectors that refuse, Redis tells what the one says that came further. */
 const STEPS: readonly Refusal['reason'][] = ['auth', 'command', 'key', 'channel'];
+
+/** For each word that a selector looks through. */
+const WORD_STEPS = 4;
 
 /** What a user may do. */
 export class Access {
@@ -25,32 +30,40 @@ export class Access {
     this.#selectors = selectors.map((selector) => new SelectorAccess(selector));
   }
 
-  refuses(spec: CommandSpec, argv: readonly ByteString[], resolve: Resolve): Refusal | undefined {
+  refuses(
+    spec: CommandSpec,
+    argv: readonly ByteString[],
+    resolve: Resolve,
+    matcher = new Matcher(),
+  ): Refusal | undefined {
     // Whoever may not log in can never be allowed anything.
     if (hasFlag(spec, 'no_auth')) return undefined;
     let furthest: Refusal = { reason: 'auth', object: '' };
     for (const selector of this.#selectors) {
-      const refusal = selector.refuses(spec, argv, resolve);
+      const refusal = selector.refuses(spec, argv, resolve, matcher);
       if (refusal === undefined) return undefined;
+      if (matcher.isSpent) return { ...refusal, isUndecided: true };
       if (STEPS.indexOf(refusal.reason) > STEPS.indexOf(furthest.reason)) furthest = refusal;
     }
     return furthest;
   }
 
   /** Whether one selector allows both the command and to read every key. */
-  allowsReadingAll(argv: readonly ByteString[], resolve: Resolve): boolean {
+  allowsReadingAll(argv: readonly ByteString[], resolve: Resolve, matcher: Matcher): boolean {
     const spec = resolve(argv);
     if ('kind' in spec) return false;
-    return this.#selectors.some((one) => one.readsAll && !one.refuses(spec, argv, resolve));
+    return this.#selectors.some(
+      (one) => !matcher.isSpent && one.readsAll && !one.refuses(spec, argv, resolve, matcher),
+    );
   }
 
   /** Whether somebody who listens to that may go on. */
-  allowsChannel(channel: ByteString, isPattern: boolean): boolean {
-    return this.#selectors.some((selector) => selector.allowsChannel(channel, isPattern));
+  allowsChannel(channel: ByteString, isPattern: boolean, matcher: Matcher): boolean {
+    return this.#selectors.some((selector) => selector.allowsChannel(channel, isPattern, matcher));
   }
 
-  allowsKey(key: ByteString, access: KeyAccess): boolean {
-    return this.#selectors.some((selector) => selector.allowsKey(key, access));
+  allowsKey(key: ByteString, access: KeyAccess, matcher: Matcher): boolean {
+    return this.#selectors.some((selector) => selector.allowsKey(key, access, matcher));
   }
 }
 
@@ -79,16 +92,20 @@ class SelectorAccess {
     spec: CommandSpec,
     argv: readonly ByteString[],
     resolve: Resolve,
+    matcher: Matcher,
     wrappers = 0,
   ): Refusal | undefined {
+    matcher.steps +=
+      this.#selector.rules.length + WORD_STEPS * argv.length + ((argv[1]?.length ?? 0) >> 4);
     if (wrappers > WRAPPERS_MAX || !this.#allowsCommand(spec, argv))
       return { reason: 'command', object: spec.name };
-    const own = this.#refusesKeys(spec, argv, resolve) ?? this.#refusesChannels(spec, argv);
+    const own =
+      this.#refusesKeys(spec, argv, resolve, matcher) ?? this.#refusesChannels(spec, argv, matcher);
     if (own !== undefined || spec.wraps === undefined) return own;
     const words = argv.slice(spec.wraps(argv));
     const inner = words.length === 0 ? undefined : resolve(words);
     if (inner === undefined || 'kind' in inner) return undefined;
-    return this.refuses(inner, words, resolve, wrappers + 1);
+    return this.refuses(inner, words, resolve, matcher, wrappers + 1);
   }
 
   #allowsCommand(spec: CommandSpec, argv: readonly ByteString[]): boolean {
@@ -121,41 +138,52 @@ class SelectorAccess {
     spec: CommandSpec,
     argv: readonly ByteString[],
     resolve: Resolve,
+    matcher: Matcher,
   ): Refusal | undefined {
     if (this.#allKeys) return undefined;
     const resource = fenceResource(spec, argv);
-    if (resource !== undefined && !this.allowsKey(resource, { read: true, write: true })) {
+    if (resource !== undefined && !this.allowsKey(resource, { read: true, write: true }, matcher)) {
       return { reason: 'key', object: resource };
     }
     if (spec.wraps !== undefined) {
       // The lock that guards is looked at; keys of the command inside are that one's affair.
-      if (raisesFence(argv) || this.allowsKey(argv[1]!, { read: true, write: false })) return;
+      if (raisesFence(argv) || this.allowsKey(argv[1]!, { read: true, write: false }, matcher))
+        return;
       return { reason: 'key', object: argv[1]! };
     }
     // Words that do not tell the keys are refused by the command itself.
     const keys = keysOf(spec, argv, resolve) ?? [];
-    const refused = keys.find((key, at) => !this.allowsKey(key, keyAccess(spec, argv, at)));
+    const refused = keys.find(
+      (key, at) => !this.allowsKey(key, keyAccess(spec, argv, at), matcher),
+    );
     return refused === undefined ? undefined : { reason: 'key', object: refused };
   }
 
-  allowsKey(key: ByteString, { read, write }: KeyAccess): boolean {
+  allowsKey(key: ByteString, { read, write }: KeyAccess, matcher: Matcher): boolean {
+    matcher.steps += 1 + (this.#selector.keys.length >> 1);
     return this.#selector.keys.some(
-      (one) => (one.read || !read) && (one.write || !write) && globMatches(one.pattern, key),
+      (one) => (one.read || !read) && (one.write || !write) && matcher.matches(one.pattern, key),
     );
   }
 
-  #refusesChannels(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
+  #refusesChannels(
+    spec: CommandSpec,
+    argv: readonly ByteString[],
+    matcher: Matcher,
+  ): Refusal | undefined {
     const channels = channelsOf(spec.name, argv);
     const isPattern = spec.name === 'psubscribe';
-    const refused = channels.find((channel) => !this.allowsChannel(channel, isPattern));
+    const refused = channels.find((channel) => !this.allowsChannel(channel, isPattern, matcher));
     return refused === undefined ? undefined : { reason: 'channel', object: refused };
   }
 
   /** A pattern must be one of the user's, word for word. */
-  allowsChannel(channel: ByteString, isPattern: boolean): boolean {
+  allowsChannel(channel: ByteString, isPattern: boolean, matcher: Matcher): boolean {
     const { channels } = this.#selector;
+    matcher.steps += 1 + channels.length;
     if (hasAllChannels(this.#selector)) return true;
-    return channels.some((one) => (isPattern ? one === channel : globMatches(one, channel)));
+    if (matcher.isSpent) return false;
+    return channels.some((one) => (isPattern ? one === channel : matcher.matches(one, channel)));
   }
 }
 
@@ -189,7 +217,9 @@ export function permissionLost({ reason }: Refusal): ByteString {
 }
 
 /** What the client is told. */
-export function noPermission({ reason, object }: Refusal): ByteString {
+export function noPermission({ reason, object, isUndecided }: Refusal): ByteString {
+  if (isUndecided)
+    return 'NOPERM checking the rules of this user takes too long: use fewer or shorter keys';
   const who = 'NOPERM this user has no permissions to';
   switch (reason) {
     case 'auth':

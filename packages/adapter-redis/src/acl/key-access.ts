@@ -9,7 +9,7 @@ export interface KeyAccess {
 
 /** Tells nothing of the data itself: whether it is there, its type, how long it is. */
 const NEITHER: KeyAccess = { read: false, write: false };
-const READ: KeyAccess = { read: true, write: false };
+export const READ: KeyAccess = { read: true, write: false };
 const WRITE: KeyAccess = { read: false, write: true };
 const BOTH: KeyAccess = { read: true, write: true };
 

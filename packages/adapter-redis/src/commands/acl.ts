@@ -24,6 +24,7 @@ import {
 import type { CommandFlag, CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
 import { CommandError } from '../errors.ts';
+import { Matcher } from '../glob.ts';
 import { requireInteger } from '../integer.ts';
 import { error, OK, type Reply } from '../reply.ts';
 
@@ -36,12 +37,16 @@ const NO_FILE =
  * changed. */
 const RULES_MAX = 1000;
 const USERS_MAX = 10_000;
+const USER_STEPS = 20;
+const NAME_BYTES_MAX = 1024;
 const UNKNOWN_COMMAND = 'Unknown command or category name in ACL';
 
 type Table = ReadonlyMap<string, CommandSpec>;
 
 /** Everybody by name, the default user always among them. */
-function everybody({ reader }: Execution): [name: ByteString, user: User][] {
+function everybody(execution: Execution): [name: ByteString, user: User][] {
+  const { reader } = execution;
+  execution.spend(USER_STEPS * reader.size(userKeyspace));
   const names = new Set([DEFAULT_NAME]);
   reader.range(userKeyspace, '', undefined, (name) => {
     if (name !== COUNTER_KEY) names.add(name);
@@ -82,7 +87,9 @@ export function aclCommands(table: Table): readonly CommandSpec[] {
     if (name === '' || hasSpace(name)) {
       return error("ERR Usernames can't contain spaces or null characters");
     }
-    requireFewRules(argv.slice(3));
+    if (name.length > NAME_BYTES_MAX)
+      return error(`ERR name is longer than ${NAME_BYTES_MAX} bytes`);
+    spendOnRules(execution, argv.slice(3));
     const words = joinSelectors(argv.slice(3));
     for (const word of words) {
       const rules = word.startsWith('(') ? word.replace(/^\(|\)$/g, '').split(' ') : [word];
@@ -92,7 +99,7 @@ export function aclCommands(table: Table): readonly CommandSpec[] {
     const before = usersOf(reader).user(name) ?? NEW_USER;
     const user = words.reduce(modifyUser, before);
     const modifiers = describeUser(user);
-    requireFewRules(modifiers);
+    spendOnRules(execution, modifiers);
     requireKeeper(execution, [name], user);
     const tx = writing(execution);
     const record = reader.get(userKeyspace, name)?.value;
@@ -148,9 +155,11 @@ export function aclCommands(table: Table): readonly CommandSpec[] {
         : error(`ERR Command '${words[0]}' not found`);
     }
     const record = execution.reader.get(userKeyspace, name)?.value;
+    const matcher = new Matcher();
     const refusal = users
       .accessOf(record?.principal ?? DEFAULT_PRINCIPAL)
-      ?.refuses(spec, words, (inner) => execution.resolve(inner));
+      ?.refuses(spec, words, (inner) => execution.resolve(inner), matcher);
+    execution.spend(matcher.budgetSteps);
     if (refusal === undefined) return OK;
     const { reason, object } = refusal;
     const what = reason === 'command' ? `run the '${object}' command` : undefined;
@@ -220,11 +229,14 @@ function own(
 
 const NO_KEYS = [0, 0, 0] as const;
 
-/** Those in parentheses count one by one. */
-function requireFewRules(words: readonly ByteString[]): void {
+/** Refuses too many; those in parentheses count one by one. Each is compared with the others. */
+function spendOnRules(execution: Execution, words: readonly ByteString[]): void {
+  const bytes = words.reduce((sum, word) => sum + word.length, 0);
+  execution.spend(bytes);
   const count = words.reduce((sum, word) => sum + word.split(' ').length, 0);
   if (count > RULES_MAX)
     throw new CommandError(`ERR a user may have ${RULES_MAX} rules, not ${count}`);
+  execution.spend((count * (count + (bytes >> 8))) >> 2);
 }
 
 /** A selector that came as several arguments is one modifier. */
@@ -246,7 +258,11 @@ function joinSelectors(words: readonly ByteString[]): ByteString[] {
 }
 
 function list(execution: Execution): Reply {
-  return everybody(execution).map(([name, user]) => `user ${name} ${describeUser(user).join(' ')}`);
+  return everybody(execution).map(([name, user]) => {
+    const line = `user ${name} ${describeUser(user).join(' ')}`;
+    execution.spend(USER_STEPS + (line.length >> 2));
+    return line;
+  });
 }
 
 function getUser({ reader }: Execution, argv: readonly ByteString[]): Reply {

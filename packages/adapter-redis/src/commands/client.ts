@@ -42,6 +42,10 @@ function flagsOf(session: DoorSession): string {
   return flags === '' ? 'N' : flags;
 }
 
+/** There may be thousands of lines. */
+const SHOWN_BYTES_MAX = 512;
+const shown = (name: ByteString) => name.slice(0, SHOWN_BYTES_MAX);
+
 /** One line of CLIENT LIST. Node.js does not tell the `fd` of a socket. */
 export function describeClient(session: DoorSession): ByteString {
   const nowMs = session.door.clock.monotonicMs();
@@ -49,39 +53,21 @@ export function describeClient(session: DoorSession): ByteString {
   const flags = flagsOf(session);
   const { qbuf, qbufFree, argvMem, rbs, rbp, obl, oll, omem } = session.buffers;
   const multiMem = session.transaction?.sizeBytes ?? 0;
-  const fields: readonly [string, string | number][] = [
-    ['id', session.id],
-    ['addr', session.address],
-    ['laddr', session.localAddress],
-    ['fd', 0],
-    ['name', session.name],
-    ['age', seconds(session.connectedMs)],
-    ['idle', seconds(session.activeMs)],
-    ['flags', flags],
-    ['db', session.db],
-    ['sub', session.counts.channel],
-    ['psub', session.counts.pattern],
-    ['ssub', session.counts.shard],
-    ['multi', session.transaction?.held.length ?? -1],
-    ['qbuf', qbuf],
-    ['qbuf-free', qbufFree],
-    ['argv-mem', argvMem],
-    ['multi-mem', multiMem],
-    ['rbs', rbs],
-    ['rbp', rbp],
-    ['obl', obl],
-    ['oll', oll],
-    ['omem', omem],
-    ['tot-mem', qbuf + qbufFree + argvMem + multiMem + rbs + omem],
-    ['events', omem > 0 ? 'rw' : 'r'],
-    ['cmd', session.lastCommand],
-    ['user', session.user],
-    ['redir', redirectionOf(session)],
-    ['resp', session.protocol],
-    ['lib-name', session.libraryName],
-    ['lib-ver', session.libraryVersion],
-  ];
-  return fields.map(([name, value]) => `${name}=${value}`).join(' ');
+  const multi = session.transaction?.held.length ?? -1;
+  const events = omem > 0 ? 'rw' : 'r';
+  const { channel, pattern, shard } = session.counts;
+  return (
+    `id=${session.id} addr=${session.address} laddr=${session.localAddress} fd=0 ` +
+    `name=${shown(session.name)} age=${seconds(session.connectedMs)} ` +
+    `idle=${seconds(session.activeMs)} flags=${flags} db=${session.db} ` +
+    `sub=${channel} psub=${pattern} ssub=${shard} multi=${multi} ` +
+    `qbuf=${qbuf} qbuf-free=${qbufFree} argv-mem=${argvMem} multi-mem=${multiMem} ` +
+    `rbs=${rbs} rbp=${rbp} obl=${obl} oll=${oll} omem=${omem} ` +
+    `tot-mem=${qbuf + qbufFree + argvMem + multiMem + rbs + omem} events=${events} ` +
+    `cmd=${session.lastCommand} user=${session.user} redir=${redirectionOf(session)} ` +
+    `resp=${session.protocol} lib-name=${shown(session.libraryName)} ` +
+    `lib-ver=${shown(session.libraryVersion)}`
+  );
 }
 
 function list(session: DoorSession, argv: readonly ByteString[]): Reply {

@@ -15,7 +15,7 @@ import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../errors.ts';
 import { addIntegers, parseInteger, requireInteger } from '../integer.ts';
 import { formatSum, parseLongDouble } from '../long-double.ts';
 import { chooseMembers, membersOf, memberValue, putMembers, removeMembers } from '../members.ts';
-import { OK, type Reply } from '../reply.ts';
+import { flatItems, OK, type Reply } from '../reply.ts';
 import { type Element, sizeOf } from '../value.ts';
 
 const getHash = (execution: Execution, key: ByteString) => getCollection(execution, key, 'hash');
@@ -110,7 +110,7 @@ const pairOf = ({ name, value }: Element): Reply[] => [name, value];
 
 function list(shown: (element: Element) => Reply[]) {
   return (execution: Execution, argv: readonly ByteString[]): Reply[] =>
-    [...membersOf(execution, getHash(execution, argv[1]!))].flatMap(shown);
+    flatItems(membersOf(execution, getHash(execution, argv[1]!)), shown);
 }
 
 function hrandfield(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -121,7 +121,9 @@ function hrandfield(execution: Execution, argv: readonly ByteString[]): Reply {
   if (hash === undefined) return count === undefined ? null : [];
   if (count === undefined) return chooseMembers(execution, hash, 1)[0]!.name;
   const chosen = chooseMembers(execution, hash, count);
-  return withValues ? { kind: 'pairs', items: chosen.flatMap(pairOf) } : chosen.flatMap(nameOf);
+  return withValues
+    ? { kind: 'pairs', items: flatItems(chosen, pairOf) }
+    : flatItems(chosen, nameOf);
 }
 
 export const hashCommands: readonly CommandSpec[] = [

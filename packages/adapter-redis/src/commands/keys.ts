@@ -8,7 +8,14 @@ import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../ke
 import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
 import { error, OK, type Reply, status } from '../reply.ts';
 import type { ScanIndex } from '../scan.ts';
-import { matches, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from '../scan-options.ts';
+import {
+  matches,
+  pageOf,
+  parseCursor,
+  parseScanOptions,
+  recordOnPage,
+  SCAN_CURSOR_MAX,
+} from '../scan-options.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../value.ts';
 import { encoding } from './encoding.ts';
 
@@ -130,12 +137,12 @@ function indexOf(execution: Execution): ScanIndex {
   return execution.reader.index<ScanIndex>(keyspaceOf(execution.db));
 }
 
-/** In hash order, the same on every member. */
-/** Read within about 50 ms. */
-const KEYS_MAX = 100_000;
+/** Read within about 30 ms. */
+const KEYS_MAX = 50_000;
 /** In scripts the reply is part of what the log means. */
 const KEYS_LEVEL = 2;
 
+/** In hash order, the same on every member. */
 function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const pattern = argv[1]!;
   const { reader, db } = execution;
@@ -147,8 +154,7 @@ function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const found: ByteString[] = [];
   let from = 0;
   do {
-    const page = index.page(from, KEYS_PAGE);
-    execution.spend(page.keys.length);
+    const page = pageOf(execution, index, from, KEYS_PAGE);
     for (const key of page.keys) {
       if (matches(execution, pattern, key)) found.push(key);
     }
@@ -162,11 +168,10 @@ function scan(execution: Execution, argv: readonly ByteString[]): Reply {
   const { count, pattern, other } = parseScanOptions(argv, 2, 'TYPE');
   const kind = other?.toLowerCase();
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
-  const page = indexOf(execution).page(cursor, count);
-  execution.spend(page.keys.length);
+  const page = pageOf(execution, indexOf(execution), cursor, count);
   const matched = page.keys.filter((key) => {
     if (!matches(execution, pattern, key)) return false;
-    return kind === undefined || execution.get(key)?.value.kind === kind;
+    return kind === undefined || recordOnPage(execution, key)?.value.kind === kind;
   });
   return [String(page.next), matched];
 }

@@ -22,6 +22,7 @@ export function setDelay(execution: Execution, argv: readonly ByteString[]): Rep
   if (delayMs === 0) delays.delete(prefix);
   else delays.set(prefix, delayMs);
   const text = showDelays(delays);
+  execution.spend(4 * text.length);
   if (parseDelays(text) === undefined) throw new CommandError('ERR there are too many prefixes');
   writing(execution).setOption(lockDelay, text);
   return OK;

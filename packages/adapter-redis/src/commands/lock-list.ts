@@ -4,7 +4,14 @@ import type { Execution } from '../command.ts';
 import { keyspaceOf, type RedisRecord, redisKeyspaces } from '../keyspaces.ts';
 import type { Reply } from '../reply.ts';
 import type { ScanIndex } from '../scan.ts';
-import { matches, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from '../scan-options.ts';
+import {
+  matches,
+  pageOf,
+  parseCursor,
+  parseScanOptions,
+  recordOnPage,
+  SCAN_CURSOR_MAX,
+} from '../scan-options.ts';
 import type { Collection } from '../value.ts';
 
 /**
@@ -36,10 +43,9 @@ export function listLocks(execution: Execution, argv: readonly ByteString[]): Re
   const { count, pattern, other: owner } = parseScanOptions(argv, 3, 'OWNER');
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
   const { reader, db } = execution;
-  const page = reader.index<ScanIndex>(keyspaceOf(db)).page(cursor, count);
-  execution.spend(page.keys.length);
+  const page = pageOf(execution, reader.index<ScanIndex>(keyspaceOf(db)), cursor, count);
   const found = page.keys.filter((key) => {
-    const record = execution.get(key);
+    const record = recordOnPage(execution, key);
     const holder = record && lockOwner(reader, db, key, record);
     if (holder === undefined || (owner !== undefined && holder !== owner)) return false;
     return matches(execution, pattern, key);

@@ -6,7 +6,7 @@ import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { parseToken } from '../fence.ts';
 import { lockChannel, lockState } from '../lock-channel.ts';
 import { error, type Reply } from '../reply.ts';
-import { NAME_BYTES_MAX } from './pubsub.ts';
+import { NAME_BYTES_MAX, refusesMore } from './pubsub.ts';
 import { keptWatched } from './transaction.ts';
 
 /** What the lock is now; the connection listens from the same moment on. */
@@ -32,6 +32,8 @@ function watch(session: DoorSession, argv: readonly ByteString[], reply: Reply, 
     session.denied(refusal, 'toplevel');
     return error(noPermission(refusal));
   }
+  const excess = refusesMore(session, 1);
+  if (excess !== undefined) return excess;
   session.subscribe('channel', channel);
   const { counts } = session;
   const count = counts.channel + counts.pattern;

@@ -11,7 +11,7 @@ import {
   releaseLock,
 } from '@lockstep/state-machine';
 import { isNoSentry } from '../absent-watch.ts';
-import { getText, writing } from '../access.ts';
+import { getText, spendOnQueue, writing } from '../access.ts';
 import { MEMBER } from '../acl/user-table.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
@@ -28,6 +28,15 @@ import type { Reply } from '../reply.ts';
 import { forcedDelay, setDelay } from './lock-delay.ts';
 import { listLocks } from './lock-list.ts';
 import { lockWatch } from './lock-watch.ts';
+
+/** For each waiter whose claim is read, and each holder of a shared lock that is written again. */
+const CLAIM_STEPS = 25;
+const SHARER_WRITTEN_STEPS = 15;
+
+function spendOnSharers(execution: Execution, key: ByteString, stepsEach: number): void {
+  const sharers = execution.reader.lockNote(keyspaceOf(execution.db), key)?.sharers;
+  if (sharers !== undefined) execution.spend(stepsEach * sharers.length);
+}
 
 /** `:token`, or what WITHINFO shows. */
 function grantReply(
@@ -60,6 +69,8 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
   if (shared && tx.featureLevel < SHARED_LEVEL) {
     throw new CommandError('ERR SHARED locks are not supported yet');
   }
+  spendOnSharers(execution, key, SHARER_WRITTEN_STEPS);
+  spendOnQueue(execution, key, 1);
   const limit = Math.min(options.queueMax, tx.option(lockQueueMax));
   const deadline = blockMs === undefined || blockMs === 0 ? 0 : time + blockMs;
   const waits = blockMs !== undefined && !execution.nested;
@@ -131,6 +142,7 @@ function release(execution: Execution, argv: readonly ByteString[]): Reply {
   const tx = writing(execution);
   // A member gives back what its client is gone for, but that may have come back at another.
   if (tx.principal === MEMBER && tx.lockNote(keyspace, argv[2]!)?.askedAgain) return 0;
+  spendOnSharers(execution, argv[2]!, SHARER_WRITTEN_STEPS);
   const outcome = releaseLock(tx, keyspace, argv[2]!, argv[3]!, token);
   if (outcome.kind === 'not-held') return 0;
   if (outcome.kind === 'still-held') return 2;
@@ -146,6 +158,7 @@ function extend(execution: Execution, argv: readonly ByteString[]): Reply {
   const token = tokenOption(argv, 6);
   const keyspace = keyspaceOf(execution.db);
   const key = argv[2]!;
+  spendOnSharers(execution, key, SHARER_WRITTEN_STEPS);
   if (!extendLock(writing(execution), keyspace, key, argv[3]!, ttlMs, token)) return 0;
   execution.notify('g', 'expire', key);
   return 1;
@@ -173,6 +186,7 @@ function isHeldBy(
 ): boolean {
   const { value } = record;
   if (value.kind === 'string') {
+    spendOnSharers(execution, key, 2);
     return isOwner(execution.reader, keyspaceOf(execution.db), key, record, owner);
   }
   return value.kind !== 'list' && memberValue(execution, value, owner) !== undefined;
@@ -208,6 +222,7 @@ function info(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function queue(execution: Execution, argv: readonly ByteString[]): Reply {
+  spendOnQueue(execution, argv[2]!, CLAIM_STEPS);
   const entries = lockQueue(execution.reader, keyspaceOf(execution.db), argv[2]!);
   return entries.map(({ owner, meta, waiter }): Reply => {
     const { client } = decodeLockDetails(meta);
@@ -217,6 +232,7 @@ function queue(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function cancel(execution: Execution, argv: readonly ByteString[]): Reply {
   const keyspace = keyspaceOf(execution.db);
+  spendOnQueue(execution, argv[2]!, CLAIM_STEPS);
   return cancelLockWaiters(writing(execution), keyspace, argv[2]!, argv[3]!) ? 1 : 0;
 }
 

@@ -2,11 +2,11 @@ import type { ByteString } from '@lockstep/model';
 import { writing } from '../access.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, NAMES_MAX, tooMany } from '../errors.ts';
 import { globFilter } from '../glob.ts';
 import { DOOR, type MessageEvent } from '../notification.ts';
 import type { SubscriptionKind } from '../pubsub.ts';
-import type { Reply } from '../reply.ts';
+import { flatItems, type Reply } from '../reply.ts';
 
 /** Counted apart for shard channels, as in Redis. */
 function countShown(session: DoorSession, kind: SubscriptionKind): number {
@@ -17,11 +17,19 @@ function countShown(session: DoorSession, kind: SubscriptionKind): number {
 /** Longer names are nobody's: they would be gossiped, and patterns tried on each message. */
 export const NAME_BYTES_MAX = 4096;
 
+/** The error for a connection that may not listen to so many more. */
+export function refusesMore({ counts }: DoorSession, more: number): Reply | undefined {
+  const count = counts.channel + counts.pattern + counts.shard + more;
+  return count > NAMES_MAX ? tooMany('subscriptions of a connection') : undefined;
+}
+
 function subscriber(kind: SubscriptionKind, word: string) {
   return (session: DoorSession, argv: readonly ByteString[]): Reply => {
     if (argv.some((name) => name.length > NAME_BYTES_MAX)) {
       throw new CommandError(`ERR name is longer than ${NAME_BYTES_MAX} bytes`);
     }
+    const refusal = refusesMore(session, argv.length - 1);
+    if (refusal !== undefined) return refusal;
     const items = argv.slice(1).map((name): Reply => {
       session.subscribe(kind, name);
       return { kind: 'push', items: [word, name, countShown(session, kind)] };
@@ -65,15 +73,14 @@ function receivers(sharded: boolean) {
 
 function channels(kind: SubscriptionKind) {
   return (session: DoorSession, argv: readonly ByteString[]): Reply => {
-    const pattern = argv[2];
-    const names = session.door.pubsub.names(kind);
-    return pattern === undefined ? names : globFilter([pattern], names);
+    const names = globFilter([argv[2] ?? '*'], session.door.pubsub.names(kind));
+    return names.length > NAMES_MAX ? tooMany('channels in a reply') : names.sort();
   };
 }
 
 function numsub(kind: SubscriptionKind) {
   return (session: DoorSession, argv: readonly ByteString[]): Reply =>
-    argv.slice(2).flatMap((name): Reply[] => [name, session.door.pubsub.count(kind, name)]);
+    flatItems(argv.slice(2), (name): Reply[] => [name, session.door.pubsub.count(kind, name)]);
 }
 
 const NO_KEYS = [0, 0, 0] as const;

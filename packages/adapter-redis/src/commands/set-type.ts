@@ -138,7 +138,7 @@ function* intersection(
   // The smallest leads; one that is not there ends it at once.
   const bySize = [...sets].sort((a, b) => sizeOf(a) - sizeOf(b));
   const [smallest, ...others] = bySize;
-  for (const member of members(execution, smallest)) {
+  for (const { name: member } of membersOf(execution, smallest, true)) {
     if (others.every((other) => has(execution, other, member))) yield member;
   }
 }

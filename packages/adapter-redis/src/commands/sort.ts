@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { dropFormer, writing } from '../access.ts';
 import { collectionCommand, GROW, READ } from '../collection-command.ts';
+import { spendOnSorting } from '../collections.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
 import { parseFloatStrict } from '../float.ts';
@@ -8,11 +9,11 @@ import { clampInteger, requireInteger } from '../integer.ts';
 import { keyspaceOf } from '../keyspaces.ts';
 import { itemsOf, pushItems } from '../list-items.ts';
 import { membersOf, memberValue } from '../members.ts';
-import type { Reply } from '../reply.ts';
+import { flatItems, type Reply } from '../reply.ts';
 import type { Collection } from '../value.ts';
 
 /** For each item and pattern, beside their bytes. */
-const LOOK_UP_STEPS = 4;
+const LOOK_UP_STEPS = 16;
 
 interface Options {
   by?: ByteString;
@@ -121,7 +122,7 @@ function inOrder(execution: Execution, items: readonly ByteString[], options: Op
     const text = by === undefined ? item : lookUp(execution, by, item);
     return { item, weight: alphabetic ? text : numberOf(text) };
   });
-  execution.spend(Math.ceil((items.length * (32 - Math.clz32(items.length))) / 8));
+  spendOnSorting(execution, items.length);
   weighted.sort((a, b) => {
     const isEqual = a.weight === b.weight;
     if (isEqual) return compare(a.item, b.item);
@@ -151,7 +152,7 @@ function sort(execution: Execution, argv: readonly ByteString[]): Reply {
   else if (isSet && (target !== undefined || execution.nested)) ordered = items.sort(compare);
   else ordered = options.descending && !isSet ? items.reverse() : items;
   const chosen = ordered.slice(offset, count < 0 ? undefined : offset + count);
-  const found = chosen.flatMap((item): (ByteString | null)[] =>
+  const found = flatItems(chosen, (item): (ByteString | null)[] =>
     shown.length === 0 ? [item] : shown.map((pattern) => lookUp(execution, pattern, item) ?? null),
   );
   if (target === undefined) return found;

@@ -1,15 +1,19 @@
 import { type ByteString, NameMap } from '@lockstep/model';
 import { collectionCommand, GROW, notNegative, READ } from '../collection-command.ts';
+import { spendOnSorting } from '../collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
 import { parseFloatStrict } from '../float.ts';
 import { clampInteger, requireInteger } from '../integer.ts';
 import { manyKeysAt } from '../many-keys.ts';
 import { membersOf, memberValue, storeMembers } from '../members.ts';
-import type { Reply } from '../reply.ts';
+import { flatItems, type Reply } from '../reply.ts';
 import { comesBefore } from '../score-order.ts';
 import { type Collection, type Element, type ElementValue, sizeOf } from '../value.ts';
 import { withScore } from './sorted-set.ts';
+
+/** For each member that is added to those of the other sets. */
+const MERGE_STEPS = 10;
 
 type Operation = 'union' | 'inter' | 'diff';
 type Aggregate = (a: number, b: number) => number;
@@ -96,12 +100,14 @@ function combine(execution: Execution, operation: Operation, combination: Combin
   for (const [i, set] of (operation === 'union' ? sets : sets.slice(0, 1)).entries()) {
     for (const { name, value } of membersOf(execution, set)) {
       const score = weighted(value, weights[i]!);
+      execution.spend(MERGE_STEPS + (name.length >> 4));
       const present = scores.get(name);
       scores.set(name, present === undefined ? score : aggregate(present, score));
     }
   }
   for (const [i, set] of operation === 'union' ? [] : sets.slice(1).entries()) {
     for (const name of scores.keys()) {
+      execution.spend(MERGE_STEPS);
       const value = memberValue(execution, set, name);
       if ((value === undefined) === (operation === 'inter')) scores.delete(name);
       else if (value !== undefined) {
@@ -110,6 +116,7 @@ function combine(execution: Execution, operation: Operation, combination: Combin
     }
   }
   const elements = scores.map((name, value) => ({ name, value }));
+  spendOnSorting(execution, elements.length);
   return elements.sort((a, b) => (comesBefore(a, b) ? -1 : 1));
 }
 
@@ -117,7 +124,7 @@ function shown(operation: Operation): DataCommand {
   return (execution, argv) => {
     const combination = parse(execution, argv, 1, operation);
     const found = combine(execution, operation, combination);
-    if (combination.withScores) return { kind: 'pairs', items: found.flatMap(withScore) };
+    if (combination.withScores) return { kind: 'pairs', items: flatItems(found, withScore) };
     return found.map(({ name }) => name);
   };
 }
@@ -142,7 +149,7 @@ function intercard(execution: Execution, argv: readonly ByteString[]): Reply {
   }
   const [least, ...others] = [...sets].sort((a, b) => sizeOf(a) - sizeOf(b));
   let count = 0;
-  for (const { name } of membersOf(execution, least)) {
+  for (const { name } of membersOf(execution, least, limit > 0)) {
     if (!others.every((set) => memberValue(execution, set, name) !== undefined)) continue;
     if (++count === limit) break;
   }

@@ -7,11 +7,12 @@ import {
   READ_FAST,
   WRITE,
 } from '../collection-command.ts';
+import { readSteps } from '../collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../command.ts';
 import { CommandError, SYNTAX_ERROR } from '../errors.ts';
 import { clampInteger, requireInteger } from '../integer.ts';
 import { removeMembers, scoresOf, storeMembers } from '../members.ts';
-import type { Reply } from '../reply.ts';
+import { flatItems, type Reply } from '../reply.ts';
 import { nameRange, rankRange, type SortedRange, scoreRange } from '../sorted-range.ts';
 import { type Element, elementBytes } from '../value.ts';
 import { getSorted, withScore } from './sorted-set.ts';
@@ -78,9 +79,9 @@ function select(execution: Execution, key: ByteString, query: Query): Element[] 
   const count = query.limit < 0 ? all : Math.min(all, query.limit);
   const found: Element[] = [];
   if (count <= 0) return found;
+  execution.spend(count * readSteps(set));
   const start = query.reverse ? to - 1 - query.offset : from + query.offset;
   for (const element of order.from(start, query.reverse ? -1 : 1)) {
-    execution.spend(1);
     execution.spendBytes(elementBytes(element));
     found.push(element);
     if (found.length === count) break;
@@ -92,7 +93,7 @@ function range(preset: Preset): DataCommand {
   return (execution, argv) => {
     const query = parseQuery(argv, 2, preset);
     const found = select(execution, argv[1]!, query);
-    if (query.withScores) return { kind: 'pairs', items: found.flatMap(withScore) };
+    if (query.withScores) return { kind: 'pairs', items: flatItems(found, withScore) };
     return found.map(({ name }) => name);
   };
 }

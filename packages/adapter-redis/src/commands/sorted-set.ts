@@ -11,11 +11,12 @@ import {
   scanCommand,
   WRITE_FAST,
 } from '../collection-command.ts';
+import { readSteps } from '../collections.ts';
 import type { CommandSpec, Execution } from '../command.ts';
 import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, wrongArity } from '../errors.ts';
 import { parseFloatStrict } from '../float.ts';
 import { chooseMembers, memberValue, putMembers, removeMembers, scoresOf } from '../members.ts';
-import { NULL_ARRAY, type Reply } from '../reply.ts';
+import { flatItems, NULL_ARRAY, type Reply } from '../reply.ts';
 import { doubleText } from '../reply-writer.ts';
 import { comesBefore } from '../score-order.ts';
 import { type Collection, type Element, elementBytes, sizeOf } from '../value.ts';
@@ -58,7 +59,8 @@ function parseAddition(argv: readonly ByteString[]): Addition {
   const options = new Set<AddOption>();
   let at = 2;
   for (; at < argv.length; at++) {
-    const option = ADD_OPTIONS.find((word) => word === argv[at]!.toUpperCase());
+    const typed = argv[at]!.toUpperCase();
+    const option = ADD_OPTIONS.find((word) => word === typed);
     if (option === undefined) break;
     options.add(option);
   }
@@ -171,7 +173,7 @@ export function takeScored(
   const order = scoresOf(execution, set).from(highest ? sizeOf(set) - 1 : 0, highest ? -1 : 1);
   for (const element of order) {
     if (taken.length === count) break;
-    execution.spend(1);
+    execution.spend(readSteps(set));
     execution.spendBytes(elementBytes(element));
     taken.push(element);
   }
@@ -187,7 +189,7 @@ function pop(highest: boolean) {
     const count = argv[2] === undefined ? undefined : notNegative(argv[2], NOT_POSITIVE);
     const set = getSorted(execution, argv[1]!);
     if (set === undefined) return [];
-    const items = takeScored(execution, argv[1]!, set, count ?? 1, highest).flatMap(withScore);
+    const items = flatItems(takeScored(execution, argv[1]!, set, count ?? 1, highest), withScore);
     return count === undefined ? items : { kind: 'pairs', items };
   };
 }
@@ -200,7 +202,7 @@ function zrandmember(execution: Execution, argv: readonly ByteString[]): Reply {
   if (set === undefined) return count === undefined ? null : [];
   const chosen = chooseMembers(execution, set, count ?? 1);
   if (count === undefined) return chosen[0]!.name;
-  if (withScores) return { kind: 'pairs', items: chosen.flatMap(withScore) };
+  if (withScores) return { kind: 'pairs', items: flatItems(chosen, withScore) };
   return chosen.map(({ name }) => name);
 }
 

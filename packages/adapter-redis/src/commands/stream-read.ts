@@ -132,7 +132,7 @@ export const streamReaders: WaiterKind = {
 };
 
 function keysOfRead(argv: readonly ByteString[]): readonly ByteString[] | undefined {
-  const at = argv.findIndex((word) => word.toUpperCase() === 'STREAMS') + 1;
+  const at = argv.findIndex((word) => /^streams$/i.test(word)) + 1;
   if (at === 0 || (argv.length - at) % 2 === 1) return undefined;
   return argv.slice(at, (at + argv.length) / 2);
 }
@@ -140,8 +140,7 @@ function keysOfRead(argv: readonly ByteString[]): readonly ByteString[] | undefi
 /** Words that are wrong do not wait: they are refused. */
 function mayBlock(argv: readonly ByteString[]): boolean {
   for (let i = 1; i < argv.length; i += 2) {
-    const word = argv[i]!.toUpperCase();
-    if (word !== 'COUNT') return word === 'BLOCK';
+    if (!/^count$/i.test(argv[i]!)) return /^block$/i.test(argv[i]!);
   }
   return false;
 }

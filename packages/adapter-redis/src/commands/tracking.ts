@@ -1,7 +1,7 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
 import type { CommandSpec } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
+import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../errors.ts';
 import { parseInteger } from '../integer.ts';
 import { error, OK, type Reply } from '../reply.ts';
 import type { Standing } from '../standing.ts';
@@ -80,7 +80,7 @@ function redirection(session: Standing, word: ByteString | undefined): number {
 function checkPrefixes(provided: readonly ByteString[], existing: readonly ByteString[]): void {
   let bytes = 0;
   for (const prefix of [...existing, ...provided]) bytes += prefix.length + PREFIX_OVERHEAD_BYTES;
-  if (bytes > LIMITS.commandBytesMaxRedis) {
+  if (bytes > LIMITS.commandBytesMaxRedis || existing.length + provided.length > NAMES_MAX) {
     throw new CommandError('ERR too many prefixes for a single client');
   }
   // In ascending order whatever overlaps does so with its neighbour, too.

@@ -1,13 +1,15 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../command.ts';
 import type { DoorSession } from '../door-session.ts';
-import { tooLarge } from '../errors.ts';
+import { NAMES_MAX, tooLarge, tooMany } from '../errors.ts';
 import { error, OK, type Reply } from '../reply.ts';
 import { lockOfVirtualKey } from '../virtual-token.ts';
 
 function multi(session: DoorSession): Reply {
   if (session.transaction !== undefined) return error('ERR MULTI calls can not be nested');
-  session.transaction = { held: [], sizeBytes: session.watchedBytes, failed: false };
+  const { watchedBytes: sizeBytes, watched } = session;
+  const words = watched.length;
+  session.transaction = { held: [], sizeBytes, commands: 0, words, slowAtDoor: 0, failed: false };
   return OK;
 }
 
@@ -41,10 +43,11 @@ function watched(
 /** All that is watched goes into the entry of EXEC: more than fits makes that answer null. */
 export function keptWatched(session: DoorSession): Reply {
   const { watchedBytes } = session;
-  if (watchedBytes <= LIMITS.commandBytesMaxRedis) return OK;
+  const isFew = session.watched.length <= NAMES_MAX;
+  if (isFew && watchedBytes <= LIMITS.commandBytesMaxRedis) return OK;
   session.door.watches.clear(session);
   session.dirty = true;
-  return tooLarge(watchedBytes);
+  return isFew ? tooLarge(watchedBytes) : tooMany('watched keys');
 }
 
 const NO_KEYS = [0, 0, 0] as const;

@@ -1,0 +1,129 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { NAMES_MAX, OVER_BUDGET } from '../src/errors.ts';
+import { keyspaceOf } from '../src/keyspaces.ts';
+import { ReplyWriter } from '../src/reply-writer.ts';
+import type { ScanIndex } from '../src/scan.ts';
+import { ManualClock, nodeScheduler } from './node-ports.ts';
+import { openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+async function connect(options: Parameters<typeof openDoor>[0] = {}, level?: number) {
+  const door = await openDoor(options, undefined, level);
+  const clients = [await RawClient.open(door.port), await RawClient.open(door.port)] as const;
+  onTestFinished(() => {
+    for (const client of clients) client.close();
+    return door.close();
+  });
+  return clients;
+}
+
+const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `${from + i}`);
+const SLOW = `*${'a'.repeat(100)}b`;
+const LONG = 'a'.repeat(20_000);
+
+it('serves others in the middle of a pipeline that takes long', async () => {
+  const clock = new ManualClock();
+  let nowMs = 0;
+  clock.monotonicMs = () => nowMs++;
+  const [hasty, other] = await connect({ clock, scheduler: nodeScheduler });
+  hasty.write(`${'PING\r\n'.repeat(1000)}CLIENT SETNAME done\r\n`);
+  await hasty.next();
+  expect(await other.call('CLIENT', 'LIST')).not.toContain('name=done');
+  for (let i = 1; i < 1000; i++) await hasty.next();
+  expect(await hasty.next()).toBe('+OK\r\n');
+});
+
+it.each([
+  ['arguments', ['PING'], ['EXISTS', ...numbers(NAMES_MAX)]],
+  ['watched keys', ['WATCH', 'a', 'b'], ['WATCH', ...numbers(NAMES_MAX - 1)]],
+  ['subscriptions', ['PSUBSCRIBE', 'a', 'b'], ['SUBSCRIBE', ...numbers(NAMES_MAX - 1)]],
+])('refuses too many %s', async (what, before, words) => {
+  const [client] = await connect();
+  await client.call(...before);
+  if (what === 'subscriptions') await client.next();
+  expect(await client.call(...words)).toContain(`more than ${NAMES_MAX} ${what}`);
+});
+
+it.each([
+  ['GET k', 10_001],
+  [`EXISTS ${numbers(5000).join(' ')}`, 10],
+  ['COMMAND', 17],
+])('refuses a MULTI that holds too much (%#)', async (line, count) => {
+  const [client] = await connect();
+  client.write(`MULTI\r\n${`${line}\r\n`.repeat(count)}`);
+  for (let i = 0; i < count; i++) if ((await client.next())[0] !== '+') expect.fail(`at ${i}`);
+  expect(await client.next()).toContain('in MULTI would hold up others');
+  expect(await client.call('EXEC')).toContain('EXECABORT');
+});
+
+it('closes the subscriber whose patterns take too long, and serves the others', async () => {
+  const [costly, other] = await connect();
+  await costly.call('PSUBSCRIBE', SLOW, 'a*');
+  await other.call('HELLO', '3');
+  await other.call('PSUBSCRIBE', 'a*');
+  expect(await other.call('PUBLISH', LONG, 'm')).toBe(':1\r\n');
+  expect(await other.next()).toContain('pmessage');
+  await costly.whenClosed();
+});
+
+it('gives a subscriber its steps anew in each transaction', async () => {
+  const [listener, other] = await connect();
+  await listener.call('PSUBSCRIBE', SLOW);
+  for (let i = 0; i < 3; i++) await other.call('PUBLISH', LONG.slice(0, 10_000), 'm');
+  expect(await listener.call('PING')).toContain('pong');
+});
+
+it('closes a subscriber that publishes more to itself than it may be behind', async () => {
+  const [client] = await connect();
+  await client.call('HELLO', '3');
+  for (let i = 1; i <= 12; i++) await client.call('PSUBSCRIBE', '*'.repeat(i));
+  const write = vi.spyOn(ReplyWriter.prototype, 'write');
+  onTestFinished(() => write.mockRestore());
+  client.send('PUBLISH', 'c', 'm'.repeat(1 << 20));
+  await client.whenClosed();
+  expect(write.mock.calls.filter(([reply]) => reply === 'pmessage')).toHaveLength(8);
+});
+
+it("bounds what a user's patterns take: in a command, a script and the news", async () => {
+  const [user, other] = await connect();
+  await other.call('ACL', 'SETUSER', 'u', 'on', '>p', '+@all', `~${SLOW}`, '~a*');
+  await user.call('HELLO', '3', 'AUTH', 'u', 'p');
+  expect(await user.call('GET', LONG)).toContain('NOPERM checking the rules');
+  const script = "for i = 1, 50 do redis.call('get', ARGV[1]) end";
+  expect(await user.call('EVAL', script, '0', LONG.slice(0, 1000))).toContain(OVER_BUDGET);
+  await user.call('CLIENT', 'TRACKING', 'ON', 'BCAST');
+  await other.call('SET', LONG, '1');
+  await user.whenClosed();
+});
+
+it.each([
+  [1, '0'],
+  [2, 'not 0'],
+])('at level %i SCAN with a huge COUNT ends at cursor %s', async (level, cursor) => {
+  const [client] = await connect({}, level);
+  await client.call('MSET', ...numbers(10_001).flatMap((key) => [key, '']));
+  const reply = await client.call('SCAN', '0', 'COUNT', '999999', 'MATCH', 'x');
+  expect(reply.split('\r\n')[2] === '0').toBe(cursor === '0');
+});
+
+it('cuts long words for MONITOR and long names for CLIENT LIST', async () => {
+  const [monitor, other] = await connect();
+  await other.call('CLIENT', 'SETNAME', LONG);
+  expect((await other.call('CLIENT', 'INFO')).length).toBeLessThan(1000);
+  await monitor.call('MONITOR');
+  await other.call('EXISTS', '\xff"\n', LONG.repeat(4));
+  expect(await monitor.next()).toMatch(/"\\xff\\"\\n" "a{128}\.\.\. \(79872 more bytes\)"/);
+});
+
+it('has the very index back after a flush that was undone', async () => {
+  const door = await openDoor();
+  onTestFinished(() => door.close());
+  const client = await RawClient.open(door.port);
+  await client.call('SET', 'k', 'v');
+  const index = door.replica.state.index<ScanIndex>(keyspaceOf(0));
+  const changed = vi.spyOn(index, 'changed');
+  const script = "redis.call('flushdb') redis.call('set', 'new', 1) while true do end";
+  expect(await client.call('EVAL', script, '0')).toContain(OVER_BUDGET);
+  expect(await client.call('KEYS', '*')).toBe('*1\r\n$1\r\nk\r\n');
+  expect(changed).not.toHaveBeenCalled();
+});
