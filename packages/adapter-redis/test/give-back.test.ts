@@ -4,12 +4,21 @@ import { RawClient } from './raw-client.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
+const ask = (owner: string, mode = '') => `LOCK ACQUIRE l ${owner} PX 9000 ${mode}`;
+const JOIN = ask('bob', 'SHARED');
+const LEAVE = [ask('cid', 'SHARED'), 'LOCK RELEASE l bob'];
+
 it.each([
-  ['', 'bob', '$3\r\nbob\r\n'],
-  ['SHARED', 'bob', '$3\r\nbob\r\n'],
-  ['REENTRANT', 'bob', '$3\r\nbob\r\n'],
-  ['', 'cid', '$-1\r\n'],
-])('a lock %s for bob, who is gone, when %s has asked meanwhile', async (mode, owner, holder) => {
+  ['', [ask('bob')], 'bob'],
+  ['', ['LOCK EXTEND l bob PX 9000'], 'bob'],
+  ['', [ask('cid')], undefined],
+  ['REENTRANT', [ask('bob', 'REENTRANT')], 'bob'],
+  ['SHARED', [JOIN], 'bob'],
+  ['SHARED', ['LOCK EXTEND l bob PX 9000'], 'bob'],
+  ['SHARED', [ask('cid')], undefined],
+  // All shares have one token: it does not tell the new one from that which is given back.
+  ['SHARED', [...LEAVE, JOIN], 'cid,bob'],
+])('a lock %s for bob, who is gone, behind %j', async (mode, meanwhile, holder) => {
   const door = await openDoor();
   const { replica } = door;
   const open = () => RawClient.open(door.port);
@@ -22,7 +31,39 @@ it.each([
   replica.setContact(false);
   const steps = [
     () => ann.send('LOCK', 'RELEASE', 'l', 'ann'),
-    () => back.write(`LOCK ACQUIRE l ${owner} PX 9000 ${mode}\r\n`),
+    ...meanwhile.map((line) => () => back.write(`${line}\r\n`)),
+    () => gone.close(),
+  ];
+  for (const [i, step] of steps.entries()) {
+    step();
+    while (replica.status().pendingCommands === i) await turn();
+  }
+  replica.setContact(true);
+  for (const _ of meanwhile) await back.next();
+  const shown = holder === undefined ? '$-1' : `$${holder.length}\r\n${holder}`;
+  expect(await back.call('GET', 'l')).toBe(`${shown}\r\n`);
+  for (const client of [ann, back]) client.close();
+  await door.close();
+});
+
+it('a share that comes again by the queue is not given back for the one before', async () => {
+  const door = await openDoor();
+  const { replica } = door;
+  const clients = await Promise.all([0, 1, 2, 3, 4].map(() => RawClient.open(door.port)));
+  type Five = [RawClient, RawClient, RawClient, RawClient, RawClient];
+  const [ann, gone, cid, dan, back] = clients as Five;
+  await ann.call('LOCK', 'ACQUIRE', 'l', 'ann', 'PX', '9000');
+  gone.write(`${JOIN} BLOCK 0\r\n`);
+  cid.write(`${ask('cid', 'SHARED')} BLOCK 0\r\n`);
+  while (!(await ann.call('LOCK', 'QUEUE', 'l')).startsWith('*2'));
+
+  replica.setContact(false);
+  const steps = [
+    () => ann.send('LOCK', 'RELEASE', 'l', 'ann'),
+    () => ann.send('LOCK', 'RELEASE', 'l', 'bob'),
+    () => dan.write(`${ask('dan')} BLOCK 0\r\n`),
+    () => back.write(`${JOIN} BLOCK 0\r\n`),
+    () => ann.send('LOCK', 'CANCEL', 'l', 'dan'),
     () => gone.close(),
   ];
   for (const [i, step] of steps.entries()) {
@@ -31,7 +72,7 @@ it.each([
   }
   replica.setContact(true);
   await back.next();
-  expect(await back.call('GET', 'l')).toBe(holder);
-  for (const client of [ann, back]) client.close();
+  expect(await back.call('GET', 'l')).toBe('$7\r\ncid,bob\r\n');
+  for (const client of clients) client.close();
   await door.close();
 });

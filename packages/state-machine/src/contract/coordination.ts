@@ -86,7 +86,7 @@ export interface LockNote {
   readonly meta: Uint8Array;
   /** Holders of a shared lock, in the order in which they came; undefined: it is exclusive. */
   readonly sharers?: readonly Sharer[];
-  /** A holder has asked for it once more, and so knows of it whoever was told of the grant. */
+  /** Asked for or extended since the grant: a holder may know of it, whoever was told of that. */
   readonly askedAgain?: true;
 }
 

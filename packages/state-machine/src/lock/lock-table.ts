@@ -91,7 +91,7 @@ export function acquireLock(
           ? shareLock(tx, keyspace, name, request, tx.origin)
           : undefined;
       if (joined !== undefined) {
-        if (isIn) noteAskedAgain(tx, keyspace, name);
+        noteAskedAgain(tx, keyspace, name);
         return { kind: 'granted', token: joined.token, record: joined, holds: 1 };
       }
     }
@@ -103,6 +103,8 @@ export function acquireLock(
   const isKnown = tx.featureLevel >= ASKING_AGAIN_LEVEL;
   const former = isKnown ? tx.lockWaiter(keyspace, name, claimantOf(request)) : undefined;
   if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
+  const isShared = tx.lockNote(keyspace, name)?.sharers !== undefined;
+  if (isShared && request.shared === true) noteAskedAgain(tx, keyspace, name);
   const args = encodeClaim(leased(request));
   const waiter =
     former === undefined
@@ -111,6 +113,7 @@ export function acquireLock(
   return { kind: 'queued', waiter };
 }
 
+/** Of a shared lock whoever asks counts: a share that ended comes again under the same token. */
 function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
   const note = tx.lockNote(keyspace, name);
   if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;
@@ -221,6 +224,7 @@ export function extendLock(
 ): boolean {
   const record = heldBy(tx, keyspace, name, owner, token);
   if (record === undefined) return false;
+  noteAskedAgain(tx, keyspace, name);
   if (sharersOf(tx, keyspace, name) !== undefined) {
     const claim = { owner, ttlMs, lease: record.lease, meta: EMPTY_BYTES };
     return shareLock(tx, keyspace, name, claim, tx.origin) !== undefined;
