@@ -5,6 +5,8 @@ export interface Attack {
   readonly send: () => Requests;
   /** Sent first, each by a connection of its own that reads nothing afterwards. */
   readonly beside?: readonly (() => Requests)[];
+  /** The same behind them, for requests that block. */
+  readonly waiting?: readonly string[];
 }
 
 /** Attacks on one member, and what it holds before them. */
@@ -104,7 +106,7 @@ const patterns: Scene = {
   before: () => [
     [
       words('CONFIG SET notify-keyspace-events KEA'),
-      [...words('ACL SETUSER u on >p +@all'), ...times(900, (i) => `~${slowPattern(i)}`), '~a*'],
+      [...words('ACL SETUSER u on >p +@all'), ...times(800, (i) => `~${slowPattern(i)}`), '~a*'],
       ['MSET', ...times(2000, (i) => [`${'a'.repeat(1000)}${i}`, 'v']).flat()],
     ],
   ],
@@ -225,10 +227,17 @@ function keys(count: number): Scene {
 
 const crowds: Scene = {
   before: () => [times(4000, (i) => words(`LOCK ACQUIRE shared ${i} PX 600000 SHARED`))],
-  attacks: each(
-    'LOCK ACQUIRE shared 1 PX 600000 SHARED, LOCK EXTEND shared 1 PX 600000, FENCE shared x',
-    (line) => ({ [`loop of ${line}`]: raw(() => loop(line)) }),
-  ),
+  attacks: {
+    ...each(
+      'LOCK ACQUIRE shared 1 PX 600000 SHARED, LOCK EXTEND shared 1 PX 600000, FENCE shared x',
+      (line) => ({ [`loop of ${line}`]: raw(() => loop(line)) }),
+    ),
+    'a lock that goes to 3,000 who share it': {
+      send: () => 'DEL read\r\n',
+      beside: [() => 'SET read writer\r\n'],
+      waiting: times(3000, (i) => `LOCK ACQUIRE read ${i} PX 600000 SHARED BLOCK 60000\r\n`),
+    },
+  },
 };
 
 export const SCENES: Readonly<Record<string, Scene>> = {

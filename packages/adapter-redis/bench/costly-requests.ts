@@ -24,11 +24,18 @@ function encode(requests: Requests): Buffer {
   );
 }
 
-async function run(member: Member, { send, beside = [] }: Attack) {
+async function run(member: Member, { send, beside = [], waiting = [] }: Attack) {
   const bytes = encode(send());
   const [attacker, bystander] = [member.open(), member.open()];
   const others = beside.map(() => member.open());
   for (const [i, other] of others.entries()) await exchange(other, encode(beside[i]!()));
+  for (const request of waiting) {
+    const other = member.open();
+    await exchange(other, Buffer.alloc(0));
+    other.write(request);
+    others.push(other);
+  }
+  await sleep(AFTERMATH_MS);
   await member.longestTurnMs();
   const stopPinging = keepPinging(bystander);
   const reply = await exchange(attacker, bytes);

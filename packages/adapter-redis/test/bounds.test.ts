@@ -127,3 +127,15 @@ it('has the very index back after a flush that was undone', async () => {
   expect(await client.call('KEYS', '*')).toBe('*1\r\n$1\r\nk\r\n');
   expect(changed).not.toHaveBeenCalled();
 });
+
+it('lets a thousand share a lock, and the next one in when one of them leaves', async () => {
+  const [client, late] = await connect();
+  const ask = (owner: string) => ['LOCK', 'ACQUIRE', 'l', owner, 'PX', '9000', 'SHARED'];
+  const tokens = await Promise.all(numbers(1001).map((owner) => client.call(...ask(owner))));
+  expect(tokens).toEqual([...Array(1000).fill(':2\r\n'), '$-1\r\n']);
+  late.send(...ask('late'), 'BLOCK', '0');
+  await expect.poll(() => client.call('LOCK', 'QUEUE', 'l')).toContain('late');
+  await client.call('LOCK', 'RELEASE', 'l', '0');
+  expect(await late.next()).toBe(':2\r\n');
+  expect(await client.call('GET', 'l')).toContain(`\n${numbers(999, 1).join(',')},late\r\n`);
+});

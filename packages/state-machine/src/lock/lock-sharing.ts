@@ -3,7 +3,11 @@ import type { AnyKeyspace, LiveRecord, Sharer, StateReader, Transaction } from '
 import { grantLock, lockFacet } from './lock-grant.ts';
 import type { LockClaim } from './lock-waiter.ts';
 
-/** Names of all holders of one lock; whoever comes later waits as for an exclusive one. */
+/**
+ * Holders of one lock, and their names; whoever comes later waits as for an exclusive one. Each
+ * that joins goes through all others, and a whole queue of them may join in one transaction.
+ */
+const SHARERS_MAX = 1000;
 const SHARERS_BYTES_MAX = 32 * 1024;
 
 /**
@@ -29,8 +33,9 @@ export function shareLock(
   origin: MemberId,
 ): LiveRecord | undefined {
   const sharer: Sharer = { owner: claim.owner, deadline: tx.time + claim.ttlMs };
+  const present = sharersOf(tx, keyspace, name);
   // Nobody may come to the token of holders who have all lost it, though their record is there yet.
-  if (sharersOf(tx, keyspace, name)?.length === 0) {
+  if (present?.length === 0) {
     if (keyspace.expired === undefined) tx.delete(keyspace, name);
     else keyspace.expired(tx, name, tx.get(keyspace, name)!);
   }
@@ -39,8 +44,10 @@ export function shareLock(
     tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, sharers: [sharer] });
     return record;
   }
-  const others = sharersOf(tx, keyspace, name)?.filter(({ owner }) => owner !== claim.owner);
-  return others && keepSharers(tx, keyspace, name, [...others, sharer]);
+  // Somebody has it alone, or its end has closed it.
+  if (present === undefined || present.length === 0) return undefined;
+  const others = present.filter(({ owner }) => owner !== claim.owner);
+  return keepSharers(tx, keyspace, name, others.concat(sharer));
 }
 
 /** Gives one share back; the lock is free with the last. False when `owner` has none. */
@@ -64,11 +71,23 @@ function keepSharers(
   name: ByteString,
   sharers: readonly Sharer[],
 ): LiveRecord | undefined {
-  const owners = sharers.map(({ owner }) => owner).join(',');
-  if (owners.length > SHARERS_BYTES_MAX) return undefined;
+  const owners = ownersOf(tx, keyspace, name, sharers);
+  if (sharers.length > SHARERS_MAX || owners.length > SHARERS_BYTES_MAX) return undefined;
   const deadline = sharers.reduce((latest, one) => Math.max(latest, one.deadline), 0);
   const value = lockFacet(keyspace).valueOf(owners);
   const record = tx.put(keyspace, name, value, { deadline, token: 'keep' });
   tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, sharers });
   return record;
+}
+
+/** Names with commas between. Those who were there before need not be joined again. */
+function ownersOf(
+  tx: Transaction,
+  keyspace: AnyKeyspace,
+  name: ByteString,
+  sharers: readonly Sharer[],
+): ByteString {
+  const former = tx.lockNote(keyspace, name)!.sharers!;
+  if (sharers.length <= former.length) return sharers.map(({ owner }) => owner).join(',');
+  return `${lockFacet(keyspace).ownerOf(tx.get(keyspace, name)!.value)},${sharers.at(-1)!.owner}`;
 }
