@@ -23,10 +23,8 @@ const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
 );
 
-/** As long as a digest of a script or an address. */
-const RECENT_BYTES_MAX = 48;
 /**
- * Words come again and again: names of commands, options, digests. One that is found here is
+ * Short words come again and again: names of commands, their options. One that is found here is
  * neither made nor, for a Map, hashed anew.
  */
 const recent: ByteString[] = Array.from({ length: 256 }, () => '');
@@ -34,24 +32,19 @@ const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 /** The bytes from `start` up to `end`, all within the buffer, as a byte string. Copies. */
 export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
   const count = end - start;
-  if (count === 0 || count > RECENT_BYTES_MAX) return buffer.toString('latin1', start, end);
+  if (count === 0 || count > SHORT_BYTES) return buffer.toString('latin1', start, end);
   const place = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
   const known = recent[place]!;
+  let left = count;
   if (known.length === count) {
-    let left = count;
     while (left > 0 && known.charCodeAt(left - 1) === buffer[start + left - 1]) left--;
-    if (left === 0) return known;
   }
-  const text = newByteString(buffer, start, end);
+  if (left === 0) return known;
+  const codes = codesByLength[count]!;
+  for (let i = 0; i < count; i++) codes[i] = buffer[start + i]!;
+  const text = String.fromCharCode(...codes);
   recent[place] = text;
   return text;
-}
-
-function newByteString(buffer: Buffer, start: number, end: number): ByteString {
-  if (end - start > SHORT_BYTES) return buffer.toString('latin1', start, end);
-  const codes = codesByLength[end - start]!;
-  for (let i = 0; i < codes.length; i++) codes[i] = buffer[start + i]!;
-  return String.fromCharCode(...codes);
 }
 
 /** Puts a byte string, from its byte `from` on, into a buffer with room; gives where it ends. */

@@ -1,6 +1,6 @@
 import { type ByteString, isLongName, NameMap } from '@lockstep/model';
 
-const PARTS = 64;
+const PARTS = 256;
 /** One more, for keys that are too long to be hashed. */
 const LONG_PART = PARTS;
 /** So many characters at a key's end choose its part: that is where names differ that are many. */
@@ -10,7 +10,7 @@ type Part<T> = Map<ByteString, T> | NameMap<T>;
 
 /**
  * A Map in parts. One that is full is copied into another of twice the size in one go, which holds
- * everybody up for 100 ms where there are a million keys; a part takes a sixty-fourth of that.
+ * everybody up for 100 ms and more where there are a million keys; a part takes its share of that.
  */
 export class PartedMap<T> {
   readonly #parts: (Part<T> | undefined)[] = new Array(PARTS + 1).fill(undefined);

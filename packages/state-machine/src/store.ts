@@ -112,6 +112,8 @@ export class Store {
           `keyspace ${name}: history needs an ordered keyspace`,
         );
         const table = new KeyspaceTable(definition);
+        // Without gaps, or V8 would make a hash table of it.
+        while (this.#byId.length <= id) this.#byId.push(undefined);
         this.#byId[id] = table;
         tables.push(table);
       }

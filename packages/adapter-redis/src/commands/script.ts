@@ -79,7 +79,9 @@ function evaluate(readOnly: boolean) {
 function evaluateSha(readOnly: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const { keys, args } = parseCall(argv);
-    const record = execution.reader.get(scriptKeyspace, argv[1]!.toLowerCase());
+    const { reader } = execution;
+    const sha = argv[1]!;
+    const record = reader.get(scriptKeyspace, sha) ?? reader.get(scriptKeyspace, sha.toLowerCase());
     if (record === undefined) return error(NO_SCRIPT);
     const script = scripts.get(execution, record.value.body);
     if (!('sha' in script)) return script;
