@@ -106,7 +106,7 @@ const LONG_NAME_LEVEL = 2;
 
 /** A key or an element's name that is written is hashed several times over. */
 export function spendOnName(tx: Transaction, { length }: ByteString): void {
-  if (length > SHORT_NAME_BYTES && tx.featureLevel >= LONG_NAME_LEVEL) tx.spend(length >> 1);
+  if (length > SHORT_NAME_BYTES && tx.featureLevel >= LONG_NAME_LEVEL) tx.spend(length);
 }
 
 /** The caller has spent on it, but for its name. */

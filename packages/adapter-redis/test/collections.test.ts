@@ -139,7 +139,7 @@ it('takes long members at random without doing more than it may', async () => {
   const door = await openDoor();
   const client = await RawClient.open(door.port);
   const long = 'x'.repeat(60_000);
-  await client.call('SADD', 'set', ...Array.from({ length: 20 }, (_, i) => `${i}${long}`));
+  for (let i = 0; i < 20; i++) await client.call('SADD', 'set', `${i}${long}`);
   expect(await client.call('SRANDMEMBER', 'set', '-9000')).toContain('exceeds its budget');
   await client.call('MULTI');
   await client.call('SRANDMEMBER', 'set', '-9000');

@@ -236,7 +236,7 @@ function spendOnRules(execution: Execution, words: readonly ByteString[]): void 
   const count = words.reduce((sum, word) => sum + word.split(' ').length, 0);
   if (count > RULES_MAX)
     throw new CommandError(`ERR a user may have ${RULES_MAX} rules, not ${count}`);
-  execution.spend((count * (count + (bytes >> 8))) >> 2);
+  execution.spend((3 * count * (count + (bytes >> 8))) >> 3);
 }
 
 /** A selector that came as several arguments is one modifier. */
