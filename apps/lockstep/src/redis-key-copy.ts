@@ -8,7 +8,7 @@ const UNFINISHED = 'lockstep-import:';
 /** Room for the words beside a value. */
 const WORDS_BYTES = 1024;
 /** Of items in one command, unless it is one item: a list may hold jobs of any size. */
-const ITEMS_BYTES = 1024 * 1024;
+const ITEMS_BYTES = 512 * 1024;
 /** Answer of PTTL for a key that is not there. */
 const GONE = -2;
 
