@@ -8,6 +8,7 @@ import { parseFloatStrict } from './float.ts';
 import { databaseOf, keyspaceOf } from './keyspaces.ts';
 import { NULL_ARRAY, type Reply } from './reply.ts';
 import type { Collection, CollectionKind } from './value.ts';
+import { lockOfVirtualKey } from './virtual-token.ts';
 
 /**
  * A command that takes something out of the first of its keys that has anything, and waits in the
@@ -95,7 +96,8 @@ export function popWaiterKinds(
 
 function isKind(tx: Transaction, waiter: Waiter, key: ByteString, kind: CollectionKind): boolean {
   const record = tx.get(keyspaceOf(databaseOf.get(waiter.keyspace)!), key);
-  return record?.value.kind === kind;
+  // What was there before its name came to show a token is hidden from commands.
+  return record?.value.kind === kind && lockOfVirtualKey(tx, key) === undefined;
 }
 
 function readWords(args: Uint8Array): ByteString[] {

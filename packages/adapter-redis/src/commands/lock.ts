@@ -25,6 +25,7 @@ import { decodeLockDetails, encodeLockDetails, openConnectionLease } from '../lo
 import { memberValue } from '../members.ts';
 import { DOOR, type ForcedEvent } from '../notification.ts';
 import type { Reply } from '../reply.ts';
+import { lockOfVirtualKey } from '../virtual-token.ts';
 import { forcedDelay, setDelay } from './lock-delay.ts';
 import { listLocks } from './lock-list.ts';
 import { lockWatch } from './lock-watch.ts';
@@ -200,7 +201,7 @@ function check(execution: Execution, argv: readonly ByteString[]): Reply {
 function info(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[2]!;
   const record = execution.get(key);
-  if (record === undefined) return null;
+  if (record === undefined || lockOfVirtualKey(execution.reader, key) !== undefined) return null;
   getText(execution, key);
   const lock = lockInfo(execution.reader, keyspaceOf(execution.db), key)!;
   const { meta, client } = decodeLockDetails(lock.meta);
