@@ -139,3 +139,11 @@ it('lets a thousand share a lock, and the next one in when one of them leaves', 
   expect(await late.next()).toBe(':2\r\n');
   expect(await client.call('GET', 'l')).toContain(`\n${numbers(999, 1).join(',')},late\r\n`);
 });
+
+it('lets the only holder of a shared lock keep it, however long its name', async () => {
+  const [client] = await connect();
+  const claim = ['l', 'o'.repeat(40_000), 'PX', '9000'];
+  const token = await client.call('LOCK', 'ACQUIRE', ...claim, 'SHARED');
+  expect(await client.call('LOCK', 'EXTEND', ...claim)).toBe(':1\r\n');
+  expect(await client.call('LOCK', 'ACQUIRE', ...claim, 'SHARED')).toBe(token);
+});

@@ -72,7 +72,8 @@ function keepSharers(
   sharers: readonly Sharer[],
 ): LiveRecord | undefined {
   const owners = ownersOf(tx, keyspace, name, sharers);
-  if (sharers.length > SHARERS_MAX || owners.length > SHARERS_BYTES_MAX) return undefined;
+  const isTooLong = sharers.length > 1 && owners.length > SHARERS_BYTES_MAX;
+  if (isTooLong || sharers.length > SHARERS_MAX) return undefined;
   const deadline = sharers.reduce((latest, one) => Math.max(latest, one.deadline), 0);
   const value = lockFacet(keyspace).valueOf(owners);
   const record = tx.put(keyspace, name, value, { deadline, token: 'keep' });
