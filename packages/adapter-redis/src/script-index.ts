@@ -62,11 +62,6 @@ export class ScriptUses implements KeyspaceIndex<number> {
     else if (before?.value === this.#latest) this.#latest = undefined;
   }
 
-  cleared(): void {
-    this.#uses.clear();
-    this.#latest = 0;
-  }
-
   /** 0 for one that was not used since feature level 2. */
   of(sha: ByteString): number {
     return this.#uses.get(sha) ?? 0;
