@@ -65,6 +65,8 @@ export abstract class ConnectionState {
   closed = false;
   /** Nothing starts until `resume`. */
   protected postponed = false;
+  /** Its client has closed its half of the connection. */
+  protected hasSentAll = false;
   readonly #names: Record<SubscriptionKind, Set<ByteString>> = {
     channel: new Set(),
     pattern: new Set(),
@@ -137,6 +139,12 @@ export abstract class ConnectionState {
       else transaction.posted = posted;
       this.resume();
     });
+  }
+
+  /** What has come is still done and answered, then the connection ends. */
+  receivedAll(): void {
+    this.hasSentAll = true;
+    this.drained();
   }
 
   resume(): void {

@@ -131,6 +131,9 @@ function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | '
     return;
   }
   socket.on('data', (chunk) => session.receive(chunk));
+  // A client that has sent all may still be reading.
+  socket.allowHalfOpen = true;
+  socket.on('end', () => session.receivedAll());
   socket.on('drain', () => session.drained());
   // Its last reply is sent (QUIT): it is over, whatever its client still does.
   socket.on('finish', () => session.close());

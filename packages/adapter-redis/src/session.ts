@@ -101,6 +101,12 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     }
     this.#sendReads();
     this.#throttle();
+    if (this.hasSentAll) this.#stopWaiting();
+  }
+
+  /** Its client may be gone altogether: it keeps no place in a queue, nor in a pause. */
+  #stopWaiting(): void {
+    if (this.#core.waits.has(this.#blocking) || this.door.pause.waiting.has(this)) this.destroy();
   }
 
   /** False while enough is in flight, or nothing may overtake what is. */
@@ -114,6 +120,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     let request = this.#waiting;
     if (request === undefined) {
       const parsed = this.#parser.next();
+      if (parsed === undefined && this.hasSentAll) this.end();
       if (parsed === undefined) return false;
       if (isProtocolError(parsed)) {
         // Requests before the error still get their replies first.
@@ -298,6 +305,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const reply = outcome.result as Reply;
     if (isQueued(reply)) this.#core.waits.add(slot, this);
     else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
+    if (this.hasSentAll) this.#stopWaiting();
   }
 
   leaveQueue(withError: boolean): boolean {

@@ -57,10 +57,13 @@ export class WaitTable {
     if (session.closed) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
   }
 
+  has(slot: Slot | undefined): slot is LoggedSlot {
+    return slot instanceof LoggedSlot && this.#waits.has(slot.sequence);
+  }
+
   /** The connection of a blocked command closed. */
   abandon(slot: Slot | undefined): void {
-    if (!(slot instanceof LoggedSlot) || !this.#waits.has(slot.sequence)) return;
-    this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+    if (this.has(slot)) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
   }
 
   /** CLIENT UNBLOCK: the reply comes when the log has taken the waiter out, unless it is served

@@ -1,15 +1,16 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { nodeScheduler } from './node-ports.ts';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
-describe('a connection that we have ended', () => {
+describe('a connection that one side has ended', () => {
   let door: OpenDoor;
   let socket: Socket;
 
   beforeEach(async () => {
-    door = await openDoor();
+    door = await openDoor({ scheduler: nodeScheduler });
     // Such a client leaves its own half open.
     socket = connect({ port: door.port, host: '127.0.0.1', allowHalfOpen: true });
     socket.on('error', () => {});
@@ -49,5 +50,19 @@ describe('a connection that we have ended', () => {
     expect(await received()).toBe('+OK\r\n+OK\r\n');
     expect(await other.call('CLIENT', 'LIST')).not.toContain('name=leaver');
     other.close();
+  });
+
+  it('has all that its client sent before done and answered', async () => {
+    socket.end(`${'INCR n\r\nSTRLEN none\r\n'.repeat(50)}*2\r\n$3\r\nGET`);
+    const replies = Array.from({ length: 50 }, (_, i) => `:${i + 1}\r\n:0\r\n`);
+    expect(await received()).toBe(replies.join(''));
+  });
+
+  it.each([
+    ['a queue', 'INCR n\r\nGET n\r\nBLPOP l 0\r\nINCR n\r\n', ':1\r\n$1\r\n1\r\n'],
+    ['a pause', 'CLIENT PAUSE 9000 WRITE\r\nINCR n\r\n', '+OK\r\n'],
+  ])('does not wait in %s for a client that may be gone', async (_, requests, replies) => {
+    socket.end(requests);
+    expect(await received()).toBe(replies);
   });
 });
