@@ -131,7 +131,7 @@ export class RedisDoorCore implements EventSink {
       monitors: new Set(),
       log: new CommandLog(settings),
       lockNews: new LockNews(clock),
-      lockHistory: new LockHistory(),
+      lockHistory: new LockHistory(random.u32()),
       denied: new DeniedLog(),
       randomHex: (bytes) => randomHex(random, bytes),
       redlock: new RedlockDetector(),

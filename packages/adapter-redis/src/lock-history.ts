@@ -3,6 +3,7 @@ import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/sta
 import type { RedisRecord } from './keyspaces.ts';
 import { decodeLockDetails } from './lock-session.ts';
 import { DOOR, type RedisDoorEvent } from './notification.ts';
+import { Recent, RecentTable } from './recent-table.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
 export type LockEventName = CountedEvent | 'flush';
@@ -22,13 +23,12 @@ export interface LockEvent {
 
 /** What all locks remembered may take, about; those that changed hands last stay. */
 const BYTES_MAX = 8 * 1024 * 1024;
-const BYTES_KEPT = BYTES_MAX - 256 * 1024;
 const EVENTS_MAX = 32;
-/** More than are forgotten at once. */
-const SPARE_MAX = 1024;
+/** More than are forgotten for one that is added. */
+const SPARE_MAX = 16;
 /** As many as a lock has that is taken once: a spare one keeps what it had. */
 const SPARE_EVENTS_MAX = 3;
-/** A lock keeps its place for so many events of all: a Map is slow to find what it often moves. */
+/** A lock keeps its place for so many events of all: it need not be moved for each of its own. */
 const PLACE_EVENTS = 4096;
 /** An event beside the text of its owner, a lock beside its name. */
 const EVENT_BYTES = 160;
@@ -51,7 +51,7 @@ export function ownerOf(record: RedisRecord | undefined): ByteString | undefined
 type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };
 
 /** The last events of one lock, in a ring. */
-class Remembered {
+class Remembered extends Recent {
   readonly #ring: KeptEvent[] = [];
   /** Events so far; the newest are in the ring. */
   count = 0;
@@ -101,7 +101,7 @@ interface Flush {
  */
 export class LockHistory {
   /** By database and key, those that changed hands last at the end. */
-  readonly #locks = new Map<string, Remembered>();
+  readonly #locks: RecentTable<Remembered>;
   /** Forgotten, and used for other locks. What is remembered lives long enough to grow old: as
    * garbage it would have the whole heap collected every few seconds. */
   readonly #spare: Remembered[] = [];
@@ -114,6 +114,11 @@ export class LockHistory {
   #count = 0;
   /** How often each happened, to any lock. */
   readonly counts = new Map(COUNTED.map((name) => [name, { times: 0 }]));
+
+  /** `seed` as for a RecentTable. */
+  constructor(seed: number) {
+    this.#locks = new RecentTable(seed);
+  }
 
   changed(
     db: number,
@@ -142,7 +147,7 @@ export class LockHistory {
     lock.at = ++this.#count;
     this.counts.get(name)!.times++;
     this.#bytes += lock.bytes - bytes;
-    if (this.#bytes > BYTES_MAX) this.#forget();
+    while (this.#bytes > BYTES_MAX) this.#forget(this.#locks.oldest!);
   }
 
   /** What is remembered of a lock, among the newest. */
@@ -153,10 +158,10 @@ export class LockHistory {
       lock.count = 0;
       lock.bytes = LOCK_BYTES + name.length;
       this.#bytes += lock.bytes;
-    } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.delete(name);
+    } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.remove(lock);
     else return lock;
     lock.placedAt = this.#count;
-    this.#locks.set(name, lock);
+    this.#locks.add(name, lock);
     return lock;
   }
 
@@ -174,14 +179,10 @@ export class LockHistory {
     return isHeld ? { ...last, name: 'flush', wallMs: flush.wallMs } : undefined;
   }
 
-  /** Some at once: to find the oldest takes long, behind the places that others left empty. */
-  #forget(): void {
-    for (const [name, lock] of this.#locks) {
-      if (this.#bytes <= BYTES_KEPT) return;
-      this.#locks.delete(name);
-      this.#bytes -= lock.bytes;
-      if (lock.count <= SPARE_EVENTS_MAX && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
-    }
+  #forget(lock: Remembered): void {
+    this.#locks.remove(lock);
+    this.#bytes -= lock.bytes;
+    if (lock.count <= SPARE_EVENTS_MAX && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
   }
 
   /** Newest first; good until the next change of any lock. */

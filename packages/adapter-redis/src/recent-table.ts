@@ -1,0 +1,72 @@
+/** What a RecentTable holds; the links are the table's. */
+export abstract class Recent {
+  name = '';
+  bucket = 0;
+  sibling: this | undefined = undefined;
+  older: this | undefined = undefined;
+  newer: this | undefined = undefined;
+}
+
+/** More than there will be items. */
+const BUCKETS = 2 ** 15;
+
+/**
+ * Items by name, in the order in which they were added, for some ten thousands that come and go all
+ * the time. It allocates nothing. A Map would leave a table of a megabyte behind every 12,000
+ * names, and that alone has the whole heap collected while a million locks expire.
+ */
+export class RecentTable<T extends Recent> {
+  readonly #buckets: (T | undefined)[] = new Array(BUCKETS).fill(undefined);
+  readonly #seed: number;
+  #newest: T | undefined = undefined;
+  oldest: T | undefined = undefined;
+
+  /** `seed` is 32 secret bits: clients must not be able to choose names that share a bucket. */
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  get(name: string): T | undefined {
+    let item = this.#buckets[this.#bucketOf(name)];
+    while (item !== undefined && item.name !== name) item = item.sibling;
+    return item;
+  }
+
+  /** As the newest. Neither the item nor its name is in the table. */
+  add(name: string, item: T): void {
+    item.name = name;
+    item.bucket = this.#bucketOf(name);
+    item.sibling = this.#buckets[item.bucket];
+    this.#buckets[item.bucket] = item;
+    item.older = this.#newest;
+    item.newer = undefined;
+    if (this.#newest === undefined) this.oldest = item;
+    else this.#newest.newer = item;
+    this.#newest = item;
+  }
+
+  /** The item is in the table. */
+  remove(item: T): void {
+    const { bucket, sibling, older, newer } = item;
+    let before = this.#buckets[bucket]!;
+    if (before === item) this.#buckets[bucket] = sibling;
+    else {
+      while (before.sibling !== item) before = before.sibling!;
+      before.sibling = sibling;
+    }
+    if (older === undefined) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    item.sibling = item.older = item.newer = undefined;
+  }
+
+  #bucketOf(name: string): number {
+    let hash = this.#seed;
+    for (let i = 0; i < name.length; i++) {
+      hash = Math.imul(hash ^ name.charCodeAt(i), 0x5bd1e995);
+      hash ^= hash >>> 15;
+    }
+    return hash & (BUCKETS - 1);
+  }
+}
