@@ -1,5 +1,5 @@
 import { BinaryWriter, EntryKind, invariant, type LogEntry } from '@lockstep/model';
-import { LocalImage } from '@lockstep/replica';
+import { ImageChanges } from '@lockstep/replica';
 import {
   type ApplySink,
   createStateMachine,
@@ -10,7 +10,7 @@ import {
 import { redisExtension } from '../src/index.ts';
 import { encodeTransaction, encodeWords } from '../src/procedures.ts';
 
-const image = new LocalImage();
+const image = new ImageChanges();
 const machine = createStateMachine({
   extensions: [redisExtension],
   image,
