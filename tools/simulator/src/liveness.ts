@@ -112,8 +112,25 @@ export class Liveness {
     }
     // More was damaged than anybody can repair: to halt is right.
     const halts = nemesis.atlas.beyond && this.#options.nodes.some(({ damaged }) => damaged);
-    if (!halts) world.fail('Progress', `${who} is not at rest: ${this.#whyNot()}`);
+    if (!halts && !this.#isEntryLost())
+      world.fail('Progress', `${who} is not at rest: ${this.#whyNot()}`);
     return false;
+  }
+
+  /**
+   * The atlas lets one member's image and another's log rot. With a third that lags, an entry may
+   * then be nowhere: it is compacted where the image is lost, and all other logs end before it.
+   */
+  #isEntryLost(): boolean {
+    const present = this.#present;
+    const bare = present.filter(
+      ({ replica, damaged }) => damaged && replica?.status().health === 'image is being replaced',
+    );
+    const others = present.filter((node) => !bare.includes(node));
+    const ends = others.map(({ replica }) => replica?.status().lastIndex ?? Infinity);
+    const wanted = Math.max(...ends) + 1;
+    const isCompacted = bare.length > 0 && bare.every(({ log }) => log!.firstIndex() > wanted);
+    return isCompacted && others.some(({ damaged }) => damaged);
   }
 
   #writeAll(nodes: readonly SimNode[]): void {

@@ -19,7 +19,7 @@ import {
   PREFERRED_LEADERS_OPTION,
   type StateMachine,
 } from '@lockstep/state-machine';
-import { DataDirectory, openWal } from '@lockstep/storage';
+import { DataDirectory, type LogStore, openWal } from '@lockstep/storage';
 import { type NodeClock, schedulerOf } from './clock.ts';
 import type { Defects } from './defects.ts';
 import { SimDisk } from './disk.ts';
@@ -90,6 +90,8 @@ export class SimNode {
   retired = false;
   /** Its medium was damaged at rest: what was durable may be gone. */
   damaged = false;
+  /** As it was opened last. */
+  log: LogStore | undefined;
   /** Its disk was lost, and an empty one bears its id now. */
   isWiped = false;
   #closing = false;

@@ -66,6 +66,7 @@ export class Oracle implements Observer {
     return this.logs.watch(node, life, (identity, bootstrap, handlers, done) =>
       open(identity, bootstrap, handlers, (error, log, state) => {
         if (error === undefined) this.count(`log opened ${state.health}`);
+        node.log = log;
         done(error, log, state);
       }),
     );
