@@ -10,7 +10,7 @@ import {
   nodeClock as clock,
   nodeRandom as random,
   nodeScheduler as scheduler,
-} from '../../apps/lockstep/src/node-ports.ts';
+} from '../../apps/lockstep/src/member/node-ports.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
 import { which } from '../support/tools.ts';

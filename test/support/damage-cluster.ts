@@ -19,7 +19,7 @@ import {
   openWal,
 } from '@lockstep/storage';
 import { LoopbackHub } from '@lockstep/transport';
-import { nodeClock, nodeScheduler } from '../../apps/lockstep/src/node-ports.ts';
+import { nodeClock, nodeScheduler } from '../../apps/lockstep/src/member/node-ports.ts';
 import {
   journalCommand,
   journalExtension,

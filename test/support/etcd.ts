@@ -22,7 +22,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../packages/adapter-etcd/src/gen/rpc.ts';
-import type { Rpc } from '../../packages/adapter-etcd/src/services/rpc.ts';
+import type { Rpc } from '../../packages/adapter-etcd/src/wire/rpc.ts';
 
 const EMPTY = new Uint8Array(0);
 /** How long a call may take that is not said to be quick. */

@@ -8,7 +8,7 @@ import { expect, it } from 'vitest';
 import { Random } from '../chaos/random.ts';
 import { PREVIOUS, previousBuild } from '../support/previous-build.ts';
 
-type Table = typeof import('../../packages/adapter-redis/src/command-table.ts');
+type Table = typeof import('../../packages/adapter-redis/src/commands/command-table.ts');
 
 /** What applies the log in one release. */
 interface Build {

@@ -1,17 +1,29 @@
 #!/usr/bin/env node
 import { LockstepError } from '@lockstep/model';
 import { Command, Option as Flag, InvalidArgumentError } from 'commander';
-import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './admin-client.ts';
-import { DEMO_MEMBERS_MAX, runDemo } from './demo.ts';
-import { ETCD_NAMES } from './etcd-flags.ts';
+import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './client/admin-client.ts';
+import { DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
+import { runLocked } from './commands/lock.ts';
+import { printLocks } from './commands/locks.ts';
+import {
+  addMember,
+  printMembers,
+  promoteMember,
+  removeMember,
+  updateMember,
+} from './commands/member.ts';
+import { printStatus } from './commands/status.ts';
 import { exitCodeOf } from './exit-code.ts';
-import { runLocked } from './lock.ts';
-import { printLocks } from './locks.ts';
-import { addMember, printMembers, promoteMember, removeMember, updateMember } from './member.ts';
-import { accepted, formatAddress, parseAddress, parseDuration, parseList } from './option-value.ts';
-import { HEADINGS, OPTIONS, type Option } from './options.ts';
-import { printStatus } from './status.ts';
-import { describeUnknownVariables } from './variables.ts';
+import { ETCD_NAMES } from './settings/etcd-flags.ts';
+import {
+  accepted,
+  formatAddress,
+  parseAddress,
+  parseDuration,
+  parseList,
+} from './settings/option-value.ts';
+import { HEADINGS, OPTIONS, type Option } from './settings/options.ts';
+import { describeUnknownVariables } from './settings/variables.ts';
 import { VERSION } from './version.ts';
 
 // What a member consists of takes longer to load than most commands take: only who needs it waits.
@@ -72,9 +84,9 @@ Each is a variable too: --listen-etcd is LOCKSTEP_LISTEN_ETCD. etcd's flags, ETC
 configuration file are understood; what has no effect here is named at the start.`,
 );
 serving.action(async (_: unknown, command: Command) => {
-  const { readConfigFile, resolveSettings } = await import('./settings.ts');
-  const { readZooCfg } = await import('./zoo-cfg.ts');
-  const { serve } = await import('./serve.ts');
+  const { readConfigFile, resolveSettings } = await import('./settings/settings.ts');
+  const { readZooCfg } = await import('./settings/zoo-cfg.ts');
+  const { serve } = await import('./commands/serve.ts');
   const flags: Record<string, string> = {};
   for (const option of command.options) {
     const value = command.getOptionValue(option.attributeName()) as string | true | undefined;
@@ -114,7 +126,7 @@ program
   )
   .option('--yes', 'do it without asking')
   .action(async (flags: { dataDir: string; advertisePeer?: string; yes?: true }) => {
-    const { recoverMember } = await import('./recover.ts');
+    const { recoverMember } = await import('./commands/recover.ts');
     await recoverMember({ ...flags, yes: flags.yes === true });
   });
 
@@ -144,7 +156,7 @@ program
     '::1',
   ])
   .action(async (clients: string[], flags: { dir: string; host: string[] }) => {
-    const { makeCertificates } = await import('./certs.ts');
+    const { makeCertificates } = await import('./commands/certs.ts');
     await makeCertificates(flags.dir, flags.host, clients);
   });
 
@@ -168,7 +180,7 @@ program
   .addOption(adminOption)
   .option('--json', 'for programs')
   .action(async (name: string | undefined, value: string | undefined, flags: AdminFlags) => {
-    const { changeOption, printOptions } = await import('./option.ts');
+    const { changeOption, printOptions } = await import('./commands/option.ts');
     return name === undefined || value === undefined
       ? printOptions(flags.admin, name, flags.json === true)
       : changeOption(flags.admin, name, value);
@@ -226,7 +238,7 @@ snapshot
   .description('write a snapshot of the running cluster')
   .addOption(adminOption)
   .action(async (file: string, { admin }: AdminFlags) => {
-    const { saveSnapshot } = await import('./snapshot.ts');
+    const { saveSnapshot } = await import('./commands/snapshot.ts');
     await saveSnapshot(admin, file);
   });
 
@@ -235,7 +247,7 @@ snapshot
   .description('what a snapshot holds, ours or one that etcdctl saved')
   .option('--json', 'for programs')
   .action(async (file: string, { json }: { json?: true }) => {
-    const { printSnapshot } = await import('./snapshot.ts');
+    const { printSnapshot } = await import('./commands/snapshot.ts');
     printSnapshot(file, json === true);
   });
 
@@ -248,8 +260,8 @@ for (const option of OPTIONS as readonly Option[]) {
   if (FORMING.includes(option.name)) restoring.option(`--${option.name} <value>`, option.doc);
 }
 restoring.action(async (file: string, _: unknown, command: Command) => {
-  const { resolveSettings } = await import('./settings.ts');
-  const { restoreSnapshot } = await import('./restore.ts');
+  const { resolveSettings } = await import('./settings/settings.ts');
+  const { restoreSnapshot } = await import('./commands/restore.ts');
   const { skipHashCheck } = command.opts<{ skipHashCheck?: true }>();
   const given = command.options.filter((option) => FORMING.includes(option.name()));
   const flags = given.map((o) => [o.name(), command.getOptionValue(o.attributeName())]);
@@ -326,7 +338,7 @@ program
   .option('--match <pattern>', "keys like 'lock:*' only")
   .option('--replace', 'overwrite what is here already')
   .action(async (source: string, flags: ImportFlags) => {
-    const { importRedis } = await import('./import-redis.ts');
+    const { importRedis } = await import('./commands/import-redis.ts');
     const { redis, password, sourceUser, sourcePassword, db, match, replace } = flags;
     process.exitCode = await importRedis({
       source: redisOf(source),

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 
-const MODULE = new URL('../dist/deadline.js', import.meta.url).href;
+const MODULE = new URL('../dist/client/deadline.js', import.meta.url).href;
 
 it('a question that nothing answers ends by its deadline, not with the process', async () => {
   // Nothing but the deadline keeps this process alive, as when a connection is reset as it opens.

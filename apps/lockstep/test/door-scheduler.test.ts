@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { doorScheduler } from '../src/node-ports.ts';
+import { doorScheduler } from '../src/member/node-ports.ts';
 
 describe('the scheduler of the doors', () => {
   it('runs what was posted before anything new comes in', async () => {

@@ -2,8 +2,8 @@ import { redisExtension } from '@lockstep/adapter-redis';
 import { LocalImage } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
-import { openDoorsOf } from '../src/etcd-auth.ts';
-import { resolveSettings } from '../src/settings.ts';
+import { openDoorsOf } from '../src/adapters/etcd-auth.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
 
 it('names every port that asks nobody for a password or a certificate', () => {
   const state = createStateMachine({

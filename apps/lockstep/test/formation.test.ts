@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { openMemberData } from '../src/data.ts';
-import { formationOf, hex64, overruledFlags } from '../src/formation.ts';
-import { resolveSettings } from '../src/settings.ts';
+import { openMemberData } from '../src/member/data.ts';
+import { formationOf, hex64, overruledFlags } from '../src/member/formation.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
 
 const settingsOf = (flags: Record<string, string>) => resolveSettings(flags, {}, {});
 

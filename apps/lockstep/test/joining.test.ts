@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { formationOf, hex64 } from '../src/formation.ts';
-import type { ClusterDescription } from '../src/introduction.ts';
-import { formingRefusal, joiningFrom, standingRefusal } from '../src/joining.ts';
-import { resolveSettings } from '../src/settings.ts';
+import { formationOf, hex64 } from '../src/member/formation.ts';
+import type { ClusterDescription } from '../src/member/introduction.ts';
+import { formingRefusal, joiningFrom, standingRefusal } from '../src/member/joining.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
 
 const CLUSTER = '00000000000000cc';
 

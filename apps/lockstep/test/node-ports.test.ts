@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { nodeRandom } from '../src/node-ports.ts';
+import { nodeRandom } from '../src/member/node-ports.ts';
 
 test('nobody gets random bytes that somebody else had', () => {
   const seen = new Set<string>();

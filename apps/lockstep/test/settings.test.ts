@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { cipherSuites } from '../src/cipher-suites.ts';
-import { publishedAddresses } from '../src/doors.ts';
-import { parseAddress, parseCluster, parseDuration } from '../src/option-value.ts';
-import { speaksTls } from '../src/security.ts';
-import { readConfigFile, resolveSettings } from '../src/settings.ts';
-import { describeUnknownVariables } from '../src/variables.ts';
+import { publishedAddresses } from '../src/adapters/doors.ts';
+import { cipherSuites } from '../src/settings/cipher-suites.ts';
+import { parseAddress, parseCluster, parseDuration } from '../src/settings/option-value.ts';
+import { speaksTls } from '../src/settings/security.ts';
+import { readConfigFile, resolveSettings } from '../src/settings/settings.ts';
+import { describeUnknownVariables } from '../src/settings/variables.ts';
 
 const messageOf = (run: () => unknown): string => {
   try {

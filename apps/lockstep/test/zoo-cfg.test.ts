@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { resolveSettings } from '../src/settings.ts';
-import { readZooCfg, type ZooCfg } from '../src/zoo-cfg.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
+import { readZooCfg, type ZooCfg } from '../src/settings/zoo-cfg.ts';
 
 let directory: string;
 

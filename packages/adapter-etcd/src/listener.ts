@@ -3,17 +3,17 @@ import type { Socket } from 'node:net';
 import { type Credentials, type Listener, listenAll } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { type JwtOptions, JwtTokens } from './auth/jwt-tokens.ts';
-import { timed } from './call-times.ts';
-import { DEFAULT_SETTINGS, Door, type DoorPorts, type EtcdDoorSettings } from './door.ts';
-import { Gateway } from './gateway/gateway.ts';
-import { acceptWebSockets } from './gateway/web-socket.ts';
-import { GrpcServer } from './grpc-server.ts';
-import { createHttpServer, type MetricsSource } from './http.ts';
-import { LeaderMonitor } from './leader-monitor.ts';
+import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
+import { timed } from './local/call-times.ts';
+import { DEFAULT_SETTINGS, Door, type DoorPorts, type EtcdDoorSettings } from './local/door.ts';
+import { WatchHub } from './local/hub.ts';
+import { LeaderMonitor } from './local/leader-monitor.ts';
 import { routes } from './services/routes.ts';
-import { rpcError } from './session.ts';
-import { WatchHub } from './watch/hub.ts';
+import { Gateway } from './session/gateway/gateway.ts';
+import { acceptWebSockets } from './session/gateway/web-socket.ts';
+import { GrpcServer } from './session/grpc-server.ts';
+import { createHttpServer, type MetricsSource } from './session/http.ts';
+import { rpcError } from './wire/call.ts';
 
 export interface EtcdAddress {
   readonly address: string;

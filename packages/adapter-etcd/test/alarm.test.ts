@@ -1,7 +1,7 @@
 import { encodeRaiseFeatureLevel, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AlarmRequest_AlarmAction, AlarmType } from '../src/gen/rpc.ts';
-import { KV, LEASE, MAINTENANCE } from '../src/services/api.ts';
+import { KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 const NO_SPACE = '8 etcdserver: mvcc: database space exceeded';

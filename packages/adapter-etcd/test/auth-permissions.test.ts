@@ -1,9 +1,9 @@
 import { Metadata } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { fromJson } from '../src/gateway/json-codec.ts';
-import { PATHS } from '../src/gateway/paths.ts';
-import * as api from '../src/services/api.ts';
-import type { Rpc } from '../src/services/rpc.ts';
+import { fromJson } from '../src/session/gateway/json-codec.ts';
+import { PATHS } from '../src/session/gateway/paths.ts';
+import * as api from '../src/wire/api.ts';
+import type { Rpc } from '../src/wire/rpc.ts';
 import {
   AuthTable,
   CALLERS,

@@ -3,11 +3,11 @@ import { Metadata } from '@grpc/grpc-js';
 import { LocalImage } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { authOf, rolesOf, usersOf } from '../src/auth/keyspaces.ts';
-import { Passwords } from '../src/auth/passwords.ts';
 import { etcdExtension } from '../src/index.ts';
-import { AUTH, KV, LEASE, WATCH } from '../src/services/api.ts';
-import type { Rpc } from '../src/services/rpc.ts';
+import { Passwords } from '../src/local/auth/passwords.ts';
+import { authOf, rolesOf, usersOf } from '../src/state/auth/keyspaces.ts';
+import { AUTH, KV, LEASE, WATCH } from '../src/wire/api.ts';
+import type { Rpc } from '../src/wire/rpc.ts';
 import { b, createWatch, DoorFixture } from './door-fixture.ts';
 import { answer, framed, open } from './raw-call.ts';
 

@@ -1,6 +1,6 @@
 import { LIMITS } from '@lockstep/model';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { BackPressure } from '../src/back-pressure.ts';
+import { BackPressure } from '../src/wire/back-pressure.ts';
 
 describe('the back-pressure of a stream', () => {
   const limit = LIMITS.connectionBytesUnsentMax;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { CLUSTER } from '../src/services/api.ts';
+import { CLUSTER } from '../src/wire/api.ts';
 import { DoorFixture } from './door-fixture.ts';
 
 /** The errors of one member that nobody else can reach; what needs others is in test/system. */

@@ -9,13 +9,13 @@ import type { Credentials } from '@lockstep/listener';
 import type { Clock, Random } from '@lockstep/model';
 import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, encodeHello } from '@lockstep/state-machine';
-import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/node-ports.ts';
-import type { JwtOptions } from '../src/auth/jwt-tokens.ts';
-import type { EtcdDoorSettings } from '../src/door.ts';
+import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
 import type { WatchCreateRequest, WatchRequest } from '../src/gen/rpc.ts';
-import type { MetricsSource } from '../src/http.ts';
 import { type EtcdDoorHandle, etcdExtension, startEtcdDoor } from '../src/index.ts';
-import { encodeMessage, type Rpc } from '../src/services/rpc.ts';
+import type { JwtOptions } from '../src/local/auth/jwt-tokens.ts';
+import type { EtcdDoorSettings } from '../src/local/door.ts';
+import type { MetricsSource } from '../src/session/http.ts';
+import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
 
 /** Not random at all: the same ids in every run. */
 export function countingRandom(): Random {

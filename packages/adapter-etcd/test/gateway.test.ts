@@ -4,10 +4,10 @@ import { connect } from 'node:net';
 import { LockstepError } from '@lockstep/model';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { WebSocket } from 'ws';
-import { fromJson, toJson } from '../src/gateway/json-codec.ts';
-import { PATHS } from '../src/gateway/paths.ts';
-import { sendJson } from '../src/gateway/responses.ts';
 import { ENUMS, MESSAGES } from '../src/gen/schema.ts';
+import { fromJson, toJson } from '../src/session/gateway/json-codec.ts';
+import { PATHS } from '../src/session/gateway/paths.ts';
+import { sendJson } from '../src/session/gateway/responses.ts';
 import { DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

@@ -1,13 +1,13 @@
 import { gzipSync } from 'node:zlib';
 import { Turns } from '@lockstep/listener';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { nodeClock } from '../../../apps/lockstep/src/node-ports.ts';
-import { GrpcCall, type Method } from '../src/grpc/grpc-call.ts';
-import { MessageReader } from '../src/grpc/message-reader.ts';
-import type { Peer } from '../src/grpc/peer.ts';
+import { nodeClock } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { ErrorCode } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import { Unfinished } from '../src/http2/unfinished.ts';
+import { GrpcCall, type Method } from '../src/session/grpc/grpc-call.ts';
+import { MessageReader } from '../src/session/grpc/message-reader.ts';
+import type { Peer } from '../src/session/grpc/peer.ts';
 import { framed } from './raw-call.ts';
 
 let posted: (() => void)[];

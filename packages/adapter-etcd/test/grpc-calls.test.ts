@@ -6,8 +6,8 @@ import { invariant } from '@lockstep/model';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { PutRequest, RangeResponse } from '../src/gen/rpc.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
-import { KV } from '../src/services/api.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
+import { KV } from '../src/wire/api.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 import { answer, framed, open as openOn } from './raw-call.ts';
 

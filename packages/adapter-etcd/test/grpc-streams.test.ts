@@ -3,8 +3,8 @@ import { gzipSync } from 'node:zlib';
 import { LIMITS } from '@lockstep/model';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../src/gen/rpc.ts';
-import { LEASE, REFLECTION, WATCH } from '../src/services/api.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
+import { LEASE, REFLECTION, WATCH } from '../src/wire/api.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 import { answer, framed, open } from './raw-call.ts';
 

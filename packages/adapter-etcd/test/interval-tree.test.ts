@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { contains, isEmptyRange, type KeyRange } from '../src/key-range.ts';
-import { IntervalTree } from '../src/watch/interval-tree.ts';
+import { IntervalTree } from '../src/local/interval-tree.ts';
+import { contains, isEmptyRange, type KeyRange } from '../src/wire/key-range.ts';
 
 const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff'), maxLength: 3 });
 const range = fc

@@ -4,7 +4,7 @@ import {
   RangeRequest_SortOrder as Order,
   RangeRequest_SortTarget as Target,
 } from '../src/gen/rpc.ts';
-import { AUTH, CLUSTER, KV, LEASE, MAINTENANCE } from '../src/services/api.ts';
+import { AUTH, CLUSTER, KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

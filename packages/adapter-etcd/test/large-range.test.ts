@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RangeResponse } from '../src/gen/rpc.ts';
-import { KV } from '../src/services/api.ts';
+import { KV } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

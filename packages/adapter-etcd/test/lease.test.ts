@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { KV, LEASE, WATCH } from '../src/services/api.ts';
+import { KV, LEASE, WATCH } from '../src/wire/api.ts';
 import { b, createWatch, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

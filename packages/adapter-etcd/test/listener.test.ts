@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { HEALTH, KV, MAINTENANCE, WATCH } from '../src/services/api.ts';
+import { HEALTH, KV, MAINTENANCE, WATCH } from '../src/wire/api.ts';
 import { b, createWatch, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

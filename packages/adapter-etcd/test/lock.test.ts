@@ -2,10 +2,10 @@ import { connect, createServer, type Socket } from 'node:net';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { listEtcdLocks } from '../src/index.ts';
-import { RpcCount } from '../src/rpc-counts.ts';
-import { ELECTION, KV, LEASE, LOCK } from '../src/services/api.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
-import { WatchHub } from '../src/watch/hub.ts';
+import { WatchHub } from '../src/local/hub.ts';
+import { RpcCount } from '../src/local/rpc-counts.ts';
+import { ELECTION, KV, LEASE, LOCK } from '../src/wire/api.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

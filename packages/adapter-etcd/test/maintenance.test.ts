@@ -2,8 +2,8 @@ import { crc32c } from '@lockstep/model';
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DowngradeRequest_DowngradeAction } from '../src/gen/rpc.ts';
-import { ETCD } from '../src/keyspace.ts';
-import { KV, MAINTENANCE } from '../src/services/api.ts';
+import { ETCD } from '../src/state/keyspace.ts';
+import { KV, MAINTENANCE } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let fixture: DoorFixture;

@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PutRequest, RangeRequest, RequestOp, TxnRequest } from '../src/gen/rpc.ts';
 import { TxnRequest as TxnMessage } from '../src/gen/rpc.ts';
-import { prefixEnd } from '../src/key-range.ts';
-import { type Operation, rangeOperation, readTxn, writeTxn } from '../src/operation.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
+import { type Operation, rangeOperation, readTxn, writeTxn } from '../src/state/operation.ts';
+import { prefixEnd } from '../src/wire/key-range.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 
 const bytes = fc.uint8Array({ maxLength: 6 }).map((array) => Buffer.from(array));
 const safe = fc.oneof(fc.constant(0), fc.maxSafeInteger());

@@ -2,8 +2,8 @@ import type { ClientReadableStream } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import * as api from '../src/services/api.ts';
-import type { Rpc } from '../src/services/rpc.ts';
+import * as api from '../src/wire/api.ts';
+import type { Rpc } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

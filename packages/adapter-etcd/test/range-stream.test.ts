@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KeyValue } from '../src/gen/kv.ts';
 import type { RangeRequest, RangeResponse, RangeStreamResponse } from '../src/gen/rpc.ts';
-import { KV } from '../src/services/api.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
+import { KV } from '../src/wire/api.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

@@ -3,12 +3,12 @@ import { request } from 'node:https';
 import { Client, credentials } from '@grpc/grpc-js';
 import { Credentials } from '@lockstep/listener';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import type { CertificateFiles } from '../../../apps/lockstep/src/certificates.ts';
+import type { CertificateFiles } from '../../../apps/lockstep/src/commands/certificates.ts';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { etcdApi } from '../src/index.ts';
 import { KvService } from '../src/services/kv.ts';
-import { encodeMessage } from '../src/services/rpc.ts';
-import type { Call, Done } from '../src/session.ts';
+import type { Call, Done } from '../src/wire/call.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { DoorFixture } from './door-fixture.ts';
 
 const authority = new TestAuthority();

@@ -3,8 +3,8 @@ import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Compare, RequestOp } from '../src/gen/rpc.ts';
 import { Compare_CompareResult, Compare_CompareTarget } from '../src/gen/rpc.ts';
-import { checkTxn } from '../src/request.ts';
-import { KV } from '../src/services/api.ts';
+import { checkTxn } from '../src/services/request.ts';
+import { KV } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 const EMPTY = new Uint8Array(0);

@@ -6,7 +6,7 @@ import {
   Compare_CompareTarget as Target,
   type TxnResponse,
 } from '../src/gen/rpc.ts';
-import { KV, LEASE } from '../src/services/api.ts';
+import { KV, LEASE } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
 let door: DoorFixture;

@@ -1,7 +1,7 @@
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../src/gen/rpc.ts';
-import { KV, WATCH } from '../src/services/api.ts';
+import { KV, WATCH } from '../src/wire/api.ts';
 import { b, createWatch, DoorFixture, type TestStream } from './door-fixture.ts';
 
 let door: DoorFixture;

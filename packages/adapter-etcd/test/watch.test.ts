@@ -5,7 +5,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../src/gen/rpc.ts';
-import { KV, LEASE, WATCH } from '../src/services/api.ts';
+import { KV, LEASE, WATCH } from '../src/wire/api.ts';
 import { b, createWatch, DoorFixture, type TestStream } from './door-fixture.ts';
 
 let door: DoorFixture;

@@ -1,4 +1,4 @@
-import { sha1 } from '../src/sha1.ts';
+import { sha1 } from '../src/wire/sha1.ts';
 import { apply, reply, undone } from './machine.ts';
 
 /**

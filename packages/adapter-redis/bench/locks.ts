@@ -1,7 +1,7 @@
 import { BinaryWriter, EntryKind, type LogEntry } from '@lockstep/model';
 import { type ApplySink, createStateMachine } from '@lockstep/state-machine';
 import { redisExtension } from '../src/index.ts';
-import { encodeWords } from '../src/procedures.ts';
+import { encodeWords } from '../src/procedures/procedures.ts';
 
 /**
  * What a lock with a time to live costs in memory, its owner of 36 bytes included.

@@ -8,7 +8,7 @@ import {
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
 import { redisExtension } from '../src/index.ts';
-import { encodeTransaction, encodeWords } from '../src/procedures.ts';
+import { encodeTransaction, encodeWords } from '../src/procedures/procedures.ts';
 
 const image = new ImageChanges();
 const machine = createStateMachine({

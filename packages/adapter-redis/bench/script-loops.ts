@@ -1,4 +1,4 @@
-import { commandTable } from '../src/command-table.ts';
+import { commandTable } from '../src/commands/command-table.ts';
 import { apply, reply } from './machine.ts';
 import { reportStalls } from './stalls.ts';
 

@@ -1,5 +1,5 @@
 import { compile } from '@lockstep/lua';
-import { encodeFunctions } from '../src/dump/functions.ts';
+import { encodeFunctions } from '../src/values/dump/functions.ts';
 import { apply, applyTogether } from './machine.ts';
 import { type Case, reportStalls } from './stalls.ts';
 

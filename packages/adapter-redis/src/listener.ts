@@ -10,10 +10,10 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { RedisDoorCore } from './door.ts';
-import type { Face } from './face.ts';
-import { instanceDatabase } from './redlock.ts';
-import type { Wire } from './wire.ts';
+import type { Face } from './local/face.ts';
+import { RedisDoorCore } from './session/door.ts';
+import { instanceDatabase } from './state/redlock.ts';
+import type { Wire } from './wire/wire.ts';
 
 export interface RedisDoorOptions {
   readonly replica: Replica;

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { NAMES_MAX, OVER_BUDGET } from '../src/errors.ts';
-import { keyspaceOf } from '../src/keyspaces.ts';
-import { ReplyWriter } from '../src/reply-writer.ts';
-import type { ScanIndex } from '../src/scan.ts';
+import { keyspaceOf } from '../src/state/keyspaces.ts';
+import type { ScanIndex } from '../src/state/scan.ts';
+import { NAMES_MAX, OVER_BUDGET } from '../src/wire/errors.ts';
+import { ReplyWriter } from '../src/wire/reply-writer.ts';
 import { ManualClock, nodeScheduler } from './node-ports.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';

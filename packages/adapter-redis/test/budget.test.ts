@@ -1,12 +1,12 @@
 import type { Transaction } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
-import type { CommandSpec, Execution } from '../src/command.ts';
-import { resolveCommand } from '../src/command-table.ts';
-import { OVER_BUDGET } from '../src/errors.ts';
-import { CommandExecution } from '../src/execution.ts';
-import { OK } from '../src/reply.ts';
-import { stringValue } from '../src/value.ts';
+import { resolveCommand } from '../src/commands/command-table.ts';
+import { CommandExecution } from '../src/procedures/execution.ts';
+import type { CommandSpec, Execution } from '../src/state/command.ts';
+import { stringValue } from '../src/state/value.ts';
+import { OVER_BUDGET } from '../src/wire/errors.ts';
+import { OK } from '../src/wire/reply.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

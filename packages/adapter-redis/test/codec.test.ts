@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isProtocolError, RequestParser } from '../src/codec.ts';
+import { isProtocolError, RequestParser } from '../src/wire/codec.ts';
 import { encode } from './raw-client.ts';
 
 /** Everything the parser makes of chunks: argument lists, then the error that ends it, if any. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { elementKeyspaces } from '../src/collections.ts';
+import { elementKeyspaces } from '../src/state/collections.ts';
 import { openDoor } from './open-door.ts';
 import { encode, RawClient } from './raw-client.ts';
 

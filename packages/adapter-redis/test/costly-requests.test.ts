@@ -1,6 +1,6 @@
 import { encodeSetOption, TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { expect, it, onTestFinished } from 'vitest';
-import { OVER_BUDGET } from '../src/errors.ts';
+import { OVER_BUDGET } from '../src/wire/errors.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { digestOf } from '../src/digest.ts';
+import { digestOf } from '../src/wire/digest.ts';
 
 /** Lengths around each change of method, with the answers of the xxhash library. */
 const KNOWN: readonly (readonly [length: number, digest: string])[] = [

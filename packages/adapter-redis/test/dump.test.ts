@@ -1,9 +1,14 @@
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { encodeListpack } from '../src/dump/packed-lists.ts';
-import { encodeLength, encodeString, PayloadReader, withFooter } from '../src/dump/payload.ts';
-import { readValue } from '../src/dump/values.ts';
-import { CommandError } from '../src/errors.ts';
+import { encodeListpack } from '../src/values/dump/packed-lists.ts';
+import {
+  encodeLength,
+  encodeString,
+  PayloadReader,
+  withFooter,
+} from '../src/values/dump/payload.ts';
+import { readValue } from '../src/values/dump/values.ts';
+import { CommandError } from '../src/wire/errors.ts';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { resolveCommand } from '../src/command-table.ts';
-import { decodeFunctions, encodeFunctions } from '../src/dump/functions.ts';
-import { withFooter } from '../src/dump/payload.ts';
-import { CommandError } from '../src/errors.ts';
+import { resolveCommand } from '../src/commands/command-table.ts';
+import { decodeFunctions, encodeFunctions } from '../src/values/dump/functions.ts';
+import { withFooter } from '../src/values/dump/payload.ts';
+import { CommandError } from '../src/wire/errors.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { commandTable, resolveCommand } from '../src/command-table.ts';
+import { commandTable, resolveCommand } from '../src/commands/command-table.ts';
 
 const containers = [...commandTable.values()].filter(
   ({ subcommands }) => subcommands !== undefined,

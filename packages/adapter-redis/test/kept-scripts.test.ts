@@ -3,7 +3,7 @@ import { LocalImage } from '@lockstep/replica';
 import { createStateMachine, encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
-import { sha1 } from '../src/sha1.ts';
+import { sha1 } from '../src/wire/sha1.ts';
 import { BOOTSTRAP, type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { recogniseLockScript } from '../src/lock-script.ts';
-import { sha1 } from '../src/sha1.ts';
+import { recogniseLockScript } from '../src/scripting/lock-script.ts';
+import { sha1 } from '../src/wire/sha1.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

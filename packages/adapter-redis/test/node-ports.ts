@@ -1,6 +1,10 @@
 import type { Clock } from '@lockstep/model';
 
-export { nodeClock, nodeRandom, nodeScheduler } from '../../../apps/lockstep/src/node-ports.ts';
+export {
+  nodeClock,
+  nodeRandom,
+  nodeScheduler,
+} from '../../../apps/lockstep/src/member/node-ports.ts';
 
 /** A clock that stands still until a test moves it; timers fire while it moves. */
 export class ManualClock implements Clock {

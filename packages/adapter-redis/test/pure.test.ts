@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatFloat, parseFloatStrict } from '../src/float.ts';
-import { Matcher } from '../src/glob.ts';
-import { addIntegers, parseInteger } from '../src/integer.ts';
-import { isTuning } from '../src/settings.ts';
-import { sha1 } from '../src/sha1.ts';
-import { type RedisValue, valueCodec } from '../src/value.ts';
+import { isTuning } from '../src/local/settings.ts';
+import { type RedisValue, valueCodec } from '../src/state/value.ts';
+import { formatFloat, parseFloatStrict } from '../src/wire/float.ts';
+import { Matcher } from '../src/wire/glob.ts';
+import { addIntegers, parseInteger } from '../src/wire/integer.ts';
+import { sha1 } from '../src/wire/sha1.ts';
 
 const bytes = fc.uint8Array().map((array) => Buffer.from(array).toString('latin1'));
 

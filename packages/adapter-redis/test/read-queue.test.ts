@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { commandTable } from '../src/command-table.ts';
-import { ReadQueue } from '../src/read-queue.ts';
-import { ReadBatch, ReadSlot, type SlotOwner } from '../src/slot.ts';
+import { commandTable } from '../src/commands/command-table.ts';
+import { ReadQueue } from '../src/session/read-queue.ts';
+import { ReadBatch, ReadSlot, type SlotOwner } from '../src/session/slot.ts';
 import { ManualClock } from './node-ports.ts';
 
 const nobody = {} as SlotOwner;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Recent, RecentTable } from '../src/recent-table.ts';
+import { Recent, RecentTable } from '../src/local/recent-table.ts';
 
 class Item extends Recent {}
 

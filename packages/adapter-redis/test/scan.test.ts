@@ -1,7 +1,7 @@
 import type { LiveRecord } from '@lockstep/state-machine';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ScanIndex, scanHash } from '../src/scan.ts';
+import { ScanIndex, scanHash } from '../src/state/scan.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

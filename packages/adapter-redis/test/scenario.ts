@@ -1,4 +1,4 @@
-import { splitInline } from '../src/inline.ts';
+import { splitInline } from '../src/wire/inline.ts';
 import type { OpenDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -1,9 +1,9 @@
 import { compile, type Meter } from '@lockstep/lua';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Execution } from '../src/command.ts';
-import { OVER_BUDGET } from '../src/errors.ts';
-import { Sources } from '../src/script-sources.ts';
+import { Sources } from '../src/scripting/script-sources.ts';
+import type { Execution } from '../src/state/command.ts';
+import { OVER_BUDGET } from '../src/wire/errors.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

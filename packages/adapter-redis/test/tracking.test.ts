@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { DoorSession } from '../src/door-session.ts';
-import type { PushReply } from '../src/reply.ts';
-import { type TrackingMode, TrackingTable } from '../src/tracking.ts';
+import type { DoorSession } from '../src/local/door-session.ts';
+import { type TrackingMode, TrackingTable } from '../src/local/tracking.ts';
+import type { PushReply } from '../src/wire/reply.ts';
 import { openDoor } from './open-door.ts';
 import { encode, RawClient } from './raw-client.ts';
 

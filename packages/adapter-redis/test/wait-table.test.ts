@@ -2,9 +2,9 @@ import { BinaryWriter } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { Waiter } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { commandTable } from '../src/command-table.ts';
-import { LoggedSlot } from '../src/slot.ts';
-import { type BlockedSession, WaitTable } from '../src/wait-table.ts';
+import { commandTable } from '../src/commands/command-table.ts';
+import { LoggedSlot } from '../src/session/slot.ts';
+import { type BlockedSession, WaitTable } from '../src/session/wait-table.ts';
 
 describe('the table of waiting commands', () => {
   it('forgets after a snapshot install who is in no queue any more, and nobody else', () => {

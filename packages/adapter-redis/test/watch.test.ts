@@ -1,8 +1,8 @@
 import { BinaryWriter, decodeCommand } from '@lockstep/model';
 import { expect, it, vi } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
-import { keyspaceOf } from '../src/keyspaces.ts';
-import { encodeWords, redisExtension } from '../src/procedures.ts';
+import { encodeWords, redisExtension } from '../src/procedures/procedures.ts';
+import { keyspaceOf } from '../src/state/keyspaces.ts';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 

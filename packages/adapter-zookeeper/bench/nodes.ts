@@ -6,11 +6,11 @@ import {
   type ImageSink,
   type StateMachine,
 } from '@lockstep/state-machine';
-import { OPEN_ACL } from '../src/acl.ts';
-import { zookeeperExtension } from '../src/extension.ts';
 import { changeCommand } from '../src/procedures/changes.ts';
+import { zookeeperExtension } from '../src/procedures/extension.ts';
 import { openSessionCommand } from '../src/procedures/sessions.ts';
-import { NodeMode, nodeCount } from '../src/tree.ts';
+import { OPEN_ACL } from '../src/state/acl.ts';
+import { NodeMode, nodeCount } from '../src/state/tree.ts';
 import { hello } from '../test/hello.ts';
 
 /**

@@ -1,18 +1,11 @@
-export { encodeIdentities, OPEN_ACL } from './acl.ts';
-export type { AuthenticationOptions } from './authentication.ts';
-export { Distribution } from './distribution.ts';
-export { Door as ZooKeeperDoorCore } from './door.ts';
-export { ErrorCode } from './errors.ts';
-export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './events.ts';
-export { zookeeperExtension } from './extension.ts';
-export { FOUR_LETTER_WORDS } from './four-letter.ts';
-export { FrameAssembler } from './frame-assembler.ts';
-export { FrameWriter, JuteReader } from './jute.ts';
+export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
-export { listZookeeperLocks, type RecipeRow } from './locks.ts';
-export { AddWatchMode, EventType, OpCode, Xid } from './opcodes.ts';
-export type { OperationResult, TreeOperation } from './operations.ts';
+export type { AuthenticationOptions } from './local/authentication.ts';
+export { Distribution } from './local/distribution.ts';
+export { ReplicationMeasures } from './local/replication-measures.ts';
+export { type HostPort, resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
 export { changeCommand, multiCommand } from './procedures/changes.ts';
+export { zookeeperExtension } from './procedures/extension.ts';
 export {
   attachSession,
   attachSessionCommand,
@@ -20,7 +13,14 @@ export {
   openSessionCommand,
   type SessionResult,
 } from './procedures/sessions.ts';
-export { enforceQuota } from './quotas.ts';
-export { ReplicationMeasures } from './replication-measures.ts';
-export { type HostPort, resolveSettings, type ZooKeeperDoorOptions } from './settings.ts';
-export { NodeMode, type TreeValue, ZOOKEEPER_KEYSPACE } from './tree.ts';
+export { Door as ZooKeeperDoorCore } from './session/door.ts';
+export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
+export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
+export { listZookeeperLocks, type RecipeRow } from './state/locks.ts';
+export type { OperationResult, TreeOperation } from './state/operations.ts';
+export { enforceQuota } from './state/quotas.ts';
+export { NodeMode, type TreeValue, ZOOKEEPER_KEYSPACE } from './state/tree.ts';
+export { ErrorCode } from './wire/errors.ts';
+export { FrameAssembler } from './wire/frame-assembler.ts';
+export { FrameWriter, JuteReader } from './wire/jute.ts';
+export { AddWatchMode, EventType, OpCode, Xid } from './wire/opcodes.ts';

@@ -9,12 +9,12 @@ import {
   listenAll,
 } from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
-import { plainAddress } from './addresses.ts';
-import { startAdminServers } from './admin-server.ts';
-import { Door } from './door.ts';
-import type { Session } from './session.ts';
-import { resolveSettings, type ZooKeeperDoorOptions } from './settings.ts';
-import type { Wire } from './wire.ts';
+import { startAdminServers } from './admin/admin-server.ts';
+import { resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
+import { Door } from './session/door.ts';
+import type { Session } from './session/session.ts';
+import { plainAddress } from './wire/addresses.ts';
+import type { Wire } from './wire/wire.ts';
 
 /** Gauges, and counters since the door was opened. */
 export interface DoorCounts {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { authenticate } from '../src/local/authentication.ts';
 import {
   type AclEntry,
   decodeIdentities,
@@ -8,10 +9,9 @@ import {
   OPEN_ACL,
   permits,
   resolveAcl,
-} from '../src/acl.ts';
-import { isInSubnet } from '../src/addresses.ts';
-import { authenticate } from '../src/authentication.ts';
-import { Permission } from '../src/opcodes.ts';
+} from '../src/state/acl.ts';
+import { isInSubnet } from '../src/wire/addresses.ts';
+import { Permission } from '../src/wire/opcodes.ts';
 
 const ip = { scheme: 'ip', id: '127.0.0.1' };
 const bob = { scheme: 'digest', id: 'bob:2/pYcOCd7fsXhyV8PGYcDrQUJ4A=' };

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { freePort } from '../../../test/support/ports.ts';
-import { Distribution } from '../src/distribution.ts';
-import { OpCode } from '../src/opcodes.ts';
+import { Distribution } from '../src/local/distribution.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { body } from './frames.ts';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { SocketClient } from './socket-client.ts';

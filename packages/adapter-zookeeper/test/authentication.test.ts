@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { AuthenticationOptions } from '../src/authentication.ts';
-import { ErrorCode } from '../src/errors.ts';
-import { OpCode, Xid } from '../src/opcodes.ts';
+import type { AuthenticationOptions } from '../src/local/authentication.ts';
+import { ErrorCode } from '../src/wire/errors.ts';
+import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { type Client, DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { answerChallenge } from './sasl-client.ts';

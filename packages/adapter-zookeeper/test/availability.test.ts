@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Availability } from '../src/availability.ts';
+import { Availability } from '../src/local/availability.ts';
 
 test('elections and outages are counted, and how long they took', () => {
   const seen = new Availability();

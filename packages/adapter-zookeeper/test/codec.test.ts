@@ -2,13 +2,18 @@ import { BinaryReader, decodeCommand } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { encodeIdentities } from '../src/acl.ts';
-import { type ChangeRequest, type MultiRequest, type Request, readRequest } from '../src/codec.ts';
-import { commandOf } from '../src/commands.ts';
-import { JuteError, JuteReader } from '../src/jute.ts';
-import { OpCode } from '../src/opcodes.ts';
-import type { TreeOperation } from '../src/operations.ts';
-import { ZOOKEEPER_PROCEDURES } from '../src/procedures.ts';
+import { ZOOKEEPER_PROCEDURES } from '../src/procedures/procedures.ts';
+import {
+  type ChangeRequest,
+  type MultiRequest,
+  type Request,
+  readRequest,
+} from '../src/requests/codec.ts';
+import { commandOf } from '../src/requests/commands.ts';
+import { encodeIdentities } from '../src/state/acl.ts';
+import type { TreeOperation } from '../src/state/operations.ts';
+import { JuteError, JuteReader } from '../src/wire/jute.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { type Body, body, requestFrame } from './frames.ts';
 
 const IDENTITIES = [

@@ -1,8 +1,8 @@
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { expect, test, vi } from 'vitest';
-import { permits } from '../src/acl.ts';
-import { ErrorCode } from '../src/errors.ts';
-import { OpCode, Permission } from '../src/opcodes.ts';
+import { permits } from '../src/state/acl.ts';
+import { ErrorCode } from '../src/wire/errors.ts';
+import { OpCode, Permission } from '../src/wire/opcodes.ts';
 import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 

@@ -2,14 +2,14 @@ import type { Random } from '@lockstep/model';
 import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { VirtualTime } from '../../replica/test/virtual-time.ts';
-import { Door } from '../src/door.ts';
-import { zookeeperExtension } from '../src/extension.ts';
-import { FrameAssembler } from '../src/frame-assembler.ts';
-import type { FrameWriter } from '../src/jute.ts';
-import { OpCode } from '../src/opcodes.ts';
-import type { Session } from '../src/session.ts';
-import { resolveSettings, type ZooKeeperDoorOptions } from '../src/settings.ts';
-import type { Wire } from '../src/wire.ts';
+import { resolveSettings, type ZooKeeperDoorOptions } from '../src/local/settings.ts';
+import { zookeeperExtension } from '../src/procedures/extension.ts';
+import { Door } from '../src/session/door.ts';
+import type { Session } from '../src/session/session.ts';
+import { FrameAssembler } from '../src/wire/frame-assembler.ts';
+import type { FrameWriter } from '../src/wire/jute.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
+import type { Wire } from '../src/wire/wire.ts';
 import {
   body,
   type ConnectAnswer,

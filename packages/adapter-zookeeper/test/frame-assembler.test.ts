@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { FrameAssembler } from '../src/frame-assembler.ts';
+import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 
 function frame(payload: Uint8Array): Buffer {
   const head = Buffer.alloc(4);

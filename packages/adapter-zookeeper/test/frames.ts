@@ -1,6 +1,6 @@
-import { FrameWriter, JuteReader } from '../src/jute.ts';
-import { OpCode, Xid } from '../src/opcodes.ts';
-import type { Stat } from '../src/tree.ts';
+import type { Stat } from '../src/state/tree.ts';
+import { FrameWriter, JuteReader } from '../src/wire/jute.ts';
+import { OpCode, Xid } from '../src/wire/opcodes.ts';
 
 /** Client side of the protocol for tests: makes request frames, reads what the server sends. */
 

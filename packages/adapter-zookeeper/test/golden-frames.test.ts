@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { OPEN_ACL } from '../src/acl.ts';
-import { readRequest } from '../src/codec.ts';
-import { FrameWriter, JuteReader } from '../src/jute.ts';
-import { EventType } from '../src/opcodes.ts';
+import { readRequest } from '../src/requests/codec.ts';
 import {
   readConnectRequest,
   writeAclVector,
   writeConnectResponse,
   writeWatchEvent,
-} from '../src/records.ts';
+} from '../src/requests/records.ts';
+import { OPEN_ACL } from '../src/state/acl.ts';
+import { FrameWriter, JuteReader } from '../src/wire/jute.ts';
+import { EventType } from '../src/wire/opcodes.ts';
 
 // Frames as captured between real clients and a real server; payloads without their length.
 const bytes = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');

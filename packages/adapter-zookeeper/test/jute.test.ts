@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { FrameWriter, JuteError, JuteReader } from '../src/jute.ts';
+import { FrameWriter, JuteError, JuteReader } from '../src/wire/jute.ts';
 
 const payloadOf = (frames: FrameWriter): Buffer => {
   const bytes = Buffer.concat(frames.take());

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { startZookeeperDoor } from '../src/index.ts';
-import { OpCode, Xid } from '../src/opcodes.ts';
+import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { summary } from './door-world.ts';
 import { body, connectFrame, requestFrame } from './frames.ts';
 import { nodeClock, nodeRandom } from './node-ports.ts';

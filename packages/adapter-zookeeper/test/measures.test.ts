@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { flatMeasures } from '../src/measures.ts';
-import { OpCode } from '../src/opcodes.ts';
+import { flatMeasures } from '../src/admin/measures.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 

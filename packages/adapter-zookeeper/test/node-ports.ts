@@ -1,1 +1,5 @@
-export { nodeClock, nodeRandom, nodeScheduler } from '../../../apps/lockstep/src/node-ports.ts';
+export {
+  nodeClock,
+  nodeRandom,
+  nodeScheduler,
+} from '../../../apps/lockstep/src/member/node-ports.ts';

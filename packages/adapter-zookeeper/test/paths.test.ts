@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { isValidPath, parentPath, sequenceSuffix } from '../src/paths.ts';
+import { isValidPath, parentPath, sequenceSuffix } from '../src/wire/paths.ts';
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 

@@ -1,8 +1,8 @@
 import { encodeRaiseFeatureLevel, encodeSetOption } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { ErrorCode } from '../src/errors.ts';
-import { OpCode } from '../src/opcodes.ts';
-import { enforceQuota } from '../src/quotas.ts';
+import { enforceQuota } from '../src/state/quotas.ts';
+import { ErrorCode } from '../src/wire/errors.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { type Client, DoorWorld } from './door-world.ts';
 import { body, readStat } from './frames.ts';
 

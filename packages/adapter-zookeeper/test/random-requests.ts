@@ -1,4 +1,4 @@
-import { OpCode } from '../src/opcodes.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { type Body, body, type MultiOperation } from './frames.ts';
 
 /** A request of a random run. */

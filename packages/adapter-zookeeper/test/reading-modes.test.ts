@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { ErrorCode } from '../src/errors.ts';
-import { OpCode } from '../src/opcodes.ts';
+import { ErrorCode } from '../src/wire/errors.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { DoorWorld, summary } from './door-world.ts';
 import { body } from './frames.ts';
 

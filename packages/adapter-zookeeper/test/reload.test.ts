@@ -6,9 +6,9 @@ import {
   type StateReader,
 } from '@lockstep/state-machine';
 import { expect, test } from 'vitest';
-import { zookeeperExtension } from '../src/extension.ts';
-import { OpCode } from '../src/opcodes.ts';
-import { childrenIndex, findNode, readData, ZOOKEEPER_KEYSPACE } from '../src/tree.ts';
+import { zookeeperExtension } from '../src/procedures/extension.ts';
+import { childrenIndex, findNode, readData, ZOOKEEPER_KEYSPACE } from '../src/state/tree.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { BOOTSTRAP, DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { RandomRequests } from './random-requests.ts';

@@ -1,13 +1,13 @@
 import { changeMembership } from '@lockstep/replica';
 import { beforeEach, expect, test } from 'vitest';
 import { seededRandom, type TestMember, World } from '../../replica/test/test-world.ts';
-import { answerCommand } from '../src/admin-commands.ts';
-import { Door } from '../src/door.ts';
-import { zookeeperExtension } from '../src/extension.ts';
-import { flatMeasures } from '../src/measures.ts';
-import { OpCode } from '../src/opcodes.ts';
-import { ReplicationMeasures } from '../src/replication-measures.ts';
-import { resolveSettings } from '../src/settings.ts';
+import { answerCommand } from '../src/admin/admin-commands.ts';
+import { flatMeasures } from '../src/admin/measures.ts';
+import { ReplicationMeasures } from '../src/local/replication-measures.ts';
+import { resolveSettings } from '../src/local/settings.ts';
+import { zookeeperExtension } from '../src/procedures/extension.ts';
+import { Door } from '../src/session/door.ts';
+import { OpCode } from '../src/wire/opcodes.ts';
 import { Client } from './door-world.ts';
 import { body } from './frames.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { OpCode, Xid } from '../src/opcodes.ts';
+import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { type Client, DoorWorld, summary } from './door-world.ts';
 import { body, connectFrame, type MultiOperation, readStat } from './frames.ts';
 

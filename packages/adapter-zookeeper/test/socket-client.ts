@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
-import { FrameAssembler } from '../src/frame-assembler.ts';
-import type { FrameWriter } from '../src/jute.ts';
+import { FrameAssembler } from '../src/wire/frame-assembler.ts';
+import type { FrameWriter } from '../src/wire/jute.ts';
 import {
   type ConnectAnswer,
   type ConnectOptions,

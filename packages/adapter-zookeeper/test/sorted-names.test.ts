@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SortedNames } from '../src/sorted-names.ts';
+import { SortedNames } from '../src/state/sorted-names.ts';
 import { RandomRequests } from './random-requests.ts';
 
 const nameOf = (number: number): string => `node-${String(number).padStart(10, '0')}`;

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { OPEN_ACL } from '../src/acl.ts';
-import type { NodeChanged } from '../src/events.ts';
-import { EventType, WatcherType } from '../src/opcodes.ts';
-import { type Watcher, Watches } from '../src/watches.ts';
+import { type Watcher, Watches } from '../src/local/watches.ts';
+import { OPEN_ACL } from '../src/state/acl.ts';
+import type { NodeChanged } from '../src/state/events.ts';
+import { EventType, WatcherType } from '../src/wire/opcodes.ts';
 
 const NAMES = ['', 'created', 'deleted', 'changed', 'children'];
 let told: string[];

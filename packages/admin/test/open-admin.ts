@@ -3,7 +3,7 @@ import { createStateMachine } from '@lockstep/state-machine';
 import {
   nodeClock as clock,
   nodeScheduler as scheduler,
-} from '../../../apps/lockstep/src/node-ports.ts';
+} from '../../../apps/lockstep/src/member/node-ports.ts';
 import { type Admin, type AdminOptions, Metrics, startAdmin } from '../src/index.ts';
 
 const random = { u32: () => 7, fill: (bytes: Uint8Array) => void bytes.fill(7) };

@@ -1,4 +1,4 @@
 export { type ChangeKind, kindOfChange } from './configuration-change.ts';
 export * from './contract.ts';
-export { MemoryLog } from './memory-log.ts';
 export { createRaft } from './raft.ts';
+export { MemoryLog } from './testing/memory-log.ts';

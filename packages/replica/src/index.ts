@@ -1,14 +1,11 @@
-export { BACKUP_HEAD, backupBytes, readBackup } from './backup-file.ts';
-export { readConfiguration } from './configuration-format.ts';
+export { BACKUP_HEAD, backupBytes, readBackup } from './backup/backup-file.ts';
+export { Founding } from './backup/founding.ts';
+export { type Refounded, type RefoundOptions, refound } from './backup/refound.ts';
+export { type Founders, type Restored, type RestoreOptions, restore } from './backup/restore.ts';
 export * from './contract.ts';
-export { Founding } from './founding.ts';
-export { ImageChanges } from './image-changes.ts';
-export { LocalImage } from './local-image.ts';
-export {
-  createLocalReplica,
-  type LocalReplica,
-  type LocalReplicaOptions,
-} from './local-replica.ts';
+export { readConfiguration } from './image/configuration-format.ts';
+export { ImageChanges } from './image/image-changes.ts';
+export type { ReplicaObserver } from './loop/meter.ts';
 export {
   type ChangeRefusal,
   changeMembership,
@@ -16,15 +13,18 @@ export {
   type MembershipChange,
   type MembershipResult,
   newEtcdId,
-} from './membership-change.ts';
-export type { ReplicaObserver } from './meter.ts';
+} from './membership/membership-change.ts';
+export { isLedByAnother, levelRefusal, peerRefusal } from './membership/peer-identity.ts';
 export {
   DEFAULT_TUNING,
   type MemberDirectory,
   type ReplicaOptions,
   type Tuning,
 } from './options.ts';
-export { isLedByAnother, levelRefusal, peerRefusal } from './peer-identity.ts';
-export { type Refounded, type RefoundOptions, refound } from './refound.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
-export { type Founders, type Restored, type RestoreOptions, restore } from './restore.ts';
+export { LocalImage } from './testing/local-image.ts';
+export {
+  createLocalReplica,
+  type LocalReplica,
+  type LocalReplicaOptions,
+} from './testing/local-replica.ts';

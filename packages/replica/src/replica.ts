@@ -16,16 +16,16 @@ import type {
   Replica,
   ReplicaStatus,
 } from './contract.ts';
-import { type HistoryDone, HistoryReader } from './history-reader.ts';
-import { type ImageViewDone, ImageViews, NO_VIEW } from './image-views.ts';
-import { IncarnationKeeper } from './incarnation.ts';
-import { Loop } from './loop.ts';
-import { Meter } from './meter.ts';
-import { isOnlyVoter } from './next-configuration.ts';
+import { type HistoryDone, HistoryReader } from './image/history-reader.ts';
+import { type ImageViewDone, ImageViews, NO_VIEW } from './image/image-views.ts';
+import { Loop } from './loop/loop.ts';
+import { Meter } from './loop/meter.ts';
+import { statusOf } from './loop/status.ts';
+import { IncarnationKeeper } from './membership/incarnation.ts';
+import { isOnlyVoter } from './membership/next-configuration.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
-import { type Recovered, type RecoveryHandlers, recover } from './recovery.ts';
-import { SnapshotTransfer } from './snapshot-transfer.ts';
-import { statusOf } from './status.ts';
+import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
+import { SnapshotTransfer } from './snapshot/snapshot-transfer.ts';
 
 /** A replica with an end. */
 export interface MemberReplica extends Replica {

@@ -2,7 +2,7 @@ import { EntryKind, encodeEntry, LIMITS } from '@lockstep/model';
 import { type Configuration, EntryType } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
-import { Applier, type ApplierOptions } from '../src/applier.ts';
+import { Applier, type ApplierOptions } from '../src/requests/applier.ts';
 
 it('ends a slice with the first transaction that takes long', () => {
   let transactions = 0;

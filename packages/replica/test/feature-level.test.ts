@@ -1,8 +1,8 @@
 import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import { FEATURE_LEVEL, type Procedure } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { dueFeatureLevel } from '../src/feature-level.ts';
 import { levelRefusal } from '../src/index.ts';
+import { dueFeatureLevel } from '../src/leader/feature-level.ts';
 import { World } from './test-world.ts';
 
 describe('the feature level', () => {

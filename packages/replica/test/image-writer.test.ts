@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { BinaryFormatError, type Done, type ImageStore, UnknownFormatError } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { decodePosition, encodePosition, ImageWriter } from '../src/image-writer.ts';
+import { decodePosition, encodePosition, ImageWriter } from '../src/image/image-writer.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 /** A store whose writes end when the test says so. */

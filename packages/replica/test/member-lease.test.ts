@@ -1,8 +1,8 @@
 import { LeaseKind } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { Contact } from '../src/contact.ts';
-import { dueMemberRenewals } from '../src/member-lease.ts';
+import { Contact } from '../src/membership/contact.ts';
+import { dueMemberRenewals } from '../src/membership/member-lease.ts';
 
 const TTL_MS = 3000;
 

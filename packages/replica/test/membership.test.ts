@@ -7,7 +7,7 @@ import {
 } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { isLedByAnother, peerRefusal } from '../src/index.ts';
-import { isOnlyVoter, nextConfiguration } from '../src/next-configuration.ts';
+import { isOnlyVoter, nextConfiguration } from '../src/membership/next-configuration.ts';
 import { type TestMember, World } from './test-world.ts';
 
 const record = (id: number, learner = false): MemberRecord => ({

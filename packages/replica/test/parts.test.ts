@@ -12,14 +12,14 @@ import {
 import type { ProposeResult, Raft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { ClusterClock } from '../src/cluster-clock.ts';
-import { Contact } from '../src/contact.ts';
-import { Forwarder } from '../src/forwarder.ts';
-import { decodePosition, ImageWriter, POSITION_KEY } from '../src/image-writer.ts';
-import { tickDue } from '../src/leadership.ts';
-import { PendingCommands } from '../src/pending-commands.ts';
-import { Proposer } from '../src/proposer.ts';
-import { Renewals } from '../src/renewals.ts';
+import { decodePosition, ImageWriter, POSITION_KEY } from '../src/image/image-writer.ts';
+import { ClusterClock } from '../src/leader/cluster-clock.ts';
+import { tickDue } from '../src/leader/leadership.ts';
+import { Contact } from '../src/membership/contact.ts';
+import { Forwarder } from '../src/requests/forwarder.ts';
+import { PendingCommands } from '../src/requests/pending-commands.ts';
+import { Proposer } from '../src/requests/proposer.ts';
+import { Renewals } from '../src/requests/renewals.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 const body = (text: string) => utf8Bytes(text);

@@ -1,6 +1,6 @@
 import type { Raft, ReadContext } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
-import { Reader } from '../src/reader.ts';
+import { Reader } from '../src/requests/reader.ts';
 
 const TIMES = { clusterMs: 0, wallMs: 0 };
 

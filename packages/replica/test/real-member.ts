@@ -9,7 +9,11 @@ import {
 } from '@lockstep/state-machine';
 import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
 import { type Mesh, openMesh } from '@lockstep/transport';
-import { nodeClock, nodeRandom, nodeScheduler } from '../../../apps/lockstep/src/node-ports.ts';
+import {
+  nodeClock,
+  nodeRandom,
+  nodeScheduler,
+} from '../../../apps/lockstep/src/member/node-ports.ts';
 import { type MemberReplica, openReplica, type Tuning } from '../src/index.ts';
 import { journalExtension } from './journal-extension.ts';
 

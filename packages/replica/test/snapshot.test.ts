@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checksum, decodeChunk, encodeChunk } from '../src/snapshot-chunk.ts';
+import { checksum, decodeChunk, encodeChunk } from '../src/snapshot/snapshot-chunk.ts';
 import { type TestMember, World } from './test-world.ts';
 
 /** Small bounds, so that a short run compacts its log. */

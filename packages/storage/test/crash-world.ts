@@ -1,8 +1,8 @@
 import type { FileError, Index, Term } from '@lockstep/model';
 import type { AppendTask, Entry, HardState } from '@lockstep/raft';
 import type { LogIdentity, LogState, LogStore, OpenLog } from '../src/contract.ts';
-import { TEST_CONFIGURATION, TEST_IDENTITY, testEntries } from '../src/log-driver.ts';
-import type { MemoryDisk } from '../src/memory-file-system.ts';
+import { TEST_CONFIGURATION, TEST_IDENTITY, testEntries } from '../src/testing/log-driver.ts';
+import type { MemoryDisk } from '../src/testing/memory-file-system.ts';
 import { openWal, type WalOptions } from '../src/wal/open-wal.ts';
 import type { Turns } from './turns.ts';
 import { memoryWorld } from './virtual-fixtures.ts';

@@ -11,4 +11,4 @@ export async function temporaryDirectory(): Promise<{ path: string; dispose(): P
 export {
   nodeClock as realClock,
   nodeScheduler as realScheduler,
-} from '../../../apps/lockstep/src/node-ports.ts';
+} from '../../../apps/lockstep/src/member/node-ports.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { runImageStoreSuite } from '../src/image-store-suite.ts';
 import { LevelImageDirectory } from '../src/level-image-directory.ts';
-import { MemoryImageDisk } from '../src/memory-image-store.ts';
+import { runImageStoreSuite } from '../src/testing/image-store-suite.ts';
+import { MemoryImageDisk } from '../src/testing/memory-image-store.ts';
 import { temporaryDirectory } from './disk-fixtures.ts';
 import { seededRandom, Turns } from './turns.ts';
 

@@ -1,6 +1,6 @@
 import type { FileError, FileHandle, FileSystem } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../src/memory-file-system.ts';
+import { MemoryDisk } from '../src/testing/memory-file-system.ts';
 import { seededRandom, Turns } from './turns.ts';
 
 function world(seed = 1) {

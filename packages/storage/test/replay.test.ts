@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { TEST_CONFIGURATION, TEST_IDENTITY, testEntries } from '../src/log-driver.ts';
+import { TEST_CONFIGURATION, TEST_IDENTITY, testEntries } from '../src/testing/log-driver.ts';
 import type { LogRecord } from '../src/wal/record-format.ts';
 import { Replay } from '../src/wal/replay.ts';
 import type { SegmentHeader } from '../src/wal/segment-header.ts';

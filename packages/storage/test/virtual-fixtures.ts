@@ -1,6 +1,6 @@
-import type { LogFixture } from '../src/log-driver.ts';
-import { MemoryDisk } from '../src/memory-file-system.ts';
-import { MemoryLogContents, openMemoryLog } from '../src/memory-log-store.ts';
+import type { LogFixture } from '../src/testing/log-driver.ts';
+import { MemoryDisk } from '../src/testing/memory-file-system.ts';
+import { MemoryLogContents, openMemoryLog } from '../src/testing/memory-log-store.ts';
 import { openWal, type WalOptions } from '../src/wal/open-wal.ts';
 import { seededRandom, Turns } from './turns.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { testEntries } from '../src/log-driver.ts';
+import { testEntries } from '../src/testing/log-driver.ts';
 import { CrashWorld } from './crash-world.ts';
 
 /** An open log with plenty of room, and the disk operations that follow. */

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { FileError } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { testEntries } from '../src/log-driver.ts';
+import { testEntries } from '../src/testing/log-driver.ts';
 import { CrashWorld, script, TINY } from './crash-world.ts';
 
 /** Opens, appends the entries one record each, and lets the disk finish. */

@@ -2,9 +2,14 @@ import type { Random } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { openLevelLog } from '../src/level-log.ts';
-import { LogDriver, type LogFixture, TEST_CONFIGURATION, testEntries } from '../src/log-driver.ts';
-import { MemoryImageDisk } from '../src/memory-image-store.ts';
+import { openLevelLog } from '../src/testing/level-log.ts';
+import {
+  LogDriver,
+  type LogFixture,
+  TEST_CONFIGURATION,
+  testEntries,
+} from '../src/testing/log-driver.ts';
+import { MemoryImageDisk } from '../src/testing/memory-image-store.ts';
 import { CrashWorld, TINY } from './crash-world.ts';
 import { seededRandom, Turns } from './turns.ts';
 import { memoryLogFixture, walFixture } from './virtual-fixtures.ts';

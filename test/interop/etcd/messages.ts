@@ -1,10 +1,10 @@
 import { etcdApi, type Rpc } from '@lockstep/adapter-etcd';
-import { fromJson, toJson } from '../../../packages/adapter-etcd/src/gateway/json-codec.ts';
 import * as health from '../../../packages/adapter-etcd/src/gen/health.ts';
 import * as rpc from '../../../packages/adapter-etcd/src/gen/rpc.ts';
 import { ENUMS, MESSAGES } from '../../../packages/adapter-etcd/src/gen/schema.ts';
 import * as v3election from '../../../packages/adapter-etcd/src/gen/v3election.ts';
 import * as v3lock from '../../../packages/adapter-etcd/src/gen/v3lock.ts';
+import { fromJson, toJson } from '../../../packages/adapter-etcd/src/session/gateway/json-codec.ts';
 
 /** Messages as the script writes them: names of the proto files, bytes as plain text. */
 

@@ -1,4 +1,4 @@
-import { splitInline } from '../../../packages/adapter-redis/src/inline.ts';
+import { splitInline } from '../../../packages/adapter-redis/src/wire/inline.ts';
 import { encode, RawClient } from '../../../packages/adapter-redis/test/raw-client.ts';
 import type { RedisTarget } from '../redis-targets.ts';
 

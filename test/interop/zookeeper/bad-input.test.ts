@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { FrameWriter } from '../../../packages/adapter-zookeeper/src/jute.ts';
-import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import type { FrameWriter } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
+import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type Body,
   body,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { body, readStat } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { Cluster } from '../../support/cluster.ts';

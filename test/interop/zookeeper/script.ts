@@ -1,5 +1,5 @@
-import { digestIdentity } from '../../../packages/adapter-zookeeper/src/authentication.ts';
-import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { digestIdentity } from '../../../packages/adapter-zookeeper/src/local/authentication.ts';
+import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type AclRow,
   body,

@@ -1,5 +1,5 @@
-import { ErrorCode } from '../../../packages/adapter-zookeeper/src/errors.ts';
-import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { ErrorCode } from '../../../packages/adapter-zookeeper/src/wire/errors.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { body, readMulti, readStat } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { monotonicNs, type Operation } from '../../../tools/checker/src/index.ts';

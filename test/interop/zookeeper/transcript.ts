@@ -1,6 +1,6 @@
-import { FrameWriter, type JuteReader } from '../../../packages/adapter-zookeeper/src/jute.ts';
-import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
-import type { Stat } from '../../../packages/adapter-zookeeper/src/tree.ts';
+import type { Stat } from '../../../packages/adapter-zookeeper/src/state/tree.ts';
+import { FrameWriter, type JuteReader } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
+import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type Body,
   type Message,

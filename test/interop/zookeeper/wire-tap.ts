@@ -1,8 +1,8 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { FrameAssembler } from '../../../packages/adapter-zookeeper/src/frame-assembler.ts';
-import { JuteReader } from '../../../packages/adapter-zookeeper/src/jute.ts';
-import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
-import { readConnectRequest } from '../../../packages/adapter-zookeeper/src/records.ts';
+import { readConnectRequest } from '../../../packages/adapter-zookeeper/src/requests/records.ts';
+import { FrameAssembler } from '../../../packages/adapter-zookeeper/src/wire/frame-assembler.ts';
+import { JuteReader } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type Message,
   readConnectAnswer,

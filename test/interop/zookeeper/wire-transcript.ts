@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { readMulti } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import type { Reply, Step, TapListener, TappedRequest } from './wire-tap.ts';
 

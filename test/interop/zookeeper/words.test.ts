@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { FOUR_LETTER_WORDS } from '../../../packages/adapter-zookeeper/src/index.ts';
-import { OpCode } from '../../../packages/adapter-zookeeper/src/opcodes.ts';
+import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { body, requestFrame } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { type OpenDoor, openDoor } from '../../../packages/adapter-zookeeper/test/open-door.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';

@@ -1,7 +1,8 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { type ByteString, fromByteString, toByteString, utf8Bytes } from '@lockstep/model';
 import type { ImportedRecord, StateReader } from '@lockstep/state-machine';
-import { AUTH, rolesOf, usersOf } from '../auth/keyspaces.ts';
+import { type Permission_Type, Permission as PermissionMessage } from '../gen/auth.ts';
+import { AUTH, rolesOf, usersOf } from '../state/auth/keyspaces.ts';
 import {
   type AuthRecord,
   type AuthSettings,
@@ -12,8 +13,7 @@ import {
   SETTINGS_KEY,
   type User,
   userKey,
-} from '../auth/records.ts';
-import { type Permission_Type, Permission as PermissionMessage } from '../gen/auth.ts';
+} from '../state/auth/records.ts';
 import type { BoltReader } from './bolt-reader.ts';
 import type { BucketRow } from './etcd-buckets.ts';
 

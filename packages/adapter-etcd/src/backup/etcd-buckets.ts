@@ -1,8 +1,8 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { LeaseKind, utf8Bytes } from '@lockstep/model';
 import type { MemberRecord, StateView } from '@lockstep/state-machine';
-import { ETCD } from '../keyspace.ts';
 import { memberMessage } from '../services/cluster.ts';
+import { ETCD } from '../state/keyspace.ts';
 import { authBuckets } from './auth-buckets.ts';
 import { revisionKey } from './revision-key.ts';
 

@@ -14,12 +14,12 @@ import {
   type ImportedRecord,
   type StateReader,
 } from '@lockstep/state-machine';
-import { AUTH } from '../auth/keyspaces.ts';
-import { MEMBER } from '../auth/records.ts';
 import { KeyValue } from '../gen/kv.ts';
-import { ETCD, type EtcdValue, etcdValue } from '../keyspace.ts';
 import { writeLeaseGrant } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
+import { AUTH } from '../state/auth/keyspaces.ts';
+import { MEMBER } from '../state/auth/records.ts';
+import { ETCD, type EtcdValue, etcdValue } from '../state/keyspace.ts';
 import { authRecords } from './auth-buckets.ts';
 import type { BoltReader } from './bolt-reader.ts';
 

@@ -1,8 +1,8 @@
 import { type ByteString, fromByteString, type Revision } from '@lockstep/model';
 import type { LiveRecord } from '@lockstep/state-machine';
 import { KeyValue } from '../gen/kv.ts';
-import { type EtcdValue, valueBytes, valueLeaseId } from '../keyspace.ts';
-import { encodeMessage } from '../services/rpc.ts';
+import { type EtcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
+import { encodeMessage } from '../wire/rpc.ts';
 
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;

@@ -7,7 +7,7 @@ import {
   Table,
   type VersionRow,
 } from '@lockstep/state-machine';
-import { ETCD, type EtcdValue } from '../keyspace.ts';
+import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { stateBuckets } from './etcd-buckets.ts';
 import { type ImageRow, imageRows, tableOf } from './image-rows.ts';
 import { revisionKey, revisionValue } from './revision-key.ts';

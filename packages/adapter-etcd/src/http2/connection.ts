@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { stopIfWrong } from '../stop-if-wrong.ts';
+import { stopIfWrong } from '../wire/stop-if-wrong.ts';
 import { Allowance } from './allowance.ts';
 import { FrameReader } from './frame-reader.ts';
 import { HeaderReader } from './header-reader.ts';

@@ -1,7 +1,7 @@
 import type { BinaryReader, BinaryWriter } from '@lockstep/model';
 import type { Procedure, StateReader } from '@lockstep/state-machine';
-import { ALARMS, alarmKey } from '../alarms.ts';
 import { type AlarmMember, AlarmType } from '../gen/rpc.ts';
+import { ALARMS, alarmKey } from '../state/alarms.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 export interface AlarmChange extends AlarmMember {

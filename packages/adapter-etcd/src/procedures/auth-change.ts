@@ -1,8 +1,8 @@
 import type { BinaryReader, Principal } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
-import { AUTH, accessOf, authOf, TOKENS, userOf } from '../auth/keyspaces.ts';
-import { type AuthSettings, ROOT, SETTINGS_KEY } from '../auth/records.ts';
-import type { EtcdErrorName } from '../errors.ts';
+import { AUTH, accessOf, authOf, TOKENS, userOf } from '../state/auth/keyspaces.ts';
+import { type AuthSettings, ROOT, SETTINGS_KEY } from '../state/auth/records.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 export interface AuthChanged {

@@ -1,6 +1,6 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
 import type { AnyProcedure, Transaction } from '@lockstep/state-machine';
-import { AUTH, authOf, roleOf, usersOf } from '../auth/keyspaces.ts';
+import { AUTH, authOf, roleOf, usersOf } from '../state/auth/keyspaces.ts';
 import {
   type Permission,
   ROOT,
@@ -8,7 +8,7 @@ import {
   roleKey,
   userKey,
   writePermission,
-} from '../auth/records.ts';
+} from '../state/auth/records.ts';
 import { authChange, countChange } from './auth-change.ts';
 import { ProcedureId } from './outcome.ts';
 

@@ -7,8 +7,8 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { authOf, TOKENS } from '../auth/keyspaces.ts';
-import { MEMBER } from '../auth/records.ts';
+import { authOf, TOKENS } from '../state/auth/keyspaces.ts';
+import { MEMBER } from '../state/auth/records.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 interface TokenArguments {

@@ -1,7 +1,7 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
 import type { AnyProcedure } from '@lockstep/state-machine';
-import { AUTH, authOf, roleOf, userOf } from '../auth/keyspaces.ts';
-import { ROOT, userKey } from '../auth/records.ts';
+import { AUTH, authOf, roleOf, userOf } from '../state/auth/keyspaces.ts';
+import { ROOT, userKey } from '../state/auth/records.ts';
 import { authChange, countChange, newPrincipal } from './auth-change.ts';
 import { ProcedureId } from './outcome.ts';
 

@@ -1,8 +1,8 @@
 import type { BinaryReader, BinaryWriter } from '@lockstep/model';
 import { mark } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { accessOf } from '../auth/keyspaces.ts';
-import { ETCD } from '../keyspace.ts';
+import { accessOf } from '../state/auth/keyspaces.ts';
+import { ETCD } from '../state/keyspace.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 /** From here on a store that was never compacted accepts revision 0, before which nothing lies. */

@@ -1,9 +1,9 @@
 import { compareBytes } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { isEmptyRange, keyRange } from '../key-range.ts';
-import { ETCD, type EtcdRecord, valueBytes, valueLeaseId } from '../keyspace.ts';
-import { CompareResult, CompareTarget, type Comparison } from '../operation.ts';
-import { bytesCost, COST, type Work } from './work.ts';
+import { ETCD, type EtcdRecord, valueBytes, valueLeaseId } from '../state/keyspace.ts';
+import { CompareResult, CompareTarget, type Comparison } from '../state/operation.ts';
+import { bytesCost, COST, type Work } from '../state/work.ts';
+import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 
 /** True when every key of the comparison satisfies it; an empty range counts as one absent key. */
 export function holds(reader: StateReader, comparison: Comparison, work: Work): boolean {

@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
-import { accessOf } from '../auth/keyspaces.ts';
-import { refuseDelete } from '../auth/operation-access.ts';
-import { isEmptyRange, keyRange } from '../key-range.ts';
-import { ETCD, type EtcdRecord } from '../keyspace.ts';
-import { type DeleteOperation, readDelete } from '../operation.ts';
+import { accessOf } from '../state/auth/keyspaces.ts';
+import { refuseDelete } from '../state/auth/operation-access.ts';
+import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
+import { type DeleteOperation, readDelete } from '../state/operation.ts';
+import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 /** Result of a range delete: how many went, and what they were when asked for, in key order. */

@@ -1,7 +1,7 @@
 import { type BinaryReader, type BinaryWriter, EMPTY_BYTES, LeaseKind } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { accessOf } from '../auth/keyspaces.ts';
-import { refuseLeaseKeys } from '../auth/operation-access.ts';
+import { accessOf } from '../state/auth/keyspaces.ts';
+import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 export interface LeaseGrantArguments {

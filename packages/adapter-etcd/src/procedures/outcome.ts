@@ -1,5 +1,5 @@
 import { ProcedureFamily } from '@lockstep/model';
-import type { EtcdErrorName } from '../errors.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 
 /** Numbers of the etcd procedures; never reused. */
 export const ProcedureId = {

@@ -1,10 +1,10 @@
 import { copyBytes, LeaseKind, NO_LEASE } from '@lockstep/model';
 import type { Procedure, StateReader, Transaction } from '@lockstep/state-machine';
-import { accessOf } from '../auth/keyspaces.ts';
-import { refusePut } from '../auth/operation-access.ts';
-import type { EtcdErrorName } from '../errors.ts';
-import { ETCD, type EtcdRecord, etcdValue, valueBytes, valueLeaseId } from '../keyspace.ts';
-import { type PutOperation, readPut } from '../operation.ts';
+import { accessOf } from '../state/auth/keyspaces.ts';
+import { refusePut } from '../state/auth/operation-access.ts';
+import { ETCD, type EtcdRecord, etcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
+import { type PutOperation, readPut } from '../state/operation.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 /** Result of a put: the record before it, when asked for and there was one. */

@@ -6,25 +6,25 @@ import {
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
-import type { Access } from '../auth/access.ts';
-import { accessOf } from '../auth/keyspaces.ts';
-import { refuseTxn } from '../auth/operation-access.ts';
-import type { EtcdErrorName } from '../errors.ts';
-import { contains, type KeyRange, keyRange } from '../key-range.ts';
-import { ETCD, valueBytes } from '../keyspace.ts';
+import type { Access } from '../state/auth/access.ts';
+import { accessOf } from '../state/auth/keyspaces.ts';
+import { refuseTxn } from '../state/auth/operation-access.ts';
+import { ETCD, valueBytes } from '../state/keyspace.ts';
 import {
   type DeleteOperation,
   type Operation,
   type RangeOperation,
   readTxn,
   type TxnOperation,
-} from '../operation.ts';
-import { type Selection, select } from '../selection.ts';
+} from '../state/operation.ts';
+import { type Selection, select } from '../state/selection.ts';
+import { bytesCost, COST, ReadWork, type Work } from '../state/work.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
+import { contains, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { holds } from './compare.ts';
 import { applyDelete, type DeleteResult } from './delete-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 import { applyPut, checkKept, checkLease, type PutResult } from './put.ts';
-import { bytesCost, COST, ReadWork, type Work } from './work.ts';
 
 /** One answer per executed operation, with the store revision it saw or made. */
 export type OperationResult =

@@ -1,5 +1,3 @@
-import { raisedAlarms } from '../alarms.ts';
-import { CommandReply, type Door } from '../door.ts';
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -7,9 +5,11 @@ import {
   type AlarmResponse,
   AlarmType,
 } from '../gen/rpc.ts';
+import { CommandReply, type Door } from '../local/door.ts';
 import { type AlarmResult, writeAlarm } from '../procedures/alarm.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
-import type { Call, Done } from '../session.ts';
+import { raisedAlarms } from '../state/alarms.ts';
+import type { Call, Done } from '../wire/call.ts';
 
 /**
  * Lists, raises and takes back alarms. That of the quota goes by itself when there is space again;

@@ -1,18 +1,18 @@
 import type { BinaryWriter, ByteString } from '@lockstep/model';
-import { roleOf, rolesOf, userOf, usersOf } from '../auth/keyspaces.ts';
-import { nameOf, type Permission, ROOT, textOf } from '../auth/records.ts';
-import type { Holder } from '../auth/tokens.ts';
-import { CommandReply, type Door } from '../door.ts';
-import type { EtcdErrorName } from '../errors.ts';
 import { Permission_Type, type Permission as PermissionMessage } from '../gen/auth.ts';
 import type * as rpc from '../gen/rpc.ts';
-import { isEmptyRange, keyRange } from '../key-range.ts';
+import type { Holder } from '../local/auth/tokens.ts';
+import { CommandReply, type Door } from '../local/door.ts';
 import type { AuthChanged } from '../procedures/auth-change.ts';
 import { writeGrant } from '../procedures/auth-roles.ts';
 import { writeCredentials } from '../procedures/auth-users.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
-import { keyBytes } from '../replies.ts';
-import { type Call, type Done, rpcError } from '../session.ts';
+import { roleOf, rolesOf, userOf, usersOf } from '../state/auth/keyspaces.ts';
+import { nameOf, type Permission, ROOT, textOf } from '../state/auth/records.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
+import { isEmptyRange, keyRange } from '../wire/key-range.ts';
+import { keyBytes } from './replies.ts';
 
 /** What every change is answered with. */
 interface Changed {

@@ -6,8 +6,6 @@ import {
   newEtcdId,
 } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
-import type { Door } from '../door.ts';
-import { type EtcdErrorName, etcdErrorOf } from '../errors.ts';
 import type {
   Member,
   MemberAddRequest,
@@ -22,7 +20,9 @@ import type {
   MemberUpdateResponse,
   ResponseHeader,
 } from '../gen/rpc.ts';
-import { type Call, type Done, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
+import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 
 const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
   'unknown-member': 'MEMBER_NOT_FOUND',

@@ -1,17 +1,17 @@
 import { BinaryWriter, type ByteString, type Revision, writeCommandHead } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
-import { MEMBER } from '../auth/records.ts';
-import { CommandReply, type Door } from '../door.ts';
 import { Compare_CompareResult, Compare_CompareTarget, type TxnRequest } from '../gen/rpc.ts';
-import { type KeyRange, keyRange, prefixEnd } from '../key-range.ts';
-import { ETCD, type EtcdRecord, valueBytes } from '../keyspace.ts';
-import { leaseHex } from '../locks.ts';
-import { writeDelete, writeTxn } from '../operation.ts';
+import { CommandReply, type Door } from '../local/door.ts';
+import type { Subscriber } from '../local/hub.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
-import { keyBytes } from '../replies.ts';
-import { type Call, type RpcError, rpcError } from '../session.ts';
-import type { Subscriber } from '../watch/hub.ts';
+import { MEMBER } from '../state/auth/records.ts';
+import { ETCD, type EtcdRecord, valueBytes } from '../state/keyspace.ts';
+import { leaseHex } from '../state/locks.ts';
+import { writeDelete, writeTxn } from '../state/operation.ts';
+import { type Call, type RpcError, rpcError } from '../wire/call.ts';
+import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';
+import { keyBytes } from './replies.ts';
 
 /** A contender's key is there and nobody came before it. */
 export interface Held {

@@ -1,5 +1,4 @@
 import type { ByteString, Revision } from '@lockstep/model';
-import type { Door } from '../door.ts';
 import type {
   CampaignRequest,
   CampaignResponse,
@@ -11,13 +10,14 @@ import type {
   ResignRequest,
   ResignResponse,
 } from '../gen/v3election.ts';
-import { type KeyRange, keyRange, prefixEnd } from '../key-range.ts';
-import { ETCD, type EtcdRecord } from '../keyspace.ts';
-import { keyBytes, keyValue } from '../replies.ts';
-import { type Call, type Done, type Output, rpcError } from '../session.ts';
-import type { Subscriber } from '../watch/hub.ts';
+import type { Door } from '../local/door.ts';
+import type { Subscriber } from '../local/hub.ts';
+import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
+import { type Call, type Done, type Output, rpcError } from '../wire/call.ts';
+import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';
 import { Contest, ifCreatedAt, putOperation, submitTxn } from './contest.ts';
 import type { LeaseService } from './lease.ts';
+import { keyBytes, keyValue } from './replies.ts';
 
 /** The Election service: the election recipe run by the server. */
 export class ElectionService {

@@ -1,7 +1,7 @@
-import type { Access } from '../auth/access.ts';
-import type { Door } from '../door.ts';
-import type { EtcdErrorName } from '../errors.ts';
 import { type AlarmRequest, AlarmRequest_AlarmAction } from '../gen/rpc.ts';
+import type { Door } from '../local/door.ts';
+import type { Access } from '../state/auth/access.ts';
+import * as api from '../wire/api.ts';
 import {
   type Call,
   type RpcError,
@@ -9,8 +9,8 @@ import {
   type ServerStreamHandler,
   type StreamHandler,
   type UnaryHandler,
-} from '../session.ts';
-import * as api from './api.ts';
+} from '../wire/call.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 import type { Route } from './routes.ts';
 
 /**

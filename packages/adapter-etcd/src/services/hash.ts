@@ -2,12 +2,12 @@ import { crc32c, type ImageSnapshot, type Revision, utf8Bytes } from '@lockstep/
 import type { StateReader, VersionRow } from '@lockstep/state-machine';
 import { revisionKey, revisionValue } from '../backup/revision-key.ts';
 import { type BucketSink, readState, versionPages, writeBuckets } from '../backup/view-buckets.ts';
-import type { Door } from '../door.ts';
-import { etcdErrorOf, StatusCode } from '../errors.ts';
 import type { HashKVRequest, HashKVResponse, HashRequest, HashResponse } from '../gen/rpc.ts';
-import { ETCD, type EtcdValue } from '../keyspace.ts';
-import { etcdExtension } from '../procedures.ts';
-import { type Call, type Done, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { etcdExtension } from '../procedures/procedures.ts';
+import { ETCD, type EtcdValue } from '../state/keyspace.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
+import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
 /** What etcd says of a store that was never compacted. */
 const NEVER_COMPACTED = -1;

@@ -1,10 +1,10 @@
-import type { Door } from '../door.ts';
 import {
   type HealthCheckRequest,
   type HealthCheckResponse,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from '../gen/health.ts';
-import { type Call, type Done, type Output, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { type Call, type Done, type Output, rpcError } from '../wire/call.ts';
 
 /** The standard gRPC health service; etcd knows the empty service name only. */
 export class HealthService {

@@ -1,7 +1,5 @@
 import { Turns } from '@lockstep/listener';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
-import { CommandReply, type Door } from '../door.ts';
-import { ETCD_ERRORS, StatusCode } from '../errors.ts';
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -15,8 +13,13 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../gen/rpc.ts';
-import { keyRange } from '../key-range.ts';
-import { ETCD } from '../keyspace.ts';
+import { CommandReply, type Door } from '../local/door.ts';
+import { type CompactResult, writeCompact } from '../procedures/compact.ts';
+import type { DeleteResult } from '../procedures/delete-range.ts';
+import { ProcedureId } from '../procedures/outcome.ts';
+import type { PutResult } from '../procedures/put.ts';
+import { readTransaction, type TxnResult } from '../procedures/txn.ts';
+import { ETCD } from '../state/keyspace.ts';
 import {
   type RangeOperation,
   rangeOperation,
@@ -25,13 +28,14 @@ import {
   writeDelete,
   writePut,
   writeTxn,
-} from '../operation.ts';
-import { type CompactResult, writeCompact } from '../procedures/compact.ts';
-import type { DeleteResult } from '../procedures/delete-range.ts';
-import { ProcedureId } from '../procedures/outcome.ts';
-import type { PutResult } from '../procedures/put.ts';
-import { readTransaction, type TxnResult } from '../procedures/txn.ts';
-import { answerTxn, deleteResponse, putResponse, rangeResponse, withHistory } from '../replies.ts';
+} from '../state/operation.ts';
+import { type Selection, select } from '../state/selection.ts';
+import { type Call, type Done, type Output, type RpcError, rpcError } from '../wire/call.ts';
+import { ETCD_ERRORS, StatusCode } from '../wire/errors.ts';
+import { keyRange } from '../wire/key-range.ts';
+import { isLarge, LargeRange } from './large-range.ts';
+import { checkStream, RangeStream } from './range-stream.ts';
+import { answerTxn, deleteResponse, putResponse, rangeResponse, withHistory } from './replies.ts';
 import {
   checkDelete,
   checkPut,
@@ -39,11 +43,7 @@ import {
   checkTxn,
   isReadOnly,
   isSerializable,
-} from '../request.ts';
-import { type Selection, select } from '../selection.ts';
-import { type Call, type Done, type Output, type RpcError, rpcError } from '../session.ts';
-import { isLarge, LargeRange } from './large-range.ts';
-import { checkStream, RangeStream } from './range-stream.ts';
+} from './request.ts';
 
 /** How often a physical compaction looks whether it is done: entries remove a part each. */
 const REMOVAL_CHECK_MS = 20;

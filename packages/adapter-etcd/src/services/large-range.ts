@@ -1,7 +1,7 @@
 import { RangeResponse, type ResponseHeader } from '../gen/rpc.ts';
-import { rangeResponse } from '../replies.ts';
-import type { Selection } from '../selection.ts';
-import { encodeMessage, SlicedMessage } from './rpc.ts';
+import type { Selection } from '../state/selection.ts';
+import { encodeMessage, SlicedMessage } from '../wire/rpc.ts';
+import { rangeResponse } from './replies.ts';
 
 /** Rows that are made into bytes in one go, which takes a few milliseconds. */
 const SLICE_ROWS = 2000;

@@ -1,8 +1,5 @@
 import { Turns } from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
-import { refuseLeaseKeys } from '../auth/operation-access.ts';
-import { CommandReply, type Door } from '../door.ts';
-import { etcdErrorOf } from '../errors.ts';
 import type {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -15,11 +12,14 @@ import type {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../gen/rpc.ts';
+import { CommandReply, type Door } from '../local/door.ts';
 import { type LeaseResult, writeLeaseGrant, writeLeaseRevoke } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
-import { UNCOUNTED } from '../procedures/work.ts';
-import { keyBytes } from '../replies.ts';
-import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '../session.ts';
+import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
+import { UNCOUNTED } from '../state/work.ts';
+import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
+import { etcdErrorOf } from '../wire/errors.ts';
+import { keyBytes } from './replies.ts';
 
 /** Largest TTL of the API, in seconds. */
 const TTL_MAX = 9_000_000_000;

@@ -1,10 +1,10 @@
-import type { Door } from '../door.ts';
 import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from '../gen/v3lock.ts';
-import { keyBytes } from '../replies.ts';
-import { type Call, type Done, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { Contest } from './contest.ts';
 import type { KvService } from './kv.ts';
 import type { LeaseService } from './lease.ts';
+import { keyBytes } from './replies.ts';
 
 /** The Lock service: a mutex for clients that have no recipe of their own. */
 export class LockService {

@@ -1,7 +1,4 @@
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
-import { ALARM_NAMES, raisedAlarms } from '../alarms.ts';
-import type { Door } from '../door.ts';
-import { ETCD_ERRORS, type EtcdErrorName, etcdErrorOf } from '../errors.ts';
 import {
   type DefragmentResponse,
   type DowngradeRequest,
@@ -12,8 +9,11 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '../gen/rpc.ts';
-import { downgradeTarget } from '../options.ts';
-import { type Call, type Done, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
+import { downgradeTarget } from '../state/options.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
+import { ETCD_ERRORS, type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { storageVersion } from './snapshot.ts';
 
 /** The Maintenance service: what operators ask of one member. */

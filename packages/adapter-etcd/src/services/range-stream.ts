@@ -1,11 +1,11 @@
-import type { Door } from '../door.ts';
-import type { EtcdErrorName } from '../errors.ts';
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '../gen/rpc.ts';
-import { valueBytes } from '../keyspace.ts';
-import { SortOrder, SortTarget } from '../operation.ts';
-import { rangeResponse, withHistory } from '../replies.ts';
-import type { Selection } from '../selection.ts';
-import type { Output } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { valueBytes } from '../state/keyspace.ts';
+import { SortOrder, SortTarget } from '../state/operation.ts';
+import type { Selection } from '../state/selection.ts';
+import type { Output } from '../wire/call.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
+import { rangeResponse, withHistory } from './replies.ts';
 
 /** Rows of the first part, which should come at once. */
 const FIRST_ROWS = 10;

@@ -1,8 +1,8 @@
-import { StatusCode } from '../errors.ts';
 import type { ServerReflectionRequest, ServerReflectionResponse } from '../gen/reflection.ts';
-import type { StreamCall } from '../session.ts';
-import { Descriptors } from './descriptors.ts';
-import type { Rpc } from './rpc.ts';
+import type { StreamCall } from '../wire/call.ts';
+import { Descriptors } from '../wire/descriptors.ts';
+import { StatusCode } from '../wire/errors.ts';
+import type { Rpc } from '../wire/rpc.ts';
 
 type Answer = Omit<ServerReflectionResponse, 'validHost' | 'originalRequest'>;
 

@@ -1,9 +1,10 @@
-import type { Door } from '../door.ts';
-import { StatusCode } from '../errors.ts';
 import type { RangeRequest } from '../gen/rpc.ts';
-import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import * as api from '../wire/api.ts';
+import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
+import { StatusCode } from '../wire/errors.ts';
+import type { Rpc } from '../wire/rpc.ts';
 import { answerAlarm } from './alarm.ts';
-import * as api from './api.ts';
 import { AuthService } from './auth.ts';
 import { ClusterService } from './cluster.ts';
 import { ElectionService } from './election.ts';
@@ -15,7 +16,6 @@ import { LeaseService } from './lease.ts';
 import { LockService } from './lock.ts';
 import { MaintenanceService } from './maintenance.ts';
 import { ReflectionService } from './reflection.ts';
-import type { Rpc } from './rpc.ts';
 import { streamSnapshot } from './snapshot.ts';
 import { WatchService } from './watch.ts';
 

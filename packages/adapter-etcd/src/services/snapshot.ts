@@ -3,11 +3,11 @@ import type { ImageSnapshot } from '@lockstep/model';
 import { PAGE_BYTES } from '../backup/bolt-page.ts';
 import { BoltWriter, type PageSink } from '../backup/bolt-writer.ts';
 import { writeBuckets } from '../backup/view-buckets.ts';
-import type { Door } from '../door.ts';
-import { etcdErrorOf, StatusCode } from '../errors.ts';
 import type { SnapshotRequest, SnapshotResponse } from '../gen/rpc.ts';
-import { etcdExtension } from '../procedures.ts';
-import { type Output, rpcError } from '../session.ts';
+import type { Door } from '../local/door.ts';
+import { etcdExtension } from '../procedures/procedures.ts';
+import { type Output, rpcError } from '../wire/call.ts';
+import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
 const BLOB_BYTES = 32 * 1024;
 /** Nothing more is read while so much waits for the client. */

@@ -1,12 +1,12 @@
 import { LIMITS, type Revision, type Timer } from '@lockstep/model';
-import type { Door } from '../door.ts';
-import { ETCD_ERRORS, rpcErrorText, WATCH_REASONS } from '../errors.ts';
 import type { Event } from '../gen/kv.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../gen/rpc.ts';
-import type { StreamCall } from '../session.ts';
-import { fragments } from '../watch/fragment.ts';
-import { HistoryReader } from '../watch/reader.ts';
-import { Watcher, watcherOptions } from '../watch/watcher.ts';
+import type { Door } from '../local/door.ts';
+import type { StreamCall } from '../wire/call.ts';
+import { ETCD_ERRORS, rpcErrorText, WATCH_REASONS } from '../wire/errors.ts';
+import { fragments } from './watch/fragment.ts';
+import { HistoryReader } from './watch/reader.ts';
+import { Watcher, watcherOptions } from './watch/watcher.ts';
 
 /** Names a response that belongs to no watcher, or to all of a stream. */
 const NO_WATCH = -1n;

@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
-import { type CommandSpec, hasFlag } from '../command.ts';
-import { keysOf, type Resolve, WRAPPERS_MAX } from '../command-keys.ts';
-import { NO_AUTH } from '../errors.ts';
-import { raisesFence } from '../fence.ts';
-import { Matcher } from '../glob.ts';
+import { type CommandSpec, hasFlag } from '../state/command.ts';
+import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
+import { raisesFence } from '../state/fence.ts';
+import { NO_AUTH } from '../wire/errors.ts';
+import { Matcher } from '../wire/glob.ts';
 import { isInCategory } from './categories.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';

@@ -1,5 +1,5 @@
-import type { CommandFlag, CommandSpec } from '../command.ts';
-import { hasFlag } from '../command.ts';
+import type { CommandFlag, CommandSpec } from '../state/command.ts';
+import { hasFlag } from '../state/command.ts';
 
 /** Categories that do not follow from a command's flags, with their commands. */
 const NAMED: Readonly<Record<string, string>> = {

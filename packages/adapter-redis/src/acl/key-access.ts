@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { type CommandSpec, hasFlag } from '../command.ts';
+import { type CommandSpec, hasFlag } from '../state/command.ts';
 
 /** What a command does with the data of a key: both needed for `~`, one for `%R~` and `%W~`. */
 export interface KeyAccess {

@@ -11,7 +11,7 @@ import type {
   LiveRecord,
   StateReader,
 } from '@lockstep/state-machine';
-import { USERS_TABLE } from '../keyspace-numbers.ts';
+import { USERS_TABLE } from '../state/keyspace-numbers.ts';
 import { Access, isUnlimited } from './access.ts';
 import { modifyUser, NEW_USER, type User } from './user.ts';
 

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { CommandError } from '../errors.ts';
+import { CommandError } from '../wire/errors.ts';
 
 /** `~pattern`, `%R~pattern`, `%W~pattern`. */
 export interface KeyPattern {

@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { writing } from '../access.ts';
 import { Access } from '../acl/access.ts';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import { sealPasswords } from '../acl/password.ts';
@@ -21,12 +20,13 @@ import {
   userKeyspace,
   usersOf,
 } from '../acl/user-table.ts';
-import type { CommandFlag, CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError } from '../errors.ts';
-import { Matcher } from '../glob.ts';
-import { requireInteger } from '../integer.ts';
-import { error, OK, type Reply } from '../reply.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { CommandFlag, CommandSpec, Execution } from '../state/command.ts';
+import { writing } from '../values/access.ts';
+import { CommandError } from '../wire/errors.ts';
+import { Matcher } from '../wire/glob.ts';
+import { requireInteger } from '../wire/integer.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 const LEVEL = 2;
 const NO_FILE =

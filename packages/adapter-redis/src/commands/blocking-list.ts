@@ -1,12 +1,12 @@
 import type { ByteString } from '@lockstep/model';
-import { getCollection } from '../access.ts';
-import { type BlockingPop, blockingSpec } from '../blocking.ts';
-import { collectionCommand, WRITE } from '../collection-command.ts';
-import type { CommandSpec, Execution, KeyPositions } from '../command.ts';
-import type { End } from '../list-items.ts';
-import { manyKeysAt, parseManyKeys } from '../many-keys.ts';
-import { NULL_ARRAY, type Reply } from '../reply.ts';
-import type { Collection } from '../value.ts';
+import type { CommandSpec, Execution, KeyPositions } from '../state/command.ts';
+import type { Collection } from '../state/value.ts';
+import { getCollection } from '../values/access.ts';
+import { collectionCommand, WRITE } from '../values/collection-command.ts';
+import type { End } from '../values/list-items.ts';
+import { manyKeysAt, parseManyKeys } from '../values/many-keys.ts';
+import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { type BlockingPop, blockingSpec } from './blocking.ts';
 import { endOf, lmoveEnds, moveItem, take } from './list.ts';
 
 function popFrom(end: End): BlockingPop {

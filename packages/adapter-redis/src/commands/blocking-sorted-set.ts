@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
-import { type BlockingPop, blockingSpec } from '../blocking.ts';
-import { collectionCommand, WRITE } from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { manyKeysAt, parseManyKeys } from '../many-keys.ts';
-import { NULL_ARRAY, type Reply } from '../reply.ts';
-import type { Collection } from '../value.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Collection } from '../state/value.ts';
+import { collectionCommand, WRITE } from '../values/collection-command.ts';
+import { manyKeysAt, parseManyKeys } from '../values/many-keys.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { type BlockingPop, blockingSpec } from './blocking.ts';
 import { getSorted, takeScored, withScore } from './sorted-set.ts';
 
 /** MIN or MAX; throws a syntax error. */

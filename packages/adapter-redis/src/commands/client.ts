@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { CommandSpec } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { parseInteger } from '../integer.ts';
-import { error, NO_REPLY, OK, type Reply } from '../reply.ts';
-import { parseTimeoutMs } from '../timeout.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { error, NO_REPLY, OK, type Reply } from '../wire/reply.ts';
+import { parseTimeoutMs } from '../wire/timeout.ts';
 import { fencingRows } from './fencing.ts';
 import { redirectionOf, trackingRows } from './tracking.ts';
 

@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec } from '../command.ts';
-import type { Door, DoorSession } from '../door-session.ts';
-import { type FacedMember, publishedMembers } from '../face.ts';
-import { keySlot, SLOTS } from '../key-slot.ts';
-import { error, OK, type Reply } from '../reply.ts';
+import type { Door, DoorSession } from '../local/door-session.ts';
+import { type FacedMember, publishedMembers } from '../local/face.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { keySlot, SLOTS } from '../wire/key-slot.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
 const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member remove');

@@ -6,18 +6,18 @@ import {
   LOCK_BARGING_OPTION,
   type StateReader,
 } from '@lockstep/state-machine';
-import { writing } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { wrongArity } from '../errors.ts';
-import { globFilter } from '../glob.ts';
-import { parseInteger } from '../integer.ts';
-import { lockDelay, parseDelays, showDelays } from '../lock-delay.ts';
-import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../notification.ts';
-import { type ErrorReply, error, isError, OK, type Reply } from '../reply.ts';
-import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../settings.ts';
-import { reportedVersion } from '../version.ts';
-import { fenceKeySuffix } from '../virtual-token.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
+import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
+import { reportedVersion } from '../state/version.ts';
+import { fenceKeySuffix } from '../state/virtual-token.ts';
+import { writing } from '../values/access.ts';
+import { wrongArity } from '../wire/errors.ts';
+import { globFilter } from '../wire/glob.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { type ErrorReply, error, isError, OK, type Reply } from '../wire/reply.ts';
 
 /** There are fewer directives, and each is compared with every pattern. */
 const PATTERNS_MAX = 1000;

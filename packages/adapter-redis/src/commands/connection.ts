@@ -1,14 +1,14 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { CommandSpec } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../errors.ts';
-import { isReplica } from '../face.ts';
-import { parseInteger } from '../integer.ts';
-import { databaseFrom } from '../keyspaces.ts';
-import { error, OK, PONG, type Reply, status } from '../reply.ts';
-import type { Standing } from '../standing.ts';
-import { reportedVersion } from '../version.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { isReplica } from '../local/face.ts';
+import type { Standing } from '../local/standing.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { databaseFrom } from '../state/keyspaces.ts';
+import { reportedVersion } from '../state/version.ts';
+import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { error, OK, PONG, type Reply, status } from '../wire/reply.ts';
 import { isClientName } from './client.ts';
 
 const NO_PASSWORD =

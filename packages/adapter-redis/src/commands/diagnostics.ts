@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandFlag, CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, parseInteger } from '../integer.ts';
-import { OK, type Reply } from '../reply.ts';
-import { sizeOf, valueCodec } from '../value.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { CommandFlag, CommandSpec, Execution } from '../state/command.ts';
+import { sizeOf, valueCodec } from '../state/value.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { clampInteger, parseInteger } from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 const SHOWN_DEFAULT = 10;
 /** The only event that is measured. */

@@ -1,5 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import { HIGHEST_ID, LOWEST_ID, parseId } from '../state/stream-id.ts';
+import { elementBytes, type RedisValue, sizeOf } from '../state/value.ts';
 import {
   deleteKey,
   dropFormer,
@@ -8,9 +12,8 @@ import {
   replaceText,
   setExpiry,
   writing,
-} from '../access.ts';
-import { collectionCommand, GROW, ONE_KEY, READ } from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
+} from '../values/access.ts';
+import { collectionCommand, GROW, ONE_KEY, READ } from '../values/collection-command.ts';
 import {
   BAD_FORMAT,
   BYTES_PER_STEP,
@@ -20,19 +23,16 @@ import {
   PayloadReader,
   TOO_MUCH,
   withFooter,
-} from '../dump/payload.ts';
-import { HAS_GROUPS } from '../dump/streams.ts';
-import { type Dumped, encodeValue, readValue } from '../dump/values.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { anyExpiry, type Expiry } from '../expiry.ts';
-import { requireInteger } from '../integer.ts';
-import { keyspaceOf } from '../keyspaces.ts';
-import { itemsOf, pushItems } from '../list-items.ts';
-import { membersOf, putMembers } from '../members.ts';
-import { OK, type Reply } from '../reply.ts';
-import { addEntry, lengthOf, marksOf, NEW_STREAM, showEntries } from '../stream-entries.ts';
-import { HIGHEST_ID, LOWEST_ID, parseId } from '../stream-id.ts';
-import { elementBytes, type RedisValue, sizeOf } from '../value.ts';
+} from '../values/dump/payload.ts';
+import { HAS_GROUPS } from '../values/dump/streams.ts';
+import { type Dumped, encodeValue, readValue } from '../values/dump/values.ts';
+import { anyExpiry, type Expiry } from '../values/expiry.ts';
+import { itemsOf, pushItems } from '../values/list-items.ts';
+import { membersOf, putMembers } from '../values/members.ts';
+import { addEntry, lengthOf, marksOf, NEW_STREAM, showEntries } from '../values/stream-entries.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { requireInteger } from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 /** Steps of the budget for an element that is dumped, and for an entry of a stream either way. */
 const ELEMENT_STEPS = 60;

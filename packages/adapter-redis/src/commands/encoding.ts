@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
-import type { Execution } from '../command.ts';
-import { parseInteger } from '../integer.ts';
-import { membersOf } from '../members.ts';
-import type { Reply } from '../reply.ts';
-import { type Collection, sizeOf } from '../value.ts';
+import type { Execution } from '../state/command.ts';
+import { type Collection, sizeOf } from '../state/value.ts';
+import { membersOf } from '../values/members.ts';
+import { parseInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
 
 /** Redis' defaults: the most elements, and the longest text, of the compact forms. */
 const COMPACT_MAX = { hash: 512, set: 512, zset: 128 } as const;

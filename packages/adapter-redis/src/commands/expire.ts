@@ -1,16 +1,16 @@
 import type { ByteString } from '@lockstep/model';
-import { deleteKey, setExpiry, textOf } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import type { RedisRecord } from '../state/keyspaces.ts';
+import { deleteKey, setExpiry, textOf } from '../values/access.ts';
 import {
   absoluteExpiryMs,
   anyExpiry,
   type Expiry,
   type ExpiryUnit,
   millisecondsLeft,
-} from '../expiry.ts';
-import type { RedisRecord } from '../keyspaces.ts';
-import type { Reply } from '../reply.ts';
+} from '../values/expiry.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import type { Reply } from '../wire/reply.ts';
 
 interface Conditions {
   nx: boolean;

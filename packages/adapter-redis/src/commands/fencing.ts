@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { parseToken } from '../fence.ts';
-import { error, OK, type Reply } from '../reply.ts';
-import type { Standing } from '../standing.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { Standing } from '../local/standing.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { parseToken } from '../state/fence.ts';
+import { SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 /** CLIENT FENCE lockkey token, CLIENT FENCE OFF. */
 export function guard(session: Standing, argv: readonly ByteString[]): Reply {

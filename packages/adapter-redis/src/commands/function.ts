@@ -1,15 +1,15 @@
 import type { ByteString } from '@lockstep/model';
-import { writing } from '../access.ts';
-import { GROW, READ, WRITE } from '../collection-command.ts';
-import type { CommandFlag, CommandSpec, DataCommand, Execution } from '../command.ts';
-import { decodeFunctions, encodeFunctions } from '../dump/functions.ts';
-import { CommandError } from '../errors.ts';
-import { callFunction, readLibrary } from '../function-library.ts';
-import { clampInteger, parseInteger } from '../integer.ts';
-import { functionId, type KeptLibrary } from '../kept-library.ts';
-import { functionKeyspace } from '../keyspaces.ts';
-import { error, OK, type Reply } from '../reply.ts';
-import { matches } from '../scan-options.ts';
+import { callFunction, readLibrary } from '../scripting/function-library.ts';
+import type { CommandFlag, CommandSpec, DataCommand, Execution } from '../state/command.ts';
+import { functionId, type KeptLibrary } from '../state/kept-library.ts';
+import { functionKeyspace } from '../state/keyspaces.ts';
+import { writing } from '../values/access.ts';
+import { GROW, READ, WRITE } from '../values/collection-command.ts';
+import { decodeFunctions, encodeFunctions } from '../values/dump/functions.ts';
+import { matches } from '../values/scan-options.ts';
+import { CommandError } from '../wire/errors.ts';
+import { clampInteger, parseInteger } from '../wire/integer.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 const LEVEL = 2;
 /** A call looks for its function in one after another. */

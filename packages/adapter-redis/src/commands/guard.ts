@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
-import { writing } from '../access.ts';
-import { type CommandSpec, type Execution, hasFlag } from '../command.ts';
-import { CommandError } from '../errors.ts';
-import { admitToken, heldLock, parseToken, raisesFence } from '../fence.ts';
-import { error, isError, type Reply } from '../reply.ts';
+import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
+import { admitToken, heldLock, parseToken, raisesFence } from '../state/fence.ts';
+import { writing } from '../values/access.ts';
+import { CommandError } from '../wire/errors.ts';
+import { error, isError, type Reply } from '../wire/reply.ts';
 
 export const NOT_GUARDED = error('ERR This command cannot be guarded');
 

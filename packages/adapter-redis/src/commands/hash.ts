@@ -1,5 +1,7 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { getCollection } from '../access.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { type Element, sizeOf } from '../state/value.ts';
+import { getCollection } from '../values/access.ts';
 import {
   collectionCommand as command,
   GROW_FAST,
@@ -9,14 +11,18 @@ import {
   randomCount,
   scanCommand,
   WRITE_FAST,
-} from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { addIntegers, parseInteger, requireInteger } from '../integer.ts';
-import { formatSum, parseLongDouble } from '../long-double.ts';
-import { chooseMembers, membersOf, memberValue, putMembers, removeMembers } from '../members.ts';
-import { flatItems, OK, type Reply } from '../reply.ts';
-import { type Element, sizeOf } from '../value.ts';
+} from '../values/collection-command.ts';
+import { formatSum, parseLongDouble } from '../values/long-double.ts';
+import {
+  chooseMembers,
+  membersOf,
+  memberValue,
+  putMembers,
+  removeMembers,
+} from '../values/members.ts';
+import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
+import { addIntegers, parseInteger, requireInteger } from '../wire/integer.ts';
+import { flatItems, OK, type Reply } from '../wire/reply.ts';
 
 const getHash = (execution: Execution, key: ByteString) => getCollection(execution, key, 'hash');
 

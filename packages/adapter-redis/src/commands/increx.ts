@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
-import { deleteKey, getText, setExpiry, updateText } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../expiry.ts';
-import { formatFloat, parseFloatStrict } from '../float.ts';
-import { narrow, parseInteger } from '../integer.ts';
-import type { Reply } from '../reply.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { deleteKey, getText, setExpiry, updateText } from '../values/access.ts';
+import { type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { formatFloat, parseFloatStrict } from '../wire/float.ts';
+import { narrow, parseInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
 
 /** BYINT counts in bigint, BYFLOAT in number; one call never mixes them. */
 type Amount = bigint | number;

@@ -1,12 +1,12 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { percentile } from '../command-log.ts';
-import type { Door, DoorSession } from '../door-session.ts';
-import { type Face, isReplica, publishedMembers } from '../face.ts';
-import { databasesFrom, keyspaceOf, scriptKeyspace } from '../keyspaces.ts';
-import type { Reply } from '../reply.ts';
-import type { ScanIndex } from '../scan.ts';
-import { LOCKSTEP_VERSION, reportedVersion } from '../version.ts';
+import { percentile } from '../local/command-log.ts';
+import type { Door, DoorSession } from '../local/door-session.ts';
+import { type Face, isReplica, publishedMembers } from '../local/face.ts';
+import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
+import type { ScanIndex } from '../state/scan.ts';
+import { LOCKSTEP_VERSION, reportedVersion } from '../state/version.ts';
+import type { Reply } from '../wire/reply.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = (session: DoorSession) => Fields;

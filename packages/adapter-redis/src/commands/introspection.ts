@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
-import type { CommandSpec } from '../command.ts';
-import { keysOf } from '../command-keys.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { globFilter } from '../glob.ts';
-import { keySpecs, keysWithFlags } from '../key-specs.ts';
-import { type ErrorReply, error, type Reply, status } from '../reply.ts';
+import { keySpecs, keysWithFlags } from '../acl/key-specs.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { keysOf } from '../state/command-keys.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { globFilter } from '../wire/glob.ts';
+import { type ErrorReply, error, type Reply, status } from '../wire/reply.ts';
 
 /** There are fewer commands, and each takes its time to tell. */
 const NAMES_MAX = 1000;

@@ -1,13 +1,11 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { deleteKey, dropFormer, putRecord, writing } from '../access.ts';
-import { dropElements, duplicateElements, elementKeyspaces } from '../collections.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NO_SUCH_KEY, OUT_OF_MEMORY, SYNTAX_ERROR } from '../errors.ts';
-import { parseInteger } from '../integer.ts';
-import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../keyspaces.ts';
-import { DOOR, type FlushedEvent, notifyKeyspace } from '../notification.ts';
-import { error, OK, type Reply, status } from '../reply.ts';
-import type { ScanIndex } from '../scan.ts';
+import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { DOOR, type FlushedEvent, notifyKeyspace } from '../state/notification.ts';
+import type { ScanIndex } from '../state/scan.ts';
+import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
+import { deleteKey, dropFormer, putRecord, writing } from '../values/access.ts';
 import {
   matches,
   pageOf,
@@ -15,8 +13,10 @@ import {
   parseScanOptions,
   recordOnPage,
   SCAN_CURSOR_MAX,
-} from '../scan-options.ts';
-import { elementBytes, type RedisValue, writtenBytes } from '../value.ts';
+} from '../values/scan-options.ts';
+import { CommandError, NO_SUCH_KEY, OUT_OF_MEMORY, SYNTAX_ERROR } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { error, OK, type Reply, status } from '../wire/reply.ts';
 import { encoding } from './encoding.ts';
 
 /** Keys one call may look at before it gives way: its budget counts elements touched. */

@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import type { Reply } from '../reply.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
 
 /** Pairs of bytes that are compared for one step of the budget. */
 const CELLS_PER_STEP = 2;

@@ -1,5 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import { getCollection } from '../access.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { type Collection, sizeOf } from '../state/value.ts';
+import { getCollection } from '../values/access.ts';
 import {
   collectionCommand as command,
   countOf,
@@ -11,17 +13,7 @@ import {
   READ_FAST,
   WRITE,
   WRITE_FAST,
-} from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import {
-  CommandError,
-  NO_SUCH_KEY,
-  NOT_AN_INTEGER,
-  NOT_POSITIVE,
-  SYNTAX_ERROR,
-  wrongArity,
-} from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
+} from '../values/collection-command.ts';
 import {
   type End,
   insertItem,
@@ -32,9 +24,17 @@ import {
   removeItems,
   replaceItem,
   trimList,
-} from '../list-items.ts';
-import { NULL_ARRAY, OK, type Reply } from '../reply.ts';
-import { type Collection, sizeOf } from '../value.ts';
+} from '../values/list-items.ts';
+import {
+  CommandError,
+  NO_SUCH_KEY,
+  NOT_AN_INTEGER,
+  NOT_POSITIVE,
+  SYNTAX_ERROR,
+  wrongArity,
+} from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { NULL_ARRAY, OK, type Reply } from '../wire/reply.ts';
 
 const getList = (execution: Execution, key: ByteString) => getCollection(execution, key, 'list');
 

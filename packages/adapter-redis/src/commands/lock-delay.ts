@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import { writing } from '../access.ts';
-import type { Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { DELAY_MS_MAX, isPrefix, lockDelay, parseDelays, showDelays } from '../lock-delay.ts';
-import { OK, type Reply } from '../reply.ts';
+import type { Execution } from '../state/command.ts';
+import { DELAY_MS_MAX, isPrefix, lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
+import { writing } from '../values/access.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 function parseDelay(text: ByteString): number {
   const ms = clampInteger(requireInteger(text));

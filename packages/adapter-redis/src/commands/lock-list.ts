@@ -1,9 +1,9 @@
 import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
 import { isClosed, type LockRow, type StateReader } from '@lockstep/state-machine';
-import type { Execution } from '../command.ts';
-import { keyspaceOf, type RedisRecord, redisKeyspaces } from '../keyspaces.ts';
-import type { Reply } from '../reply.ts';
-import type { ScanIndex } from '../scan.ts';
+import type { Execution } from '../state/command.ts';
+import { keyspaceOf, type RedisRecord, redisKeyspaces } from '../state/keyspaces.ts';
+import type { ScanIndex } from '../state/scan.ts';
+import type { Collection } from '../state/value.ts';
 import {
   matches,
   pageOf,
@@ -11,8 +11,8 @@ import {
   parseScanOptions,
   recordOnPage,
   SCAN_CURSOR_MAX,
-} from '../scan-options.ts';
-import type { Collection } from '../value.ts';
+} from '../values/scan-options.ts';
+import type { Reply } from '../wire/reply.ts';
 
 /**
  * Owner of a lock; undefined: not one. A string that ends by itself, or that LOCK took, and a hash

@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import { noPermission } from '../acl/access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { parseToken } from '../fence.ts';
-import { lockChannel, lockState } from '../lock-channel.ts';
-import { error, type Reply } from '../reply.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { lockChannel, lockState } from '../local/lock-channel.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { parseToken } from '../state/fence.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { error, type Reply } from '../wire/reply.ts';
 import { NAME_BYTES_MAX, refusesMore } from './pubsub.ts';
 import { keptWatched } from './transaction.ts';
 

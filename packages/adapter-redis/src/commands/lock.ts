@@ -10,22 +10,26 @@ import {
   lockQueue,
   releaseLock,
 } from '@lockstep/state-machine';
-import { isNoSentry } from '../absent-watch.ts';
-import { getText, spendOnQueue, writing } from '../access.ts';
 import { MEMBER } from '../acl/user-table.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
-import { absoluteExpiryMs, millisecondsLeft } from '../expiry.ts';
-import { heldLock, parseToken } from '../fence.ts';
-import { requireInteger } from '../integer.ts';
-import { keyspaceOf, lockQueueMax, type RedisRecord } from '../keyspaces.ts';
-import { type AcquireOptions, parseAcquire, parseTtl } from '../lock-options.ts';
-import { decodeLockDetails, encodeLockDetails, openConnectionLease } from '../lock-session.ts';
-import { memberValue } from '../members.ts';
-import { DOOR, type ForcedEvent } from '../notification.ts';
-import type { Reply } from '../reply.ts';
-import { lockOfVirtualKey } from '../virtual-token.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { isNoSentry } from '../state/absent-watch.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { heldLock, parseToken } from '../state/fence.ts';
+import { keyspaceOf, lockQueueMax, type RedisRecord } from '../state/keyspaces.ts';
+import {
+  decodeLockDetails,
+  encodeLockDetails,
+  openConnectionLease,
+} from '../state/lock-session.ts';
+import { DOOR, type ForcedEvent } from '../state/notification.ts';
+import { lockOfVirtualKey } from '../state/virtual-token.ts';
+import { getText, spendOnQueue, writing } from '../values/access.ts';
+import { absoluteExpiryMs, millisecondsLeft } from '../values/expiry.ts';
+import { type AcquireOptions, parseAcquire, parseTtl } from '../values/lock-options.ts';
+import { memberValue } from '../values/members.ts';
+import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
+import { requireInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
 import { forcedDelay, setDelay } from './lock-delay.ts';
 import { listLocks } from './lock-list.ts';
 import { lockWatch } from './lock-watch.ts';

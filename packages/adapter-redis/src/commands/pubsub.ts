@@ -1,12 +1,12 @@
 import type { ByteString } from '@lockstep/model';
-import { writing } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, NAMES_MAX, tooMany } from '../errors.ts';
-import { globFilter } from '../glob.ts';
-import { DOOR, type MessageEvent } from '../notification.ts';
-import type { SubscriptionKind } from '../pubsub.ts';
-import { flatItems, type Reply } from '../reply.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { SubscriptionKind } from '../local/pubsub.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { DOOR, type MessageEvent } from '../state/notification.ts';
+import { writing } from '../values/access.ts';
+import { CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
+import { globFilter } from '../wire/glob.ts';
+import { flatItems, type Reply } from '../wire/reply.ts';
 
 /** Counted apart for shard channels, as in Redis. */
 function countShown(session: DoorSession, kind: SubscriptionKind): number {

@@ -1,14 +1,14 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
-import { writing } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NO_SCRIPT } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../keyspaces.ts';
-import { runScript, scripts } from '../lua.ts';
-import { error, OK, type Reply } from '../reply.ts';
-import type { ScriptIndex, ScriptUses } from '../script-index.ts';
-import { sha1 } from '../sha1.ts';
+import { runScript, scripts } from '../scripting/lua.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../state/keyspaces.ts';
+import type { ScriptIndex, ScriptUses } from '../state/script-index.ts';
+import { writing } from '../values/access.ts';
+import { CommandError, NO_SCRIPT } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
+import { sha1 } from '../wire/sha1.ts';
 
 interface ScriptCall {
   readonly keys: readonly ByteString[];

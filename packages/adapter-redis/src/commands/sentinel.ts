@@ -1,10 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec } from '../command.ts';
-import type { Door, DoorSession } from '../door-session.ts';
-import { unknownCommand } from '../errors.ts';
-import { type FacedMember, publishedMembers } from '../face.ts';
-import { error, NULL_ARRAY, type Reply, status } from '../reply.ts';
-import { masterOf } from '../sentinel-master.ts';
+import type { Door, DoorSession } from '../local/door-session.ts';
+import { type FacedMember, publishedMembers } from '../local/face.ts';
+import { masterOf } from '../local/sentinel-master.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { unknownCommand } from '../wire/errors.ts';
+import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 
 function fields(name: ByteString, { host, port, id }: FacedMember, flags: string): Reply[] {
   return ['name', name, 'ip', host, 'port', String(port), 'runid', id, 'flags', flags];

@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { NOT_POSITIVE } from '../errors.ts';
-import { isReplica, publishedMembers } from '../face.ts';
-import { parseInteger, requireInteger } from '../integer.ts';
-import { error, type Reply } from '../reply.ts';
-import { parseTimeoutMs } from '../timeout.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { isReplica, publishedMembers } from '../local/face.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { NOT_POSITIVE } from '../wire/errors.ts';
+import { parseInteger, requireInteger } from '../wire/integer.ts';
+import { error, type Reply } from '../wire/reply.ts';
+import { parseTimeoutMs } from '../wire/timeout.ts';
 import { configCommands } from './config.ts';
 import { info } from './info.ts';
 

@@ -1,5 +1,7 @@
 import { type ByteString, distinctNames } from '@lockstep/model';
-import { getCollection } from '../access.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { type Collection, type Element, sizeOf } from '../state/value.ts';
+import { getCollection } from '../values/access.ts';
 import {
   ALL_KEYS,
   collectionCommand as command,
@@ -13,10 +15,7 @@ import {
   randomCount,
   scanCommand,
   WRITE_FAST,
-} from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NOT_POSITIVE, SYNTAX_ERROR } from '../errors.ts';
-import { parseInteger } from '../integer.ts';
+} from '../values/collection-command.ts';
 import {
   chooseMembers,
   membersOf,
@@ -24,9 +23,10 @@ import {
   putMembers,
   removeMembers,
   storeMembers,
-} from '../members.ts';
-import type { Reply } from '../reply.ts';
-import { type Collection, type Element, sizeOf } from '../value.ts';
+} from '../values/members.ts';
+import { CommandError, NOT_POSITIVE, SYNTAX_ERROR } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
 
 function* members(execution: Execution, set: Collection | undefined): Generator<ByteString> {
   for (const { name } of membersOf(execution, set)) yield name;

@@ -1,14 +1,22 @@
 import type { ByteString } from '@lockstep/model';
-import { deleteKey, getText, isFree, replaceText, setExpiry, textOf, writing } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { type Comparison, countedDigest, holdsFor, isComparison } from '../comparison.ts';
-import { CommandError, SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { type Expiry, type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../expiry.ts';
-import { admitToken, keyFence, parseToken } from '../fence.ts';
-import { parseInteger } from '../integer.ts';
-import { keyspaceOf, type RedisRecord } from '../keyspaces.ts';
-import { tellRefusedOwner } from '../redlock.ts';
-import { OK, type Reply } from '../reply.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { admitToken, keyFence, parseToken } from '../state/fence.ts';
+import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { tellRefusedOwner } from '../state/redlock.ts';
+import {
+  deleteKey,
+  getText,
+  isFree,
+  replaceText,
+  setExpiry,
+  textOf,
+  writing,
+} from '../values/access.ts';
+import { type Comparison, countedDigest, holdsFor, isComparison } from '../values/comparison.ts';
+import { type Expiry, type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';
+import { CommandError, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 type Condition = { readonly kind: 'NX' | 'XX' } | Comparison;
 

@@ -1,16 +1,16 @@
 import type { ByteString } from '@lockstep/model';
-import { dropFormer, writing } from '../access.ts';
-import { collectionCommand, GROW, READ } from '../collection-command.ts';
-import { spendOnSorting } from '../collections.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
-import { parseFloatStrict } from '../float.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { keyspaceOf } from '../keyspaces.ts';
-import { itemsOf, pushItems } from '../list-items.ts';
-import { membersOf, memberValue } from '../members.ts';
-import { flatItems, type Reply } from '../reply.ts';
-import type { Collection } from '../value.ts';
+import { spendOnSorting } from '../state/collections.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import type { Collection } from '../state/value.ts';
+import { dropFormer, writing } from '../values/access.ts';
+import { collectionCommand, GROW, READ } from '../values/collection-command.ts';
+import { itemsOf, pushItems } from '../values/list-items.ts';
+import { membersOf, memberValue } from '../values/members.ts';
+import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
+import { parseFloatStrict } from '../wire/float.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { flatItems, type Reply } from '../wire/reply.ts';
 
 /** For each item and pattern, beside their bytes. */
 const LOOK_UP_STEPS = 16;

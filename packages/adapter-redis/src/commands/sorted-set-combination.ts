@@ -1,15 +1,15 @@
 import { type ByteString, NameMap } from '@lockstep/model';
-import { collectionCommand, GROW, notNegative, READ } from '../collection-command.ts';
-import { spendOnSorting } from '../collections.ts';
-import type { CommandSpec, DataCommand, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../errors.ts';
-import { parseFloatStrict } from '../float.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { manyKeysAt } from '../many-keys.ts';
-import { membersOf, memberValue, storeMembers } from '../members.ts';
-import { flatItems, type Reply } from '../reply.ts';
-import { comesBefore } from '../score-order.ts';
-import { type Collection, type Element, type ElementValue, sizeOf } from '../value.ts';
+import { spendOnSorting } from '../state/collections.ts';
+import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
+import { comesBefore } from '../state/score-order.ts';
+import { type Collection, type Element, type ElementValue, sizeOf } from '../state/value.ts';
+import { collectionCommand, GROW, notNegative, READ } from '../values/collection-command.ts';
+import { manyKeysAt } from '../values/many-keys.ts';
+import { membersOf, memberValue, storeMembers } from '../values/members.ts';
+import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
+import { parseFloatStrict } from '../wire/float.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { flatItems, type Reply } from '../wire/reply.ts';
 import { withScore } from './sorted-set.ts';
 
 /** For each member that is added to those of the other sets. */

@@ -1,4 +1,7 @@
 import type { ByteString } from '@lockstep/model';
+import { readSteps } from '../state/collections.ts';
+import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
+import { type Element, elementBytes } from '../state/value.ts';
 import {
   collectionCommand as command,
   GROW,
@@ -6,15 +9,12 @@ import {
   READ,
   READ_FAST,
   WRITE,
-} from '../collection-command.ts';
-import { readSteps } from '../collections.ts';
-import type { CommandSpec, DataCommand, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { removeMembers, scoresOf, storeMembers } from '../members.ts';
-import { flatItems, type Reply } from '../reply.ts';
-import { nameRange, rankRange, type SortedRange, scoreRange } from '../sorted-range.ts';
-import { type Element, elementBytes } from '../value.ts';
+} from '../values/collection-command.ts';
+import { removeMembers, scoresOf, storeMembers } from '../values/members.ts';
+import { nameRange, rankRange, type SortedRange, scoreRange } from '../values/sorted-range.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { flatItems, type Reply } from '../wire/reply.ts';
 import { getSorted, withScore } from './sorted-set.ts';
 
 type By = 'rank' | 'score' | 'name';

@@ -1,5 +1,9 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { getCollection } from '../access.ts';
+import { readSteps } from '../state/collections.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { comesBefore } from '../state/score-order.ts';
+import { type Collection, type Element, elementBytes, sizeOf } from '../state/value.ts';
+import { getCollection } from '../values/access.ts';
 import {
   collectionCommand as command,
   GROW_FAST,
@@ -10,16 +14,18 @@ import {
   randomCount,
   scanCommand,
   WRITE_FAST,
-} from '../collection-command.ts';
-import { readSteps } from '../collections.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { parseFloatStrict } from '../float.ts';
-import { chooseMembers, memberValue, putMembers, removeMembers, scoresOf } from '../members.ts';
-import { flatItems, NULL_ARRAY, type Reply } from '../reply.ts';
-import { doubleText } from '../reply-writer.ts';
-import { comesBefore } from '../score-order.ts';
-import { type Collection, type Element, elementBytes, sizeOf } from '../value.ts';
+} from '../values/collection-command.ts';
+import {
+  chooseMembers,
+  memberValue,
+  putMembers,
+  removeMembers,
+  scoresOf,
+} from '../values/members.ts';
+import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
+import { parseFloatStrict } from '../wire/float.ts';
+import { flatItems, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { doubleText } from '../wire/reply-writer.ts';
 
 const NOT_A_FLOAT = 'ERR value is not a valid float';
 

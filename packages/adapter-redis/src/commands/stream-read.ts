@@ -1,13 +1,7 @@
 import { type ByteString, copyBytes, fromByteString, NameMap, toByteString } from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
-import { writing } from '../access.ts';
-import { collectionCommand } from '../collection-command.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, SYNTAX_ERROR } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { databaseOf, keyspaceOf } from '../keyspaces.ts';
-import { NULL_ARRAY, type Reply } from '../reply.ts';
-import { getStream, marksOf, newestId, showEntries } from '../stream-entries.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
 import {
   HIGHEST_ID,
   ID_BYTES,
@@ -16,8 +10,14 @@ import {
   LOWEST_ID,
   parseId,
   type StreamId,
-} from '../stream-id.ts';
-import { parseTimeoutMs } from '../timeout.ts';
+} from '../state/stream-id.ts';
+import { writing } from '../values/access.ts';
+import { collectionCommand } from '../values/collection-command.ts';
+import { getStream, marksOf, newestId, showEntries } from '../values/stream-entries.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { parseTimeoutMs } from '../wire/timeout.ts';
 
 interface Reading {
   /** Most entries of each stream; 0 is all. */

@@ -1,5 +1,19 @@
 import type { ByteString } from '@lockstep/model';
-import { putCollection, writing } from '../access.ts';
+import { spendOnElements } from '../state/collections.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import {
+  HIGHEST_ID,
+  idAt,
+  idText,
+  idWithin,
+  intervalEnd,
+  intervalStart,
+  LOWEST_ID,
+  parseId,
+  type StreamId,
+} from '../state/stream-id.ts';
+import type { Collection } from '../state/value.ts';
+import { putCollection, writing } from '../values/access.ts';
 import {
   collectionCommand as command,
   GROW_FAST,
@@ -8,12 +22,7 @@ import {
   READ_FAST,
   WRITE,
   WRITE_FAST,
-} from '../collection-command.ts';
-import { spendOnElements } from '../collections.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../errors.ts';
-import { clampInteger, requireInteger } from '../integer.ts';
-import { NULL_ARRAY, OK, type Reply } from '../reply.ts';
+} from '../values/collection-command.ts';
 import {
   addEntry,
   getStream,
@@ -27,19 +36,10 @@ import {
   showEntries,
   type Trim,
   trimmedCount,
-} from '../stream-entries.ts';
-import {
-  HIGHEST_ID,
-  idAt,
-  idText,
-  idWithin,
-  intervalEnd,
-  intervalStart,
-  LOWEST_ID,
-  parseId,
-  type StreamId,
-} from '../stream-id.ts';
-import type { Collection } from '../value.ts';
+} from '../values/stream-entries.ts';
+import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { NULL_ARRAY, OK, type Reply } from '../wire/reply.ts';
 
 interface Options {
   readonly trim: Trim | undefined;

@@ -1,17 +1,17 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import { getText, isFree, replaceText, updateText } from '../access.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, NOT_AN_INTEGER, OVERFLOW, wrongArity } from '../errors.ts';
-import { formatFloat, parseDecimal } from '../float.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { getText, isFree, replaceText, updateText } from '../values/access.ts';
+import { formatSum, parseLongDouble } from '../values/long-double.ts';
+import { CommandError, NOT_AN_INTEGER, OVERFLOW, wrongArity } from '../wire/errors.ts';
+import { formatFloat, parseDecimal } from '../wire/float.ts';
 import {
   addIntegers,
   clampInteger,
   type Integer,
   parseInteger,
   requireInteger,
-} from '../integer.ts';
-import { formatSum, parseLongDouble } from '../long-double.ts';
-import { OK, type Reply } from '../reply.ts';
+} from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 const NOT_A_FLOAT = 'ERR value is not a valid float';

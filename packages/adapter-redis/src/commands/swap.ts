@@ -1,15 +1,20 @@
 import type { ByteString } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
-import { writing } from '../access.ts';
-import { collectionCommand, WRITE_FAST } from '../collection-command.ts';
-import { dropElements, duplicateElements } from '../collections.ts';
-import type { CommandSpec, Execution } from '../command.ts';
-import { CommandError, OUT_OF_MEMORY } from '../errors.ts';
-import { parseInteger } from '../integer.ts';
-import { databaseFrom, keyspaceOf } from '../keyspaces.ts';
-import { OK, type Reply } from '../reply.ts';
-import { everyKey, type ScanIndex } from '../scan.ts';
-import { elementBytes, type LargeCollection, type RedisValue, writtenBytes } from '../value.ts';
+import { dropElements, duplicateElements } from '../state/collections.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { databaseFrom, keyspaceOf } from '../state/keyspaces.ts';
+import { everyKey, type ScanIndex } from '../state/scan.ts';
+import {
+  elementBytes,
+  type LargeCollection,
+  type RedisValue,
+  writtenBytes,
+} from '../state/value.ts';
+import { writing } from '../values/access.ts';
+import { collectionCommand, WRITE_FAST } from '../values/collection-command.ts';
+import { CommandError, OUT_OF_MEMORY } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { OK, type Reply } from '../wire/reply.ts';
 
 /** Records of both databases: keys, and the elements of large collections. */
 const RECORDS_MAX = 4000;

@@ -1,11 +1,11 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { CommandSpec } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../errors.ts';
-import { parseInteger } from '../integer.ts';
-import { error, OK, type Reply } from '../reply.ts';
-import type { Standing } from '../standing.ts';
-import type { TrackingMode } from '../tracking.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { Standing } from '../local/standing.ts';
+import type { TrackingMode } from '../local/tracking.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 const SWITCHES_BCAST =
   "ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +

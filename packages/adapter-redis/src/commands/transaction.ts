@@ -1,9 +1,9 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { CommandSpec, Execution } from '../command.ts';
-import type { DoorSession } from '../door-session.ts';
-import { NAMES_MAX, tooLarge, tooMany } from '../errors.ts';
-import { error, OK, type Reply } from '../reply.ts';
-import { lockOfVirtualKey } from '../virtual-token.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { lockOfVirtualKey } from '../state/virtual-token.ts';
+import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
+import { error, OK, type Reply } from '../wire/reply.ts';
 
 function multi(session: DoorSession): Reply {
   if (session.transaction !== undefined) return error('ERR MULTI calls can not be nested');

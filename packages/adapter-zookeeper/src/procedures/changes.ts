@@ -9,17 +9,17 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
-import { decodeIdentities, type Identity } from '../acl.ts';
-import { ErrorCode } from '../errors.ts';
+import { decodeIdentities, type Identity } from '../state/acl.ts';
 import {
   decodeOperation,
   encodeOperation,
   failedResults,
   type OperationResult,
   type TreeOperation,
-} from '../operations.ts';
-import { findNode, NodeMode } from '../tree.ts';
-import { type Requester, TreeChange } from '../tree-change.ts';
+} from '../state/operations.ts';
+import { findNode, NodeMode } from '../state/tree.ts';
+import { type Requester, TreeChange } from '../state/tree-change.ts';
+import { ErrorCode } from '../wire/errors.ts';
 
 /** One operation, and the identities of the connection that asks for it. */
 interface ChangeArguments {

@@ -11,9 +11,9 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
-import { DOOR, type SessionAttached } from '../events.ts';
-import { pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../tree.ts';
-import { type Requester, TreeChange } from '../tree-change.ts';
+import { DOOR, type SessionAttached } from '../state/events.ts';
+import { pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
+import { type Requester, TreeChange } from '../state/tree-change.ts';
 
 /** A session as its client names it; the timeout is already clamped by the door. */
 export interface SessionArguments {

@@ -1,7 +1,7 @@
 import type { Mutant } from '../mutant.ts';
 
 const DUPLICATES = 'packages/state-machine/src/duplicate-table.ts';
-const FORWARDER = 'packages/replica/src/forwarder.ts';
+const FORWARDER = 'packages/replica/src/requests/forwarder.ts';
 
 /** Commands on their way through the cluster (design, catalogue A-1). */
 export const COMMANDS: readonly Mutant[] = [
@@ -33,7 +33,7 @@ export const COMMANDS: readonly Mutant[] = [
         replace: 'Math.max(0, Math.min(row.lastSequence + 1 - first, count));',
       },
       {
-        file: 'packages/replica/src/proposer.ts',
+        file: 'packages/replica/src/requests/proposer.ts',
         find: 'if (first > known.expected) {',
         replace: 'if (first < 0) {',
       },

@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const INSTALL = 'packages/replica/src/snapshot-install.ts';
+const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
 /** Events, former versions and the procedures of the doors (catalogue ). */
 export const DOORS: readonly Mutant[] = [
@@ -22,7 +22,7 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'design',
     edits: [
       {
-        file: 'packages/replica/src/image-writer.ts',
+        file: 'packages/replica/src/image/image-writer.ts',
         find: 'const newest = this.#gathered.get(key);',
         replace: 'const newest = null;',
       },
@@ -46,7 +46,7 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'A-13',
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/tree-change.ts',
+        file: 'packages/adapter-zookeeper/src/state/tree-change.ts',
         find: 'const hangs = reborn && node.mode === NodeMode.Ephemeral;',
         replace: 'const hangs = reborn && node.mode === NodeMode.Ephemeral && data === null;',
       },
@@ -58,7 +58,7 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'A-12',
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/watches.ts',
+        file: 'packages/adapter-zookeeper/src/local/watches.ts',
         find: 'let group = union(data.takeAll(path), persistent.at(path));',
         replace: 'let group = union(data.at(path), persistent.at(path));',
       },
@@ -70,12 +70,12 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'A-6, A-8',
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/watch-restoration.ts',
+        file: 'packages/adapter-zookeeper/src/session/watch-restoration.ts',
         find: 'else if (node.mzxid > request.since)',
         replace: 'else if (node.mzxid < 0)',
       },
       {
-        file: 'packages/adapter-zookeeper/src/watch-restoration.ts',
+        file: 'packages/adapter-zookeeper/src/session/watch-restoration.ts',
         find: 'else if (node.pzxid > request.since)',
         replace: 'else if (node.pzxid < 0)',
       },
@@ -87,7 +87,7 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'design',
     edits: [
       {
-        file: 'packages/adapter-redis/src/door.ts',
+        file: 'packages/adapter-redis/src/session/door.ts',
         find: 'if (session.blocked || lost.has(session)) session.destroy();',
         replace: 'if (session.blocked && lost.has(session)) session.destroy();',
       },
@@ -128,7 +128,7 @@ export const DOORS: readonly Mutant[] = [
     catalogue: 'zookeeper sequence',
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/tree-change.ts',
+        file: 'packages/adapter-zookeeper/src/state/tree-change.ts',
         find: 'sequenceSuffix(parent.creates)',
         replace: 'sequenceSuffix(parent.children)',
       },

@@ -2,7 +2,7 @@ import type { Mutant } from '../mutant.ts';
 
 const RECORDS = 'packages/state-machine/src/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
-const FENCE = 'packages/adapter-redis/src/fence.ts';
+const FENCE = 'packages/adapter-redis/src/state/fence.ts';
 
 /** Locks, waiters, tokens and fences (design). */
 export const LOCKS: readonly Mutant[] = [

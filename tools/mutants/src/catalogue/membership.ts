@@ -34,7 +34,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     catalogue: 'M-10, M-13',
     edits: [
       {
-        file: 'packages/replica/src/applier.ts',
+        file: 'packages/replica/src/requests/applier.ts',
         find: 'this.#configuration = this.#options.configured(change);',
         replace: 'this.#options.configured(change);',
       },
@@ -46,7 +46,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     catalogue: 'M-2',
     edits: [
       {
-        file: 'packages/replica/src/next-configuration.ts',
+        file: 'packages/replica/src/membership/next-configuration.ts',
         find: 'return leaveJoint(configuration);',
         replace: 'return leaveJoint(configuration) && undefined;',
       },

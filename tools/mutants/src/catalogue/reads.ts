@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const READER = 'packages/replica/src/reader.ts';
+const READER = 'packages/replica/src/requests/reader.ts';
 
 /** Linearizable reads (catalogue R). */
 export const READS: readonly Mutant[] = [

@@ -1,7 +1,7 @@
 import type { Mutant } from '../mutant.ts';
 
 const LOAD = 'packages/state-machine/src/image-load.ts';
-const WRITER = 'packages/replica/src/image-writer.ts';
+const WRITER = 'packages/replica/src/image/image-writer.ts';
 
 /** Snapshots, images and the border of the log (catalogue S, D-8, A-13). */
 export const SNAPSHOTS: readonly Mutant[] = [
@@ -94,7 +94,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     catalogue: 'contract of the core',
     edits: [
       {
-        file: 'packages/replica/src/snapshot-receiver.ts',
+        file: 'packages/replica/src/snapshot/snapshot-receiver.ts',
         find: 'this.#write([], true, store,',
         replace: 'this.#write([], false, store,',
       },

@@ -73,7 +73,7 @@ export const STORAGE: readonly Mutant[] = [
     catalogue: 'S-1, S-7',
     edits: [
       {
-        file: 'packages/replica/src/log-compaction.ts',
+        file: 'packages/replica/src/log/log-compaction.ts',
         find: 'Math.min(position.index, log.lastIndex()',
         replace: 'Math.min(this.#raft.status().applied, log.lastIndex()',
       },

@@ -46,7 +46,7 @@ export const TIME: readonly Mutant[] = [
     catalogue: 'A-4',
     edits: [
       {
-        file: 'packages/replica/src/renewals.ts',
+        file: 'packages/replica/src/requests/renewals.ts',
         find: `this.#sent = true;
     this.#sentMs = nowMs;
     return this.#group;`,
@@ -65,7 +65,7 @@ export const TIME: readonly Mutant[] = [
     catalogue: 'design',
     edits: [
       {
-        file: 'packages/replica/src/loop.ts',
+        file: 'packages/replica/src/loop/loop.ts',
         find: 'return { clusterMs: this.clusterClock.now, wallMs: this.#wallMs(this.nowMs) };',
         replace: `const clusterMs = Math.max(this.machine.time, Math.floor(this.nowMs));
           return { clusterMs, wallMs: this.#wallMs(this.nowMs) };`,
@@ -78,7 +78,7 @@ export const TIME: readonly Mutant[] = [
     catalogue: 'R-3',
     edits: [
       {
-        file: 'packages/replica/src/cluster-clock.ts',
+        file: 'packages/replica/src/leader/cluster-clock.ts',
         find: 'this.#nowMs += Math.min(Math.max(0, elapsedMs), this.#stepMsMax);',
         replace: 'this.#nowMs += 2 * Math.min(Math.max(0, elapsedMs), this.#stepMsMax);',
       },
@@ -98,19 +98,19 @@ export const TIME: readonly Mutant[] = [
     catalogue: 'design',
     edits: [
       {
-        file: 'packages/replica/src/loop.ts',
+        file: 'packages/replica/src/loop/loop.ts',
         find: 'this.clusterClock.advance(nowMs, this.quorumLive);',
         replace: 'this.clusterClock.advance(nowMs, nowMs > 0);',
       },
       {
-        file: 'packages/replica/src/leadership.ts',
+        file: 'packages/replica/src/leader/leadership.ts',
         find: 'options.clock.begin(time, options.monotonicMs());',
         replace:
           'time = Math.max(time, options.clock.now); ' +
           'options.clock.begin(time, options.monotonicMs());',
       },
       {
-        file: 'packages/replica/src/leadership.ts',
+        file: 'packages/replica/src/leader/leadership.ts',
         find: 'const time = last === undefined',
         replace: 'let time = last === undefined',
       },

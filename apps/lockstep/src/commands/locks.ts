@@ -1,0 +1,46 @@
+import type { RecipeRow } from '@lockstep/adapter-zookeeper';
+import type { LockRow } from '@lockstep/state-machine';
+import Table from 'cli-table3';
+import { askLocks } from '../client/admin-client.ts';
+
+/** Prints the locks of all doors in one list. */
+export async function printLocks(addresses: readonly string[], json: boolean): Promise<void> {
+  const { locks } = await askLocks(addresses);
+  if (json) {
+    console.log(JSON.stringify({ locks }));
+    return;
+  }
+  if (locks.length === 0) {
+    console.log('no locks are held');
+    return;
+  }
+  const table = new Table({
+    head: ['name', 'door', 'token', 'holder', 'lease left', 'waiters'],
+    style: { head: [], border: [], compact: true },
+  });
+  for (const lock of locks) table.push(...linesOf(lock));
+  console.log(table.toString());
+}
+
+/** Of a longer queue `--json` has the rest. */
+const WAITERS_SHOWN = 10;
+
+/** A lock, and below it who holds it too and who waits, where its door tells. */
+function linesOf(lock: LockRow & Partial<RecipeRow>): string[][] {
+  const { name, door, closed, waiters, sharers = [], queue = [] } = lock;
+  const left = (ms?: number): string => (ms === undefined ? 'none' : `${(ms / 1000).toFixed(1)} s`);
+  const below = (what: string, { token, holder, leaseMsLeft }: RecipeRow['queue'][number]) => [
+    `  ${what}`,
+    '',
+    String(token),
+    holder,
+    left(leaseMsLeft),
+    '',
+  ];
+  const [token, holder] = closed ? ['', '(closed)'] : [String(lock.token), lock.holder];
+  return [
+    [name, door, token, holder, left(lock.leaseMsLeft), String(waiters)],
+    ...sharers.map((one) => below('holds too', one)),
+    ...queue.slice(0, WAITERS_SHOWN).map((one) => below('waits', one)),
+  ];
+}

@@ -1,0 +1,127 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
+import { LockstepError } from '@lockstep/model';
+import { type Founding, type Restored, readBackup, restore } from '@lockstep/replica';
+import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
+import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
+import { EXTENSIONS } from '../adapters/extensions.ts';
+import { type Formation, formationFrom, formationOf, hex64 } from '../member/formation.ts';
+import { whileLocked } from '../member/locked-directory.ts';
+import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
+import type { Settings } from '../settings/settings.ts';
+import { SnapshotFile } from './snapshot-file.ts';
+
+const IMAGE = 'image-1';
+const LOG = 'wal';
+
+/**
+ * `lockstep snapshot restore`: makes the data directory of one founding member of a new cluster out
+ * of a snapshot, ours or etcd's. Each founding member does it for itself, with the same file and
+ * the same `--initial-cluster`. The identity file comes last: before it the directory is nobody's.
+ */
+export async function restoreSnapshot(
+  path: string,
+  settings: Settings,
+  skipHashCheck: boolean,
+): Promise<void> {
+  const directory = settings['data-dir'];
+  if (existsSync(join(directory, 'identity.json'))) {
+    throw new LockstepError('INVALID_OPTION', '--data-dir', directory, 'it holds a member already');
+  }
+  const given = formationOf(settings);
+  const file = new SnapshotFile(path);
+  if (!file.isOwn && !skipHashCheck) checkHash(file, path);
+  mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
+  await whileLocked(directory, async () => {
+    rmSync(join(directory, LOG), { recursive: true, force: true });
+    await restoreLocked(path, file, directory, given);
+  }).finally(() => file.close());
+}
+
+function checkHash(file: SnapshotFile, path: string): void {
+  if (!file.hasHash) {
+    throw new Error(`${path} has no hash; --skip-hash-check takes a copy of etcd's own database`);
+  }
+  if (!file.fitsHash) throw new Error(`${path} is damaged: it does not fit its hash`);
+}
+
+async function restoreLocked(
+  path: string,
+  file: SnapshotFile,
+  directory: string,
+  given: Formation,
+): Promise<void> {
+  const { name } = given.self;
+  // Another snapshot, or another token, is another cluster: members of the two never meet.
+  const origin = createHash('sha256').update(`${file.fingerprint} ${given.token}`).digest('hex');
+  const token = `restored-${origin.slice(0, 32)}`;
+  const { clusterId, members } = formationFrom(given.text, token, name);
+  const fileSystem = new NodeFileSystem(directory);
+  const ids: number[] = [];
+  const made = await restore({
+    images: new LevelImageDirectory(join(directory, 'images')),
+    image: IMAGE,
+    createStateMachine: (image) =>
+      createStateMachine({
+        extensions: EXTENSIONS,
+        image,
+        bootstrap: { clusterId, members: [], options: {} },
+      }),
+    clock: nodeClock,
+    cluster: hex64(clusterId),
+    openLog: openWal(fileSystem, { scheduler: nodeScheduler, clock: nodeClock, directory: LOG }),
+    fill: (founding) => fill(founding, file, path),
+    founders(state) {
+      ids.push(...members.map((_, i) => state.lastMember + 1 + i));
+      const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
+      const command = encodeRestored({ clusterId, members: founders });
+      const own = founders.find((member) => member.name === name)!;
+      return { member: own.id, voters: ids, command };
+    },
+  });
+  const identity = {
+    uuid: randomUUID(),
+    name,
+    member: made.member,
+    cluster: hex64(clusterId),
+    formation: { members: given.text, token, ids },
+    image: IMAGE,
+  };
+  await new Promise<void>((resolve, reject) =>
+    DataDirectory.create(fileSystem, identity, (error) =>
+      error === undefined ? resolve() : reject(new Error(`${directory}: ${error.message}`)),
+    ),
+  );
+  console.log(conclusion(given, directory, identity.cluster, made));
+}
+
+async function fill(founding: Founding, file: SnapshotFile, path: string): Promise<void> {
+  if (file.isOwn) {
+    const position = await founding.copy(readBackup(file.read), path);
+    if (position === undefined) throw new Error(`${path} holds nothing`);
+    return;
+  }
+  for (const command of importCommands(new BoltReader(file.read), founding.machine)) {
+    const outcome = founding.command(command);
+    if (outcome?.kind !== 'done') throw new Error(`${path} holds what cannot be taken over`);
+    await founding.room();
+  }
+}
+
+function conclusion(
+  { self, members }: Formation,
+  directory: string,
+  cluster: string,
+  { revisionBefore, revision }: Restored,
+): string {
+  const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
+  const same = `the same for ${others.join(', ')}, with this very file, then start them all: `;
+  const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
+  return [
+    `${directory} is that of ${self.name} in the new cluster ${cluster}.`,
+    `  revision ${revisionBefore} goes on at ${revision}: none that was given out comes again`,
+    `Next: ${others.length === 0 ? '' : same}${start}`,
+  ].join('\n');
+}

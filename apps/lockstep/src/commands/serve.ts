@@ -1,0 +1,272 @@
+import { AutoCompaction } from '@lockstep/adapter-etcd';
+import { Distribution, ReplicationMeasures } from '@lockstep/adapter-zookeeper';
+import { Instruments, Metrics } from '@lockstep/admin';
+import { type FileError, LockstepError } from '@lockstep/model';
+import {
+  isLedByAnother,
+  levelRefusal,
+  type MemberReplica,
+  openReplica,
+  peerRefusal,
+  type ReplicaObserver,
+} from '@lockstep/replica';
+import {
+  createStateMachine,
+  ELECTION_TIMEOUT_OPTION,
+  encodeCheckHash,
+  encodeHello,
+  encodeSetOption,
+  FEATURE_LEVEL,
+  FEATURE_LEVEL_OLDEST,
+} from '@lockstep/state-machine';
+import { openWal } from '@lockstep/storage';
+import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
+import type { Logger } from 'pino';
+import { openDoors, publishedAddresses } from '../adapters/doors.ts';
+import { watchOpenDoors } from '../adapters/etcd-auth.ts';
+import { EXTENSIONS } from '../adapters/extensions.ts';
+import { exitCodeOf } from '../exit-code.ts';
+import { type MemberData, memberDirectoryOf, openMemberData } from '../member/data.ts';
+import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
+import { boundHeapGrowth } from '../member/heap-growth.ts';
+import { describeCluster } from '../member/introduction.ts';
+import { openMemberLog } from '../member/member-log.ts';
+import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
+import { stopOnSignal } from '../member/shutdown.ts';
+import { watchStanding } from '../member/standing.ts';
+import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
+import { formatAddress, parseAddress, parseDuration } from '../settings/option-value.ts';
+import { openSecurity } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+import { VERSION } from '../version.ts';
+
+/** The member found itself wrong, or a device failed it: it must not be restarted blindly. */
+const EXIT_FATAL = 70;
+
+/** Runs one member until SIGINT or SIGTERM. `notes` go to its log. Rejects when it cannot start. */
+export async function serve(
+  settings: Settings,
+  notes: readonly string[] = [],
+  zoo?: ZooCfg,
+): Promise<void> {
+  boundHeapGrowth();
+  const log = openMemberLog(settings);
+  const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
+  for (const note of notes) log.warn(note);
+  const security = openSecurity(settings, log);
+  const instruments = new Instruments();
+  const measures = zookeeperMeasures(instruments);
+  const say = (text: string): void => log.info(text);
+  const data = await openMemberData(settings, say, security.peers, instruments);
+  const { formation } = data;
+  let member: MemberReplica | undefined;
+  const refusal: Refusal = (theirs, isPeer) =>
+    member === undefined
+      ? isPeer
+        ? undefined
+        : `member ${theirs.member} is not known here yet`
+      : (levelRefusal(member.state.featureLevel, theirs) ??
+        peerRefusal(member.state, theirs, isPeer, isLedByAnother(member, theirs.member)));
+  const describe = () =>
+    member === undefined
+      ? null
+      : describeCluster(member, hex64(formation.clusterId), formation.token);
+  const mesh = await openMemberMesh(settings, formation, data, log, {
+    ...{ verify: refusal, describe, credentials: security.peers, traffic: instruments },
+  });
+  const loadingAtMs = nodeClock.monotonicMs();
+  const replica = await openMember(settings, formation, data, mesh, log, measures.replication);
+  measures.loads.add(Math.round(nodeClock.monotonicMs() - loadingAtMs));
+  member = replica;
+  instruments.labelOf = (peer) => {
+    const record = replica.state.members().find(({ id }) => id === peer);
+    return record === undefined ? String(peer) : record.etcdId.toString(16);
+  };
+  const own = replica.state.members().find(({ id }) => id === replica.member);
+  for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
+  const metrics = new Metrics(replica, instruments);
+  const doorOptions = { ...zoo?.door, ...measures };
+  const open = await openDoors(settings, security, replica, metrics, log, doorOptions);
+  const compaction = new AutoCompaction({ replica, clock: nodeClock });
+  const seeding = new OptionSeeding(replica, nodeClock, seeds);
+  const { uuid } = data.directory.identity;
+  const standing = watchStanding(
+    ...([replica, formation, uuid, electionMsOf(settings), security.peers] as const),
+    (reason) => die(reason, log),
+  );
+  const openness = watchOpenDoors(settings, replica, (text) => log.warn(text));
+  const release = (): Promise<void> => data.release();
+  stopOnSignal(
+    { doors: open, duties: [compaction, seeding, standing, openness], replica, release },
+    log,
+  );
+  process.on('uncaughtException', (error) => die(error, log));
+  announceWhenReady(settings, formation, replica, log);
+}
+
+/** What the ZooKeeper door shows of the member behind it. */
+function zookeeperMeasures(instruments: Instruments) {
+  const logSyncs = new Distribution();
+  instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
+  const imageWrites = new Distribution();
+  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
+  const framesOf = (peer: number) => instruments.framesOf(peer);
+  const replication = new ReplicationMeasures();
+  return { logSyncs, imageWrites, loads: new Distribution(), framesOf, replication };
+}
+
+type Refusal = NonNullable<MeshOptions['verify']>;
+
+function openMemberMesh(
+  settings: Settings,
+  formation: Formation,
+  data: MemberData,
+  log: Logger,
+  identity: Pick<MeshOptions, 'verify' | 'describe' | 'credentials' | 'traffic'>,
+): Promise<Mesh> {
+  return new Promise((resolve, reject) => {
+    openMesh(
+      {
+        listen: formatAddress(parseAddress(settings['listen-peer'])!),
+        cluster: hex64(formation.clusterId),
+        member: formation.self.id,
+        incarnation: data.incarnation,
+        dataDirectory: data.directory.identity.uuid,
+        levels: { oldest: FEATURE_LEVEL_OLDEST, newest: FEATURE_LEVEL },
+        dialPatienceMs: electionMsOf(settings),
+        ...identity,
+        log: (text) => log.debug(text),
+        refused: (text) => log.warn(text),
+      },
+      (error, mesh) => (error === undefined ? resolve(mesh) : reject(error)),
+    );
+  });
+}
+
+function openMember(
+  settings: Settings,
+  formation: Formation,
+  data: MemberData,
+  mesh: Mesh,
+  log: Logger,
+  observer: ReplicaObserver,
+): Promise<MemberReplica> {
+  const { self, members, clusterId, ids } = formation;
+  const electionMs = electionMsOf(settings);
+  const bootstrap = { clusterId, members, options: {} };
+  const others = members.filter((member) => member.id !== self.id);
+  const joins = ids !== undefined;
+  return new Promise((resolve, reject) => {
+    openReplica(
+      {
+        identity: { cluster: hex64(clusterId), member: self.id },
+        incarnation: data.incarnation,
+        bootstrap: {
+          // Whoever joins has no vote before the leader gives it one.
+          voters: (joins ? others : members).map((member) => member.id),
+          votersOutgoing: [],
+          learners: [],
+          learnersNext: [],
+          autoLeave: false,
+        },
+        joins,
+        peers: others.map(({ id, peerAddress }) => ({ id, address: peerAddress })),
+        clock: nodeClock,
+        random: nodeRandom,
+        scheduler: nodeScheduler,
+        network: mesh,
+        openLog: openWal(data.fileSystem, {
+          ...{ scheduler: nodeScheduler, clock: nodeClock },
+          directory: data.directory.identity.log ?? 'wal',
+        }),
+        images: data.images,
+        directory: memberDirectoryOf(data.directory),
+        createStateMachine: (image) =>
+          createStateMachine({ extensions: EXTENSIONS, image, bootstrap }),
+        hello: (incarnation) =>
+          encodeHello({
+            member: self.id,
+            incarnation,
+            name: self.name,
+            version: VERSION,
+            featureLevel: FEATURE_LEVEL,
+            dataDirectory: data.directory.identity.uuid,
+            addresses: publishedAddresses(settings),
+          }),
+        formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
+        hashCheck: encodeCheckHash,
+        heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
+        electionMs,
+        requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
+        observer,
+        onFatal: (error) => die(error, log),
+        log: (text) => log.info(text),
+      },
+      (error, replica) => (error === undefined ? resolve(replica) : reject(describe(error))),
+    );
+  });
+}
+
+const describe = (error: Error | FileError): Error =>
+  error instanceof Error ? error : new Error(`${error.code}: ${error.message}`);
+
+const PORTS = [
+  'etcd',
+  'metrics',
+  'zookeeper',
+  'zookeeper-tls',
+  'redis',
+  'redis-tls',
+  'redis-sentinel',
+  'redis-cluster',
+  'redis-redlock',
+  'admin',
+] as const;
+
+function announceWhenReady(
+  settings: Settings,
+  { members }: Formation,
+  replica: MemberReplica,
+  log: Logger,
+): void {
+  if (members.length > 1) {
+    const names = members.map(({ name }) => name).join(', ');
+    log.info(`${settings.name} started; it serves once a majority of ${names} is up`);
+  }
+  const ask = (): void =>
+    replica.barrier({
+      reached: () => {
+        const doors = PORTS.filter((door) => settings[`listen-${door}`] !== 'none').map(
+          (door) => `${door} ${settings[`listen-${door}`]}`,
+        );
+        log.info(`${settings.name} is ready: ${doors.join(', ')}, pid ${process.pid}`);
+        reportMismatch(settings, replica, log);
+      },
+      failed: (error) => {
+        log.warn(`${settings.name} waits: ${error.message}; ${error.hint}`);
+        setTimeout(ask, 1000);
+      },
+    });
+  ask();
+}
+
+/** Flags seed cluster options at formation only; afterwards the cluster's value counts. */
+function reportMismatch(settings: Settings, replica: MemberReplica, log: Logger): void {
+  const own = parseDuration(settings['election-timeout']);
+  const ofCluster = replica.state.option(ELECTION_TIMEOUT_OPTION);
+  if (own !== undefined && Math.round(own) === ofCluster) return;
+  log.warn(`--election-timeout is ${own} ms here; leases of the cluster count ${ofCluster} ms`);
+}
+
+const electionMsOf = (settings: Settings): number =>
+  parseDuration(settings['election-timeout']) ?? 1000;
+
+/** For the last resort of a member: stopped at once, with the reason and an exit code. */
+function die(error: Error, log: Logger): never {
+  const code = exitCodeOf(error);
+  const expected = error instanceof LockstepError && code !== undefined;
+  const reason = expected ? `${error.message}; ${error.hint}` : (error.stack ?? error.message);
+  log.error(`stopped: ${reason}`);
+  process.exit(code ?? EXIT_FATAL);
+}

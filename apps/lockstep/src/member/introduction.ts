@@ -1,0 +1,80 @@
+import type { Credentials } from '@lockstep/listener';
+import type { MemberId } from '@lockstep/model';
+import type { MemberReplica } from '@lockstep/replica';
+import { withDeadline } from '../client/deadline.ts';
+import { askHttp } from '../client/http-client.ts';
+
+/** What a member tells whoever asks at its peer listener, before any link: `GET /members`. */
+export interface ClusterDescription {
+  /** 64-bit cluster id as 16 hex digits, and the token it was formed with. */
+  readonly cluster: string;
+  readonly token: string;
+  readonly members: readonly DescribedMember[];
+  /** Removed for good, and in no configuration any more. */
+  readonly removed: readonly MemberId[];
+  readonly voters: readonly MemberId[];
+}
+
+export interface DescribedMember {
+  readonly id: MemberId;
+  /** '' before it has started. */
+  readonly name: string;
+  readonly peerAddress: string;
+  readonly learner: boolean;
+  /** '' before its first hello bound it to one. */
+  readonly dataDirectory: string;
+}
+
+/** What this member knows, with or without a quorum. */
+export function describeCluster(
+  replica: MemberReplica,
+  cluster: string,
+  token: string,
+): ClusterDescription {
+  const { state } = replica;
+  const { voters, votersOutgoing, learners } = replica.status().configuration;
+  const present = new Set([...voters, ...votersOutgoing, ...learners]);
+  return {
+    cluster,
+    token,
+    members: state.members().map(({ id, name, peerAddress, learner, dataDirectory }) => ({
+      ...{ id, name, peerAddress, learner, dataDirectory },
+    })),
+    removed: state
+      .removedMembers()
+      .map(({ id }) => id)
+      .filter((id) => !present.has(id)),
+    voters,
+  };
+}
+
+const ANSWER_MS_MAX = 1000;
+
+/**
+ * The descriptions of those that answer within a second, in the order of the addresses; asked with
+ * the certificate that members show each other, if they do.
+ */
+export async function askPeers(
+  addresses: readonly string[],
+  credentials: Credentials | undefined,
+): Promise<ClusterDescription[]> {
+  const answers = await Promise.all(addresses.map((address) => askPeer(address, credentials)));
+  return answers.filter((answer) => answer !== undefined);
+}
+
+async function askPeer(
+  address: string,
+  credentials: Credentials | undefined,
+): Promise<ClusterDescription | undefined> {
+  const url = `${credentials === undefined ? 'http' : 'https'}://${address}/members`;
+  try {
+    const answer = await withDeadline(ANSWER_MS_MAX, async (signal) => {
+      const { status, text } = await askHttp(url, { signal, security: credentials?.dialling });
+      return status === 200 ? (JSON.parse(text) as ClusterDescription | null) : null;
+    });
+    // A member that is still opening its log has nothing to say yet.
+    return answer === null || !Array.isArray(answer.members) ? undefined : answer;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,117 @@
+import type { KeyObject } from 'node:crypto';
+import type { Clock, Principal } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { authOf, userOf } from '../../state/auth/keyspaces.ts';
+import { nameOf, textOf } from '../../state/auth/records.ts';
+import { type Done, rpcError } from '../../wire/call.ts';
+import { type EtcdErrorName, StatusCode } from '../../wire/errors.ts';
+import type { Holder, Tokens } from './tokens.ts';
+
+/** How tokens are signed, the same on every member. */
+export interface JwtOptions {
+  /** `RS256`, `ES384`, `HS512`, `EdDSA` … */
+  readonly method: string;
+  /** Left out, this member can check tokens and issues none. */
+  readonly signingKey: KeyObject | undefined;
+  readonly checkingKey: KeyObject;
+  readonly ttlMs: number;
+}
+
+/** What a token says whose signature is good. */
+interface Claims {
+  readonly username: string;
+  /** Auth revision at which it was issued. */
+  readonly revision: number;
+  readonly expiresMs: number;
+}
+
+/** Tokens whose signature is known to be good; beyond that the oldest are checked again. */
+const CHECKED_MAX = 10_000;
+
+/**
+ * Signed tokens: nothing of them is replicated. They are good until they expire or any user, role
+ * or permission changes.
+ */
+export class JwtTokens implements Tokens {
+  readonly #replica: Replica;
+  readonly #clock: Clock;
+  readonly #options: JwtOptions;
+  readonly #checked = new Map<string, Claims>();
+
+  constructor(replica: Replica, clock: Clock, options: JwtOptions) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#options = options;
+  }
+
+  issue({ name, principal }: Holder, done: Done<string>): void {
+    const { method, signingKey, ttlMs } = this.#options;
+    const auth = authOf(this.#replica.state);
+    if (signingKey === undefined) {
+      const message = 'auth: token signing attempted with verify-only key';
+      done({ code: StatusCode.Unknown, message });
+      return;
+    }
+    if (auth.user(principal) === undefined) {
+      // His password was changed while it was looked at.
+      done(rpcError('AUTH_FAILED'));
+      return;
+    }
+    const { revision } = auth.settings;
+    const expires = Math.floor((this.#clock.wallMs() + ttlMs) / 1000);
+    const sign = async (): Promise<string> => {
+      const { SignJWT } = await import('jose');
+      const token = new SignJWT({ username: textOf(name), revision, exp: expires });
+      return await token.setProtectedHeader({ alg: method, typ: 'JWT' }).sign(signingKey);
+    };
+    sign().then(
+      (token) => done(undefined, token),
+      ({ message }: Error) => done({ code: StatusCode.Unknown, message }),
+    );
+  }
+
+  settle(token: string, settled: () => void): boolean {
+    const claims = this.#checked.get(token);
+    if (claims !== undefined) return this.#catchUp(claims, settled);
+    this.#check(token).then(
+      (checked) => {
+        if (this.#checked.size >= CHECKED_MAX) {
+          this.#checked.delete(this.#checked.keys().next().value!);
+        }
+        this.#checked.set(token, checked);
+        if (!this.#catchUp(checked, settled)) settled();
+      },
+      () => settled(),
+    );
+    return true;
+  }
+
+  /** Issued by a member that knows of changes which have yet to apply here. */
+  #catchUp({ revision }: Claims, settled: () => void): boolean {
+    if (revision <= authOf(this.#replica.state).settings.revision) return false;
+    this.#replica.barrier({ reached: () => settled(), failed: () => settled() });
+    return true;
+  }
+
+  /** Rejects when signature, form or time are wrong. */
+  async #check(token: string): Promise<Claims> {
+    const { jwtVerify } = await import('jose');
+    const { method, checkingKey } = this.#options;
+    const currentDate = new Date(this.#clock.wallMs());
+    const { payload } = await jwtVerify(token, checkingKey, { algorithms: [method], currentDate });
+    const { username, revision, exp } = payload;
+    if (typeof username !== 'string' || typeof revision !== 'number') throw new Error('claims');
+    return { username, revision, expiresMs: (exp ?? Number.POSITIVE_INFINITY) * 1000 };
+  }
+
+  holderOf(token: string): Principal | EtcdErrorName {
+    const claims = this.#checked.get(token);
+    if (claims === undefined || claims.expiresMs <= this.#clock.wallMs()) {
+      this.#checked.delete(token);
+      return 'INVALID_AUTH_TOKEN';
+    }
+    const { state } = this.#replica;
+    if (claims.revision < authOf(state).settings.revision) return 'AUTH_OLD_REVISION';
+    return userOf(state, nameOf(claims.username))?.principal ?? 'PERMISSION_DENIED';
+  }
+}

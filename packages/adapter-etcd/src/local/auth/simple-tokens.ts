@@ -1,0 +1,103 @@
+import { createHash } from 'node:crypto';
+import { type ByteString, type Principal, toByteString } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import {
+  encodeTokenIssue,
+  encodeTokenRenewal,
+  type TokenIssued,
+} from '../../procedures/auth-tokens.ts';
+import { authOf, TOKENS } from '../../state/auth/keyspaces.ts';
+import type { Done } from '../../wire/call.ts';
+import type { EtcdErrorName } from '../../wire/errors.ts';
+import { CommandReply } from '../command-reply.ts';
+import type { DoorPorts } from '../door.ts';
+import type { Holder, Tokens } from './tokens.ts';
+
+const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+const SECRET_LETTERS = 16;
+/** Tokens whose last renewal is remembered; beyond that some are renewed too often. */
+const REMEMBERED_MAX = 10_000;
+
+interface Seen {
+  readonly key: ByteString;
+  /** When this member last had it renewed, by its own clock. */
+  renewedMs: number;
+}
+
+/**
+ * Random tokens, known to every member through the log: `letters.index`, where the index is the
+ * log's at which it was issued. One that is used lives on.
+ */
+export class SimpleTokens implements Tokens {
+  readonly #replica: Replica;
+  readonly #ports: DoorPorts;
+  readonly #ttlMs: number;
+  readonly #seen = new Map<string, Seen>();
+
+  constructor(replica: Replica, ports: DoorPorts, ttlMs: number) {
+    this.#replica = replica;
+    this.#ports = ports;
+    this.#ttlMs = ttlMs;
+  }
+
+  issue({ principal }: Holder, done: Done<string>): void {
+    const secret = this.#newSecret();
+    const key = keyOf(secret);
+    const reply = new CommandReply<TokenIssued, string>(done, ({ index }) => {
+      const token = `${secret}.${index}`;
+      this.#remember(token, key);
+      done(undefined, token);
+    });
+    this.#replica.submit(encodeTokenIssue(key, principal, this.#ttlMs), reply);
+  }
+
+  /** Letters are drawn evenly: bytes beyond the last whole alphabet are drawn again. */
+  #newSecret(): string {
+    const even = 256 - (256 % LETTERS.length);
+    const bytes = new Uint8Array(SECRET_LETTERS);
+    let secret = '';
+    while (secret.length < SECRET_LETTERS) {
+      this.#ports.random.fill(bytes);
+      for (const byte of bytes) if (byte < even) secret += LETTERS[byte % LETTERS.length];
+    }
+    return secret.slice(0, SECRET_LETTERS);
+  }
+
+  /** Another member may have issued it at a place of the log that this one has yet to apply. */
+  settle(token: string, settled: () => void): boolean {
+    const index = Number(token.slice(token.indexOf('.') + 1));
+    if (!(index > this.#replica.state.appliedIndex)) return false;
+    this.#replica.barrier({ reached: settled, failed: settled });
+    return true;
+  }
+
+  holderOf(token: string): Principal | EtcdErrorName {
+    const { state } = this.#replica;
+    const seen = this.#seen.get(token);
+    const key = seen?.key ?? keyOf(token.slice(0, Math.max(0, token.indexOf('.'))));
+    const principal = state.get(TOKENS, key)?.value;
+    if (principal === undefined || authOf(state).user(principal) === undefined) {
+      this.#seen.delete(token);
+      return 'INVALID_AUTH_TOKEN';
+    }
+    this.#renew(token, key, seen);
+    return principal;
+  }
+
+  /** Renewed for all members when half of its life may be over. */
+  #renew(token: string, key: ByteString, seen: Seen | undefined): void {
+    const now = this.#ports.clock.monotonicMs();
+    if (seen !== undefined && now - seen.renewedMs < this.#ttlMs / 2) return;
+    this.#remember(token, key);
+    this.#replica.submit(encodeTokenRenewal(key, this.#ttlMs));
+  }
+
+  #remember(token: string, key: ByteString): void {
+    if (this.#seen.size >= REMEMBERED_MAX) this.#seen.clear();
+    this.#seen.set(token, { key, renewedMs: this.#ports.clock.monotonicMs() });
+  }
+}
+
+function keyOf(secret: string): ByteString {
+  return toByteString(createHash('sha256').update(secret).digest());
+}

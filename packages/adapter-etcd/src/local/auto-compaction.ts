@@ -1,0 +1,89 @@
+import {
+  BinaryWriter,
+  type Clock,
+  type Revision,
+  type Timer,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { CommandWaiter, Replica } from '@lockstep/replica';
+import { writeCompact } from '../procedures/compact.ts';
+import { ProcedureId } from '../procedures/outcome.ts';
+import { MEMBER } from '../state/auth/records.ts';
+import { ETCD } from '../state/keyspace.ts';
+import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';
+import { RevisionAges } from './revision-ages.ts';
+
+export interface AutoCompactionOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+}
+
+/** Often enough that a fast writer adds some hundred thousand revisions in between. */
+const CHECK_MS = 5000;
+
+/**
+ * The leader's duty to drop etcd history beyond the last `etcd-auto-compaction-revisions` revisions
+ * that changed an etcd key (other doors' revisions do not count), and what is older
+ * than `etcd-auto-compaction-period`. Whoever leads
+ * proposes an ordinary compaction, whether or not its own etcd door is open. A hundredth more is
+ * let gather first, so that compactions are few. Close it with the member.
+ */
+export class AutoCompaction implements CommandWaiter {
+  readonly #replica: Replica;
+  readonly #clock: Clock;
+  readonly #ages = new RevisionAges();
+  #timer: Timer;
+  #proposed = false;
+
+  constructor({ replica, clock }: AutoCompactionOptions) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#timer = this.#later();
+  }
+
+  #later(): Timer {
+    return this.#clock.setTimer(CHECK_MS, () => {
+      this.#check();
+      this.#timer = this.#later();
+    });
+  }
+
+  #check(): void {
+    const { state, serving } = this.#replica;
+    const period = state.option(autoCompactionPeriod);
+    const old =
+      period === 0 ? 0 : this.#ages.look(this.#clock.monotonicMs(), state.revision, period);
+    if (this.#proposed || !serving || this.#replica.status().role !== 'leader') return;
+    // What a running compaction has yet to remove would be counted again.
+    if (state.compacting(ETCD)) return;
+    const revision = Math.max(old, this.#beyondCount());
+    if (revision <= state.compactedRevision(ETCD)) return;
+    const writer = writeCommandHead(new BinaryWriter(16), ProcedureId.Compact, 1, MEMBER);
+    writeCompact(writer, revision);
+    this.#proposed = true;
+    this.#replica.submit(writer.take(), this);
+  }
+
+  /** The revision before which there are more changes than are kept; 0 when there are not. */
+  #beyondCount(): Revision {
+    const { state } = this.#replica;
+    const keep = state.option(autoCompactionRevisions);
+    const slack = Math.ceil(keep / 100);
+    if (keep === 0 || state.historyRevision(ETCD, keep + slack) === 0) return 0;
+    return state.historyRevision(ETCD, keep);
+  }
+
+  /** Refused when somebody compacted further meanwhile; either way the next check looks again. */
+  applied(): void {
+    this.#proposed = false;
+  }
+
+  failed(): void {
+    this.#proposed = false;
+  }
+
+  close(done: () => void): void {
+    this.#timer.cancel();
+    done();
+  }
+}

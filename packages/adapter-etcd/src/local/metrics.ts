@@ -1,0 +1,175 @@
+import { QUOTA_OPTION } from '@lockstep/state-machine';
+import { ETCD } from '../state/keyspace.ts';
+import * as api from '../wire/api.ts';
+import type { Rpc } from '../wire/rpc.ts';
+import { CALL_SECONDS } from './call-times.ts';
+import type { Door } from './door.ts';
+
+type Labels = Readonly<Record<string, string>>;
+/** The suffix tells the parts of a histogram. */
+type Sample = readonly [value: number, labels?: Labels, suffix?: string];
+
+/** Names of gRPC status codes, in their order. */
+const CODES = (
+  'OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ' +
+  'ResourceExhausted FailedPrecondition Aborted OutOfRange Unimplemented Internal Unavailable ' +
+  'DataLoss Unauthenticated'
+).split(' ');
+
+const KINDS = { unary: 'unary', 'server-stream': 'server_stream', bidi: 'bidi_stream' } as const;
+
+/** RPCs whose failure is that of a proposal. */
+const WRITES: ReadonlySet<string> = new Set(
+  [
+    ...[api.KV.put, api.KV.deleteRange, api.KV.txn, api.KV.compact],
+    ...[api.LEASE.grant, api.LEASE.revoke],
+  ].map(({ path }) => path),
+);
+
+/** The state of the door under the names that etcd's dashboards and alerts read. */
+export class EtcdMetrics {
+  readonly #door: Door;
+  #leader = 0;
+  #leaderChanges = 0;
+
+  constructor(door: Door) {
+    this.#door = door;
+    this.#lookForLeader();
+    door.hub.onChanged(() => this.#lookForLeader());
+  }
+
+  #lookForLeader(): void {
+    const { leader } = this.#door.replica.status();
+    if (leader === 0 || leader === this.#leader) return;
+    this.#leader = leader;
+    this.#leaderChanges += 1;
+  }
+
+  /** In the text format of Prometheus. */
+  text(): string {
+    const lines: string[] = [];
+    const write = (type: string, name: string, ...samples: readonly Sample[]): void => {
+      lines.push(`# TYPE ${name} ${type}`);
+      for (const [value, labels, suffix = ''] of samples) {
+        lines.push(`${name}${suffix}${labelText(labels)} ${value}`);
+      }
+    };
+    this.#writeServer(write);
+    this.#writeHealth(write);
+    this.#writeStore(write);
+    this.#writeRpcs(write);
+    return `${lines.join('\n')}\n`;
+  }
+
+  #writeServer(write: Write): void {
+    const door = this.#door;
+    const { role, commitIndex, appliedIndex, pendingCommands, peers } = door.replica.status();
+    const { version } = door.settings;
+    const cluster_version = version.split('.').slice(0, 2).join('.');
+    const failures = [...door.rpcCounts.values()]
+      .filter(({ rpc }) => WRITES.has(rpc.path))
+      .reduce((sum, { failed }) => sum + failed, 0);
+    write('gauge', 'etcd_server_has_leader', [door.hasLeader ? 1 : 0]);
+    write('gauge', 'etcd_server_is_leader', [role === 'leader' ? 1 : 0]);
+    write('gauge', 'etcd_server_is_learner', [door.isLearner ? 1 : 0]);
+    write('gauge', 'etcd_server_id', [1, { server_id: door.memberId.toString(16) }]);
+    write('gauge', 'etcd_server_version', [1, { server_version: version }]);
+    write('gauge', 'etcd_cluster_version', [1, { cluster_version }]);
+    write('counter', 'etcd_server_leader_changes_seen_total', [this.#leaderChanges]);
+    write('gauge', 'etcd_server_proposals_committed_total', [commitIndex]);
+    write('gauge', 'etcd_server_proposals_applied_total', [appliedIndex]);
+    write('gauge', 'etcd_server_proposals_pending', [pendingCommands]);
+    write('counter', 'etcd_server_proposals_failed_total', [failures]);
+    const Local = door.memberId.toString(16);
+    const records = door.replica.state.members();
+    const linked = peers.map(({ id, connected }): Sample => {
+      const record = records.find((each) => each.id === id);
+      return [connected ? 1 : 0, { Local, Remote: record?.etcdId.toString(16) ?? String(id) }];
+    });
+    write('gauge', 'etcd_network_active_peers', ...linked);
+  }
+
+  #writeHealth(write: Write): void {
+    const { answers, checks } = this.#door.healthCounts;
+    write('counter', 'etcd_server_health_success', [answers.success]);
+    write('counter', 'etcd_server_health_failures', [answers.error]);
+    const last = checks.map(({ type, name, last }): Sample => {
+      return [last === 'success' ? 1 : 0, { type, name }];
+    });
+    const times = checks.flatMap(({ type, name, times }): Sample[] =>
+      Object.entries(times).map(([status, count]) => [count, { type, name, status }]),
+    );
+    write('gauge', 'etcd_server_healthcheck', ...last);
+    write('counter', 'etcd_server_healthchecks_total', ...times);
+  }
+
+  #writeStore(write: Write): void {
+    const { replica, hub } = this.#door;
+    const { state } = replica;
+    const used = Math.max(1, state.liveBytes);
+    const total = Math.max(used, replica.status().imageBytes);
+    write('gauge', 'etcd_mvcc_db_total_size_in_bytes', [total]);
+    // Its name up to 3.4, which older dashboards ask for.
+    write('gauge', 'etcd_debugging_mvcc_db_total_size_in_bytes', [total]);
+    write('gauge', 'etcd_mvcc_db_total_size_in_use_in_bytes', [used]);
+    write('gauge', 'etcd_server_quota_backend_bytes', [state.option(QUOTA_OPTION)]);
+    write('counter', 'etcd_mvcc_put_total', [hub.puts]);
+    write('counter', 'etcd_mvcc_delete_total', [hub.deletes]);
+    write('gauge', 'etcd_debugging_mvcc_keys_total', [state.size(ETCD)]);
+    write('gauge', 'etcd_debugging_mvcc_current_revision', [state.revision]);
+    write('gauge', 'etcd_debugging_mvcc_compact_revision', [state.compactedRevision(ETCD)]);
+    write('gauge', 'etcd_debugging_mvcc_watch_stream_total', [this.#watchStreams()]);
+    write('gauge', 'etcd_debugging_mvcc_watcher_total', [hub.size]);
+    write('gauge', 'etcd_debugging_mvcc_slow_watcher_total', [hub.behind]);
+    write('gauge', 'etcd_debugging_auth_revision', [this.#door.identity.revision]);
+  }
+
+  /** Those open now, over gRPC. */
+  #watchStreams(): number {
+    const count = this.#door.rpcCounts.get(api.WATCH.watch.path);
+    if (count === undefined) return 0;
+    return [...count.handled.values()].reduce((open, ended) => open - ended, count.started);
+  }
+
+  #writeRpcs(write: Write): void {
+    const counts = [...this.#door.rpcCounts.values()];
+    const labelled = counts.map((count) => ({ count, labels: labelsOf(count.rpc) }));
+    const started = labelled.map(({ count, labels }): Sample => [count.started, labels]);
+    const handled = labelled.flatMap(({ count, labels }) =>
+      [...count.handled].map(([code, times]): Sample => {
+        return [times, { ...labels, grpc_code: CODES[code] ?? 'Unknown' }];
+      }),
+    );
+    const sum = (of: 'receivedBytes' | 'sentBytes'): number =>
+      counts.reduce((bytes, count) => bytes + count[of], 0);
+    write('counter', 'grpc_server_started_total', ...started);
+    write('counter', 'grpc_server_handled_total', ...handled);
+    write('counter', 'etcd_network_client_grpc_received_bytes_total', [sum('receivedBytes')]);
+    write('counter', 'etcd_network_client_grpc_sent_bytes_total', [sum('sentBytes')]);
+    const { callTimes } = this.#door;
+    if (callTimes.size === 0) return;
+    const timed = labelled.flatMap(({ count: { rpc }, labels }): Sample[] => {
+      const times = callTimes.get(rpc.path);
+      if (times === undefined) return [];
+      let below = 0;
+      const buckets = CALL_SECONDS.map((end, at): Sample => {
+        below += times.buckets[at]!;
+        return [below, { ...labels, le: end === Infinity ? '+Inf' : String(end) }, '_bucket'];
+      });
+      return [...buckets, [times.sumSeconds, labels, '_sum'], [below, labels, '_count']];
+    });
+    write('histogram', 'grpc_server_handling_seconds', ...timed);
+  }
+}
+
+type Write = (type: string, name: string, ...samples: readonly Sample[]) => void;
+
+function labelsOf({ path, kind }: Rpc<unknown, unknown>): Labels {
+  const [, grpc_service = '', grpc_method = ''] = path.split('/');
+  return { grpc_type: KINDS[kind], grpc_service, grpc_method };
+}
+
+function labelText(labels: Labels | undefined): string {
+  if (labels === undefined) return '';
+  return `{${Object.entries(labels).map(([name, value]) => `${name}="${value}"`)}}`;
+}

@@ -1,0 +1,52 @@
+import type { AnyProcedure, Extension } from '@lockstep/state-machine';
+import { ALARMS } from '../state/alarms.ts';
+import { AUTH, TOKENS } from '../state/auth/keyspaces.ts';
+import { ETCD } from '../state/keyspace.ts';
+import type { Operation, TxnOperation } from '../state/operation.ts';
+import {
+  autoCompactionPeriod,
+  autoCompactionRevisions,
+  downgradeTarget,
+} from '../state/options.ts';
+import { alarmProcedure, heedingAlarms } from './alarm.ts';
+import { authDisableProcedure, authEnableProcedure } from './auth-change.ts';
+import { roleProcedures } from './auth-roles.ts';
+import { tokenIssueProcedure, tokenRenewProcedure } from './auth-tokens.ts';
+import { userProcedures } from './auth-users.ts';
+import { compactProcedure } from './compact.ts';
+import { deleteRangeProcedure } from './delete-range.ts';
+import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
+import { putProcedure } from './put.ts';
+import { txnProcedure } from './txn.ts';
+
+/** Whichever branch is taken: as in etcd, a transaction costs what its costlier one does. */
+function putsSomething({ success, failure }: TxnOperation): boolean {
+  const puts = (operation: Operation): boolean =>
+    operation.kind === 'put' || (operation.kind === 'txn' && putsSomething(operation));
+  return success.some(puts) || failure.some(puts);
+}
+
+/** Every replicated step of the etcd door. */
+const etcdProcedures: readonly AnyProcedure[] = [
+  heedingAlarms(putProcedure, () => true),
+  heedingAlarms(deleteRangeProcedure, () => false),
+  heedingAlarms(txnProcedure, putsSomething),
+  heedingAlarms(compactProcedure, () => false),
+  heedingAlarms(leaseGrantProcedure, () => true),
+  heedingAlarms(leaseRevokeProcedure, () => false),
+  alarmProcedure,
+  tokenIssueProcedure,
+  tokenRenewProcedure,
+  authEnableProcedure,
+  authDisableProcedure,
+  ...userProcedures,
+  ...roleProcedures,
+];
+
+/** What the etcd door contributes to the state machine. */
+export const etcdExtension: Extension = {
+  name: 'etcd',
+  keyspaces: [ETCD, AUTH, TOKENS, ALARMS],
+  procedures: etcdProcedures,
+  options: [autoCompactionRevisions, autoCompactionPeriod, downgradeTarget],
+};

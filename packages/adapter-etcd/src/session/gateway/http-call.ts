@@ -1,0 +1,96 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
+import { toJson } from './json-codec.ts';
+import { httpStatus, jsonText, startLines, streamError, TOO_LARGE_FOR_JSON } from './responses.ts';
+
+/** `Authorization` and headers beginning with Grpc-Metadata- become metadata. */
+export function metadataOf({ headers }: IncomingMessage, name: string): string | undefined {
+  const value = headers[name === 'token' ? 'authorization' : `grpc-metadata-${name}`];
+  return typeof value === 'string' ? value : undefined;
+}
+
+/**
+ * A gateway request as its handler sees it. The name in a client's certificate is nobody here, as
+ * in etcd: a browser shows its certificate for whatever page asks.
+ */
+export class HttpCall implements Call {
+  protected readonly response: ServerResponse;
+  readonly #request: IncomingMessage;
+
+  constructor(request: IncomingMessage, response: ServerResponse) {
+    this.#request = request;
+    this.response = response;
+  }
+
+  get cancelled(): boolean {
+    return this.response.destroyed && !this.response.writableFinished;
+  }
+
+  metadata(name: string): string | undefined {
+    return metadataOf(this.#request, name);
+  }
+
+  onCancelled(listener: () => void): void {
+    if (this.cancelled) listener();
+    else this.response.once('close', listener);
+  }
+}
+
+/**
+ * A stream: one JSON line per response. The body is the only request; it is handed over once
+ * somebody listens, and then no more will come.
+ */
+export class HttpStream extends HttpCall implements StreamCall<unknown, object> {
+  readonly #responseType: string;
+  readonly #body: unknown;
+  #onHalfClose: () => void = () => undefined;
+
+  constructor(
+    request: IncomingMessage,
+    response: ServerResponse,
+    responseType: string,
+    body: unknown,
+  ) {
+    super(request, response);
+    this.#responseType = responseType;
+    this.#body = body;
+  }
+
+  onRequest(listener: (request: unknown) => void): void {
+    queueMicrotask(() => {
+      listener(this.#body);
+      this.#onHalfClose();
+    });
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#onHalfClose = listener;
+  }
+
+  send(response: object, sent?: () => void): number {
+    if (this.response.destroyed || this.response.writableEnded) return 0;
+    const line = jsonText({ result: toJson(this.#responseType, response) }, '\n');
+    if (line === undefined) {
+      this.end(TOO_LARGE_FOR_JSON);
+      return 0;
+    }
+    if (!this.response.headersSent) startLines(this.response, 200);
+    this.response.write(line, sent);
+    return line.length;
+  }
+
+  /** The one request is there already: nothing to hold back. */
+  pause(): void {}
+
+  resume(): void {}
+
+  end(error?: RpcError): void {
+    if (this.response.destroyed || this.response.writableEnded) return;
+    if (error === undefined) {
+      this.response.end();
+      return;
+    }
+    if (!this.response.headersSent) startLines(this.response, httpStatus(error));
+    this.response.end(`${JSON.stringify(streamError(error))}\n`);
+  }
+}

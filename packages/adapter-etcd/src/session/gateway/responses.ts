@@ -1,0 +1,84 @@
+import { type ServerResponse, STATUS_CODES } from 'node:http';
+import type { Door } from '../../local/door.ts';
+import type { RpcError } from '../../wire/call.ts';
+import { StatusCode } from '../../wire/errors.ts';
+
+/** HTTP status of a gRPC code, as etcd 3.6 maps them. */
+const HTTP_STATUS: Readonly<Record<number, number>> = {
+  [StatusCode.Cancelled]: 499,
+  [StatusCode.InvalidArgument]: 400,
+  [StatusCode.DeadlineExceeded]: 504,
+  [StatusCode.NotFound]: 404,
+  [StatusCode.PermissionDenied]: 403,
+  [StatusCode.ResourceExhausted]: 429,
+  [StatusCode.FailedPrecondition]: 400,
+  [StatusCode.OutOfRange]: 400,
+  [StatusCode.Unimplemented]: 501,
+  [StatusCode.Unavailable]: 503,
+  [StatusCode.Unauthenticated]: 401,
+};
+
+/** Base64 makes a third more of a request's bytes, and names come on top. */
+export function requestBytesMax({ settings }: Door): number {
+  return 2 * (settings.requestBytesMax + 512 * 1024);
+}
+
+export function httpStatus(error: RpcError): number {
+  return HTTP_STATUS[error.code] ?? 500;
+}
+
+const JSON_HEADERS = {
+  'Content-Type': 'application/json',
+  'Grpc-Metadata-Content-Type': 'application/grpc',
+};
+
+export const TOO_LARGE_FOR_JSON: RpcError = {
+  code: StatusCode.ResourceExhausted,
+  message: 'the answer is too large for JSON: ask for fewer keys at a time, or by gRPC',
+};
+
+/** Undefined when it is too long: ranges and events have no bound, a text ends at 512 MiB. */
+export function jsonText(body: object, end = ''): string | undefined {
+  try {
+    return JSON.stringify(body) + end;
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return undefined;
+  }
+}
+
+export function sendJson(response: ServerResponse, body: object, status = 200): void {
+  if (response.headersSent || response.destroyed) return;
+  const text = jsonText(body);
+  if (text === undefined) {
+    sendUnaryError(response, TOO_LARGE_FOR_JSON);
+    return;
+  }
+  response.writeHead(status, JSON_HEADERS);
+  response.end(text);
+}
+
+/** Starts a stream of JSON lines. */
+export function startLines(response: ServerResponse, status: number): void {
+  response.writeHead(status, JSON_HEADERS);
+}
+
+/**
+ * Error bodies carry the members of every generation: up to 3.5 clients read `error`, from 3.6
+ * on it is `message`, and Patroni recognises conditions by the former only.
+ */
+export function unaryError({ code, message }: RpcError): object {
+  return { error: message, message, code };
+}
+
+export function sendUnaryError(response: ServerResponse, error: RpcError): void {
+  sendJson(response, unaryError(error), httpStatus(error));
+}
+
+/** The error line of a stream, in both generations' members. */
+export function streamError(error: RpcError): object {
+  const { code, message } = error;
+  const status = httpStatus(error);
+  const http_status = STATUS_CODES[status] ?? '';
+  return { error: { grpc_code: code, http_code: status, message, http_status, code } };
+}

@@ -1,0 +1,156 @@
+import type { IncomingMessage, Server } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { WebSocket, WebSocketServer } from 'ws';
+import type { Door } from '../../local/door.ts';
+import { BackPressure } from '../../wire/back-pressure.ts';
+import type { RpcError, StreamCall } from '../../wire/call.ts';
+import { refusal } from '../admission.ts';
+import { HttpRules } from '../http-rules.ts';
+import type { Endpoint, Gateway } from './gateway.ts';
+import { metadataOf } from './http-call.ts';
+import { toJson } from './json-codec.ts';
+import {
+  jsonText,
+  requestBytesMax,
+  streamError,
+  TOO_LARGE_FOR_JSON,
+  unaryError,
+} from './responses.ts';
+
+/** Browsers cannot set headers: their token comes as a second protocol behind this one. */
+const TOKEN_PROTOCOL = 'Bearer';
+
+/** Lets a server take WebSockets on the gateway's paths, as etcd does. */
+export function acceptWebSockets(server: Server, door: Door, gateway: Gateway): void {
+  const sockets = new WebSocketServer({
+    noServer: true,
+    maxPayload: requestBytesMax(door),
+    handleProtocols: (offered) => offered.has(TOKEN_PROTOCOL) && TOKEN_PROTOCOL,
+  });
+  const rules = new HttpRules(door.settings);
+  /** A browser shows any page what a WebSocket brings: here it is the server that must refuse. */
+  const refuses = (request: IncomingMessage): boolean =>
+    !rules.knowsHost(request) ||
+    (request.headers.origin !== undefined && rules.originFor(request) === undefined);
+  server.on('upgrade', (request: IncomingMessage, connection: Duplex, head: Buffer) => {
+    const endpoint = gateway.endpointOf((request.url ?? '').split('?')[0]!);
+    if (endpoint === undefined || refuses(request)) {
+      const status = endpoint === undefined ? '404 Not Found' : '403 Forbidden';
+      connection.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
+      return;
+    }
+    sockets.handleUpgrade(request, connection, head, (socket) => {
+      // A frame that breaks the protocol: `ws` closes the connection itself.
+      socket.on('error', () => undefined);
+      answer(door, endpoint, new SocketCall(socket, request, endpoint));
+    });
+  });
+}
+
+function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
+  const wantsLeader = call.metadata('hasleader') === 'true';
+  door.streams.add(call);
+  call.onCancelled(() => door.streams.delete(call));
+  if (route.kind === 'bidi') {
+    const refused = refusal(door, route, wantsLeader, undefined);
+    if (refused === undefined) route.handler(call);
+    else call.end(refused);
+    return;
+  }
+  let asked = false;
+  call.onRequest((request) => {
+    // Whatever comes behind the one request has no meaning.
+    if (asked) return;
+    asked = true;
+    const refused = refusal(door, route, wantsLeader, request);
+    if (refused !== undefined) call.end(refused);
+    else if (route.kind === 'server-stream') route.handler(request, call);
+    else route.handler(request, call, (error, response) => call.finish(error, response as object));
+  });
+}
+
+/** One gateway request over a WebSocket: each message is a request, each answer a message. */
+class SocketCall implements StreamCall<unknown, object> {
+  readonly #socket: WebSocket;
+  readonly #http: IncomingMessage;
+  readonly #endpoint: Endpoint;
+  readonly #pressure: BackPressure;
+  #ended = false;
+
+  constructor(socket: WebSocket, http: IncomingMessage, endpoint: Endpoint) {
+    this.#socket = socket;
+    this.#http = http;
+    this.#endpoint = endpoint;
+    this.#pressure = new BackPressure(socket);
+  }
+
+  get cancelled(): boolean {
+    return !this.#ended && this.#socket.readyState !== WebSocket.OPEN;
+  }
+
+  metadata(name: string): string | undefined {
+    const [protocol, token] = (this.#http.headers['sec-websocket-protocol'] ?? '').split(/, */);
+    if (name === 'token' && protocol === TOKEN_PROTOCOL && token !== undefined) return token;
+    return metadataOf(this.#http, name);
+  }
+
+  onCancelled(listener: () => void): void {
+    if (this.cancelled) listener();
+    else this.#socket.once('close', listener);
+  }
+
+  onRequest(listener: (request: unknown) => void): void {
+    this.#socket.on('message', (bytes) => {
+      if (this.#ended) return;
+      const { request, error } = this.#endpoint.read(String(bytes));
+      if (error === undefined) listener(request);
+      else this.end(error);
+    });
+  }
+
+  /** A WebSocket is closed in both directions at once. */
+  onHalfClose(): void {}
+
+  send(response: object, sent?: () => void): number {
+    return this.#write({ result: toJson(this.#endpoint.responseType, response) }, sent);
+  }
+
+  #write(body: object, sent?: () => void): number {
+    if (this.#ended || this.#socket.readyState !== WebSocket.OPEN) return 0;
+    const text = jsonText(body);
+    if (text === undefined) {
+      this.end(TOO_LARGE_FOR_JSON);
+      return 0;
+    }
+    const done = this.#pressure.queued(text.length);
+    this.#socket.send(text, () => {
+      done();
+      sent?.();
+    });
+    return text.length;
+  }
+
+  /** Answers a request that has one response. */
+  finish(error: RpcError | undefined, response: object): void {
+    this.#write(error ? unaryError(error) : toJson(this.#endpoint.responseType, response));
+    this.end();
+  }
+
+  pause(): void {
+    this.#pressure.hold(true);
+  }
+
+  resume(): void {
+    this.#pressure.hold(false);
+  }
+
+  end(error?: RpcError): void {
+    if (this.#ended) return;
+    if (error !== undefined) {
+      const isUnary = this.#endpoint.route.kind === 'unary';
+      this.#write(isUnary ? unaryError(error) : streamError(error));
+    }
+    this.#ended = true;
+    this.#socket.close(1000);
+  }
+}

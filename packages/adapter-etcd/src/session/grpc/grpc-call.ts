@@ -1,0 +1,272 @@
+import type { Headers } from '../../http2/header-reader.ts';
+import { ErrorCode, WINDOW_BYTES_FIRST } from '../../http2/protocol.ts';
+import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
+import type { Holder } from '../../http2/unfinished.ts';
+import { type RpcError, rpcError } from '../../wire/call.ts';
+import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
+import { type Carrier, PREFIX_BYTES } from '../message-stream.ts';
+import { MessageReader } from './message-reader.ts';
+import type { Peer } from './peer.ts';
+import { HEAD, OK, REFUSALS, refusalBlock, refusals } from './status.ts';
+import { timeoutMs } from './timeout.ts';
+import { unpack } from './unpack.ts';
+
+/** What answers the calls of one path. */
+export interface Method {
+  readonly requestBytesMax: number;
+  /** Runs with its one request; others run at once and get requests as they come. */
+  readonly takesOne: boolean;
+  decode(message: Buffer): unknown;
+  run(call: GrpcCall, request: unknown): void;
+}
+
+/** Answers calls that are refused whatever they ask for. */
+export const refusing = (error: RpcError): Method => ({
+  requestBytesMax: 0,
+  takesOne: false,
+  decode: () => undefined,
+  run: (call) => call.end(error),
+});
+
+/** One frame may hold thousands of requests; then others have a turn. A compressed one takes a turn
+ * for itself: few bytes may stand for the largest request there is. */
+const REQUESTS_PER_TURN = 100;
+/** Answers that take no more than a refusal would: whoever wrote something must hear that. */
+const SMALL_BYTES = 1024;
+const REFUSED = Symbol('refused');
+
+/** One gRPC call, from its headers to its status, whatever kind it is. */
+export class GrpcCall implements Carrier, StreamListener, Holder {
+  readonly #stream: Http2Stream;
+  readonly #headers: Headers;
+  #method: Method;
+  readonly #peer: Peer;
+  readonly #reader = new MessageReader();
+  readonly #timer: NodeJS.Timeout | undefined;
+  #request: ((request: unknown) => void) | undefined;
+  #halfClose: (() => void) | undefined;
+  #cancelListeners: (() => void)[] | undefined;
+  #heldBytes = 0;
+  /** Its turn has yet to come. */
+  #isQueued = false;
+  #hasRun = false;
+  /** Its handler was told that the client sends no more. */
+  #hasEnded = false;
+  #isPaused = false;
+  #isAnswered = false;
+  #hasHead = false;
+  /** Its answer is accounted for until it was sent. */
+  #isLarge = false;
+
+  constructor(stream: Http2Stream, headers: Headers, method: Method, peer: Peer) {
+    this.#stream = stream;
+    this.#headers = headers;
+    this.#method = method;
+    this.#peer = peer;
+    const timeout = headers.get('grpc-timeout');
+    if (timeout === undefined) return;
+    const ms = timeoutMs(timeout);
+    if (ms === undefined) this.#method = refusing(refusals.timeout(timeout));
+    else this.#timer = setTimeout(() => this.end(REFUSALS.tooLate), ms);
+  }
+
+  // ---- what its handler sees ----
+
+  metadata(name: string): string | undefined {
+    return this.#headers.get(name);
+  }
+
+  get certificateName(): string | undefined {
+    return this.#peer.certificateName;
+  }
+
+  /** Also once it was answered. */
+  get cancelled(): boolean {
+    return this.#isAnswered || this.#stream.isOver;
+  }
+
+  onCancelled(listener: () => void): void {
+    if (this.cancelled) listener();
+    else if (this.#cancelListeners === undefined) this.#cancelListeners = [listener];
+    else this.#cancelListeners.push(listener);
+  }
+
+  onRequest(listener: (request: unknown) => void): void {
+    this.#request = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfClose = listener;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.ready();
+  }
+
+  /** Clients wait for the headers to know that a stream is open. */
+  open(): void {
+    if (this.#hasHead || this.cancelled) return;
+    this.#hasHead = true;
+    this.#stream.respond(HEAD);
+  }
+
+  write(frame: Buffer, sent?: () => void): void {
+    if (!this.cancelled) this.#stream.write(frame, sent);
+  }
+
+  /** The one response of a call, with its prefix. */
+  answer(frame: Buffer): void {
+    if (this.cancelled) return;
+    if (frame.length > SMALL_BYTES && !this.#stream.hasRoom) {
+      this.end(rpcError('TOO_MANY_REQUESTS'));
+      return;
+    }
+    this.open();
+    this.#stream.write(frame);
+    this.end();
+    if (frame.length <= SMALL_BYTES) return;
+    this.#isLarge = true;
+    this.#peer.shared.unread.hold(this, frame.length);
+  }
+
+  end(error?: RpcError): void {
+    if (this.cancelled) return;
+    this.#isAnswered = true;
+    this.#reader.drop();
+    this.#hold();
+    this.#stream.end(error === undefined ? OK : refusalBlock(error, !this.#hasHead));
+  }
+
+  // ---- what its stream tells ----
+
+  data(bytes: Buffer): void {
+    if (!this.#isAnswered) this.#reader.add(bytes);
+  }
+
+  /** Asks for a turn to work on what came. */
+  ready(): void {
+    if (!this.#isQueued) {
+      this.#isQueued = true;
+      this.#peer.shared.turns.run(() => this.#work());
+    }
+    this.#hold();
+  }
+
+  closed(): void {
+    clearTimeout(this.#timer);
+    if (this.#isLarge) this.#peer.shared.unread.hold(this, 0);
+    this.#reader.drop();
+    this.#hold();
+    for (const listener of this.#cancelListeners ?? []) listener();
+  }
+
+  /** Others need the room that its request takes, or its answer. */
+  giveUp(): void {
+    this.#heldBytes = 0;
+    if (this.#isAnswered) this.#stream.reset(ErrorCode.enhanceYourCalm);
+    else this.end(rpcError('TOO_MANY_REQUESTS'));
+  }
+
+  /** Accounts for what is kept of requests that are not complete, or not begun. */
+  #hold(): void {
+    const bytes = this.#reader.keep();
+    if (bytes === this.#heldBytes) return;
+    this.#heldBytes = bytes;
+    this.#peer.shared.unfinished.hold(this, bytes);
+  }
+
+  // ---- requests ----
+
+  #work(): void {
+    if (!this.cancelled) {
+      try {
+        if (this.#method.takesOne) this.#runOnce();
+        else this.#runStream();
+      } catch (error) {
+        this.end(REFUSALS.failed);
+        stopIfWrong(error);
+      }
+    }
+    this.#isQueued = false;
+    this.#hold();
+  }
+
+  #runOnce(): void {
+    const reader = this.#reader;
+    if (this.#hasRun || this.#refuseSize()) return;
+    const isWhole = reader.missingBytes === 0;
+    if (isWhole && reader.length > PREFIX_BYTES + reader.messageBytes) {
+      this.end(REFUSALS.secondMessage);
+    } else if (!this.#stream.hasEnded) {
+      this.#stream.allow(reader.missingBytes);
+    } else if (!isWhole) this.end(REFUSALS.noMessage);
+    else {
+      this.#hasRun = true;
+      const request = this.#next();
+      if (request !== REFUSED) this.#method.run(this, request);
+    }
+  }
+
+  #runStream(): void {
+    if (!this.#hasRun) {
+      this.#hasRun = true;
+      this.#method.run(this, undefined);
+    }
+    for (let count = 0; !this.#isPaused && !this.cancelled; count++) {
+      if (this.#refuseSize()) return;
+      if (this.#reader.missingBytes > 0) {
+        this.#readOn();
+        return;
+      }
+      if (count >= (this.#reader.isCompressed ? 1 : REQUESTS_PER_TURN)) {
+        this.#peer.shared.scheduler.post(() => this.ready());
+        return;
+      }
+      const request = this.#next();
+      if (request !== REFUSED) this.#request?.(request);
+    }
+  }
+
+  /** All requests that came were handed over. */
+  #readOn(): void {
+    if (!this.#stream.hasEnded) {
+      this.#stream.allow(Math.max(WINDOW_BYTES_FIRST, this.#reader.missingBytes));
+    } else if (!this.#hasEnded) {
+      this.#hasEnded = true;
+      this.#halfClose?.();
+    }
+  }
+
+  #refuseSize(): boolean {
+    const { requestBytesMax } = this.#method;
+    const { messageBytes } = this.#reader;
+    if (messageBytes <= requestBytesMax) return false;
+    this.end(refusals.size(messageBytes, requestBytesMax));
+    return true;
+  }
+
+  /** The next request, whose message is whole; REFUSED when there is none in it. */
+  #next(): unknown {
+    const { isCompressed } = this.#reader;
+    let message: Buffer | RpcError = this.#reader.next();
+    if (isCompressed) {
+      const encoding = this.#headers.get('grpc-encoding');
+      message = unpack(message, encoding, this.#method.requestBytesMax);
+    }
+    if (Buffer.isBuffer(message)) {
+      try {
+        return this.#method.decode(message);
+      } catch {
+        message = REFUSALS.notDecoded;
+      }
+    }
+    this.end(message);
+    return REFUSED;
+  }
+}

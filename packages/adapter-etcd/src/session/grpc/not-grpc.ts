@@ -1,0 +1,35 @@
+import { headerBlock } from '../../http2/header-block.ts';
+import { WINDOW_BYTES_FIRST } from '../../http2/protocol.ts';
+import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
+import { StatusCode } from '../../wire/errors.ts';
+
+const HEAD = headerBlock([
+  [':status', '415'],
+  ['content-type', 'text/plain'],
+]);
+const TEXT = Buffer.from(
+  'Over HTTP/2 only gRPC is served; health and the gateway are for HTTP/1.\n',
+);
+const TRAILERS = headerBlock([['grpc-status', `${StatusCode.Unknown}`]]);
+
+/** Answers who speaks HTTP/2, but not gRPC, when all was said. */
+export class NotGrpc implements StreamListener {
+  readonly #stream: Http2Stream;
+
+  constructor(stream: Http2Stream) {
+    this.#stream = stream;
+  }
+
+  data(): void {}
+  closed(): void {}
+
+  ready(): void {
+    if (!this.#stream.hasEnded) {
+      this.#stream.allow(WINDOW_BYTES_FIRST);
+      return;
+    }
+    this.#stream.respond(HEAD);
+    this.#stream.write(TEXT);
+    this.#stream.end(TRAILERS);
+  }
+}

@@ -1,0 +1,32 @@
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { commonNameOf, type Turns } from '@lockstep/listener';
+import type { Scheduler } from '@lockstep/model';
+import type { Unfinished } from '../../http2/unfinished.ts';
+
+/** What all connections of a door share. */
+export interface Shared {
+  /** Requests are begun in turns: thousands fit into what comes at once. */
+  readonly turns: Turns;
+  readonly scheduler: Scheduler;
+  readonly unfinished: Unfinished;
+  /** Answers whose clients have not taken them. */
+  readonly unread: Unfinished;
+}
+
+/** A client as its calls see it. */
+export class Peer {
+  readonly shared: Shared;
+  readonly #socket: Socket;
+
+  constructor(socket: Socket, shared: Shared) {
+    this.#socket = socket;
+    this.shared = shared;
+  }
+
+  get certificateName(): string | undefined {
+    const socket = this.#socket;
+    const isKnown = socket instanceof TLSSocket && socket.authorized;
+    return isKnown ? commonNameOf(socket.getPeerCertificate()) : undefined;
+  }
+}

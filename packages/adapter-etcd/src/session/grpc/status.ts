@@ -1,0 +1,73 @@
+import { headerBlock } from '../../http2/header-block.ts';
+import type { RpcError } from '../../wire/call.ts';
+import { StatusCode } from '../../wire/errors.ts';
+
+const { Internal, DeadlineExceeded, ResourceExhausted, Unimplemented, Unknown } = StatusCode;
+
+/** What the RPC layer itself refuses, in words that clients know from @grpc/grpc-js. */
+export const REFUSALS = {
+  notDecoded: { code: Internal, message: 'Error deserializing request' },
+  notEncoded: { code: Internal, message: 'Error serializing response' },
+  notUnpacked: { code: Internal, message: 'Failed to decompress message' },
+  notPacked: {
+    code: Internal,
+    message: 'a compressed message in a stream without compression',
+  },
+  noMessage: { code: Internal, message: 'the request has no message' },
+  secondMessage: {
+    code: Unimplemented,
+    message: 'Received a second request message for a method that takes one',
+  },
+  tooLate: { code: DeadlineExceeded, message: 'Deadline exceeded' },
+  failed: { code: Unknown, message: 'Unknown error' },
+} as const satisfies Record<string, RpcError>;
+
+export const refusals = {
+  method: (path: string): RpcError => ({
+    code: Unimplemented,
+    message: `The server does not implement the method ${path}`,
+  }),
+  /** In etcd's words: programs tell this from other exhaustion by its text. */
+  size: (bytes: number, bytesMax: number): RpcError => ({
+    code: ResourceExhausted,
+    message: `grpc: received message larger than max (${bytes} vs. ${bytesMax})`,
+  }),
+  unpackedSize: (bytesMax: number): RpcError => ({
+    code: ResourceExhausted,
+    message: `Received message that decompresses to a size larger than ${bytesMax}`,
+  }),
+  encoding: (name: string): RpcError => ({
+    code: Unimplemented,
+    message: `Received message compressed with unsupported encoding "${name}"`,
+  }),
+  timeout: (value: string): RpcError => ({
+    code: Internal,
+    message: `Invalid grpc-timeout value "${value}"`,
+  }),
+};
+
+const HEAD_FIELDS = [
+  [':status', '200'],
+  ['content-type', 'application/grpc'],
+] as const;
+
+/** Headers of every answer. */
+export const HEAD = headerBlock(HEAD_FIELDS);
+/** Trailers of a call that went well. */
+export const OK = headerBlock([['grpc-status', '0']]);
+
+/** Longer ones would not fit into one frame. */
+const MESSAGE_LENGTH_MAX = 1000;
+
+const statusFields = ({ code, message }: RpcError): [string, string][] => {
+  // A text that is cut may end in half a character, which has no code.
+  const text = Buffer.from(message.slice(0, MESSAGE_LENGTH_MAX)).toString();
+  return [
+    ['grpc-status', `${code}`],
+    ['grpc-message', encodeURI(text)],
+  ];
+};
+
+/** Trailers of a refusal; with `isAll` they are all there is of the answer. */
+export const refusalBlock = (error: RpcError, isAll: boolean): Buffer =>
+  headerBlock([...(isAll ? HEAD_FIELDS : []), ...statusFields(error)]);

@@ -1,0 +1,139 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Door } from '../local/door.ts';
+import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
+import { ETCD_ERRORS } from '../wire/errors.ts';
+import type { Gateway } from './gateway/gateway.ts';
+import { HttpRules } from './http-rules.ts';
+import { answerProbe } from './probes.ts';
+
+/** Supplies the Prometheus text of /metrics. */
+export type MetricsSource = (done: (error: Error | undefined, text: string) => void) => void;
+
+const NOT_FOUND = '404 page not found\n';
+const UNKNOWN_HOST = 'this server is not known by that name: --host-whitelist lists those it has\n';
+
+const CORS = {
+  'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
+  'Access-Control-Allow-Headers': 'accept, content-type, authorization',
+};
+
+/** A request without an end is cut off. */
+const LIMITS = { headersTimeout: 5000, requestTimeout: 60_000, connectionsCheckingInterval: 1000 };
+
+/** Stands before targets that name no host. */
+const ORIGIN = 'http://localhost';
+
+/** The plain HTTP side of the client port: the JSON gateway (if there is one), health, version and
+ * metrics. */
+export function createHttpServer(
+  door: Door,
+  gateway: Gateway | undefined,
+  metrics: MetricsSource | undefined,
+): Server {
+  const rules = new HttpRules(door.settings);
+  const server = createServer(LIMITS, (request, response) => {
+    // Collectors of metrics ask by address.
+    if (gateway !== undefined && !rules.knowsHost(request)) {
+      return text(response, 421, UNKNOWN_HOST);
+    }
+    const target = request.url ?? '/';
+    // Clients send what they like, and `//[` is no URL.
+    if (!URL.canParse(target, ORIGIN)) return text(response, 400, '400 bad request\n');
+    const url = new URL(target, ORIGIN);
+    const origin = rules.originFor(request);
+    if (origin !== undefined) {
+      response.setHeader('Access-Control-Allow-Origin', origin);
+      for (const [name, value] of Object.entries(CORS)) response.setHeader(name, value);
+    }
+    if (gateway?.handle(url.pathname, request, response)) return;
+    const handler = HANDLERS[url.pathname];
+    const isProbe = /^\/(livez|readyz)(\/|$)/.test(url.pathname);
+    if (handler === undefined && !isProbe) return text(response, 404, NOT_FOUND);
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      response.setHeader('Allow', 'GET');
+      return text(response, 405, 'Method Not Allowed\n');
+    }
+    if (handler !== undefined) return handler({ door, metrics, url, request, response });
+    if (!answerProbe(door, url, response)) text(response, 404, NOT_FOUND);
+    return undefined;
+  });
+  // It gets its connections from the door, and watches over their time-outs only when it believes
+  // that it listens.
+  server.emit('listening');
+  // Bytes that are neither HTTP/2 nor HTTP/1: say so if that is possible, then close.
+  server.on('clientError', (_error, socket) => {
+    if (!socket.writable) return void socket.destroy();
+    socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
+  });
+  return server;
+}
+
+interface Exchange {
+  readonly door: Door;
+  readonly metrics: MetricsSource | undefined;
+  readonly url: URL;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+}
+
+const HANDLERS: Readonly<Record<string, (exchange: Exchange) => void>> = {
+  '/health': health,
+  '/version': version,
+  '/metrics': metricsText,
+};
+
+function text(response: ServerResponse, code: number, body: string): void {
+  response.writeHead(code, { 'Content-Type': 'text/plain; charset=utf-8' });
+  response.end(body);
+}
+
+function version({ door, response }: Exchange): void {
+  const { version: etcdserver } = door.settings;
+  const minor = `${etcdserver.split('.').slice(0, 2).join('.')}.0`;
+  response.writeHead(200, { 'Content-Type': 'application/json' });
+  response.end(JSON.stringify({ etcdserver, etcdcluster: minor, storage: minor }));
+}
+
+function health({ door, url, response }: Exchange): void {
+  const answer = (reason: string): void => {
+    const isHealthy = reason === '';
+    door.healthCounts.answers[isHealthy ? 'success' : 'error'] += 1;
+    const body = JSON.stringify({ health: String(isHealthy), reason });
+    text(response, isHealthy ? 200 : 503, isHealthy ? body : `${body}\n`);
+  };
+  const excluded = url.searchParams.getAll('exclude');
+  const alarms = raisedAlarms(door.replica.state).map(({ alarm }) => ALARM_NAMES[alarm]);
+  const alarm = alarms.find((name) => !excluded.includes(name));
+  if (alarm !== undefined) answer(`ALARM ${alarm}`);
+  else check(door, url.searchParams.get('serializable') === 'true', answer);
+}
+
+/** Empty when a read would be answered, else why not, in etcd's words. */
+function check(door: Door, serializable: boolean, done: (reason: string) => void): void {
+  const noLeader = `RANGE ERROR:${ETCD_ERRORS.NO_LEADER.message}`;
+  if (serializable) {
+    done(door.replica.serving ? '' : noLeader);
+    return;
+  }
+  if (!door.hasLeader) {
+    done('RAFT NO LEADER');
+    return;
+  }
+  door.barrier(
+    () => done(''),
+    (error) => done(`RANGE ERROR:${error.message}`),
+  );
+}
+
+function metricsText({ door, metrics, response }: Exchange): void {
+  if (metrics === undefined) {
+    text(response, 404, NOT_FOUND);
+    return;
+  }
+  metrics((error, others) => {
+    if (error !== undefined) return text(response, 500, `${error.message}\n`);
+    const body = door.metrics.text() + others;
+    response.writeHead(200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' });
+    response.end(body);
+  });
+}

@@ -1,0 +1,113 @@
+import type { Door } from '../local/door.ts';
+import type { LeaderMonitor } from '../local/leader-monitor.ts';
+import type { RpcCount } from '../local/rpc-counts.ts';
+import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
+import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
+import { StatusCode } from '../wire/errors.ts';
+import { encodeMessage } from '../wire/rpc.ts';
+
+/** Stands before each message: one byte whether it is compressed, four for its length. */
+export const PREFIX = new Uint8Array(5);
+export const PREFIX_BYTES = PREFIX.length;
+
+/** What brings the messages of one stream. */
+export interface Carrier extends Call, RequestFlow {
+  onRequest(listener: (request: unknown) => void): void;
+  onHalfClose(listener: () => void): void;
+  /** Queues a message with its prefix; `sent` runs when it left this process's buffers. */
+  write(frame: Buffer, sent: () => void): void;
+  /** Ends the stream after what was queued. */
+  end(error?: RpcError): void;
+}
+
+/** What was sent last and its frame: many watchers of one key are sent the very same response. */
+let last: { response: unknown; frame: Buffer } | undefined;
+/** One event fits, with the value before it. Larger ones would be held until the next is sent. */
+const LAST_BYTES_MAX = 4 * 1024 * 1024;
+
+/** A stream as services see it: counted, ended by whoever ends all, and held when nobody reads. */
+export class MessageStream<Q, S> implements StreamCall<Q, S> {
+  readonly #carrier: Carrier;
+  readonly #count: RpcCount;
+  readonly #pressure: BackPressure;
+  readonly #open: Door['streams'];
+  #ended = false;
+
+  constructor(carrier: Carrier, count: RpcCount, open: Door['streams']) {
+    this.#carrier = carrier;
+    this.#count = count;
+    count.started += 1;
+    this.#open = open;
+    open.add(this);
+    this.onCancelled(() => {
+      open.delete(this);
+      if (this.#ended) return;
+      this.#ended = true;
+      count.ended(StatusCode.Cancelled);
+    });
+    this.#pressure = new BackPressure(carrier);
+  }
+
+  get cancelled(): boolean {
+    return this.#carrier.cancelled;
+  }
+
+  get certificateName(): string | undefined {
+    return this.#carrier.certificateName;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#carrier.metadata(name);
+  }
+
+  onCancelled(listener: () => void): void {
+    this.#carrier.onCancelled(listener);
+  }
+
+  cutWithoutLeader(monitor: LeaderMonitor): void {
+    const undo = monitor.watch(() => this.end(rpcError('NO_LEADER')));
+    this.onCancelled(undo);
+  }
+
+  onRequest(listener: (request: Q) => void): void {
+    this.#carrier.onRequest(listener as (request: unknown) => void);
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#carrier.onHalfClose(listener);
+  }
+
+  send(response: S, sent?: () => void): number {
+    if (this.#ended) return 0;
+    let frame = last?.response === response ? last.frame : undefined;
+    if (frame === undefined) {
+      frame = encodeMessage(this.#count.rpc.response, response, PREFIX);
+      frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
+      last = frame.length > LAST_BYTES_MAX ? undefined : { response, frame };
+    }
+    const bytes = frame.length - PREFIX_BYTES;
+    this.#count.sentBytes += bytes;
+    const done = this.#pressure.queued(bytes);
+    this.#carrier.write(frame, () => {
+      done();
+      sent?.();
+    });
+    return bytes;
+  }
+
+  pause(): void {
+    this.#pressure.hold(true);
+  }
+
+  resume(): void {
+    this.#pressure.hold(false);
+  }
+
+  end(error?: RpcError): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#open.delete(this);
+    this.#count.ended(error?.code);
+    this.#carrier.end(error);
+  }
+}

@@ -1,0 +1,66 @@
+import type { ServerResponse } from 'node:http';
+import { AlarmType } from '../gen/rpc.ts';
+import type { Door } from '../local/door.ts';
+import { raisedAlarms } from '../state/alarms.ts';
+import { ETCD_ERRORS } from '../wire/errors.ts';
+
+/** Tells why a member is not as it should be, in etcd's words; undefined when it is. */
+type Check = (door: Door, done: (failure: string | undefined) => void) => void;
+
+const CHECKS: Readonly<Record<string, Check>> = {
+  serializable_read: (door, done) =>
+    done(door.replica.serving ? undefined : ETCD_ERRORS.NO_LEADER.message),
+  linearizable_read: (door, done) => {
+    if (!door.hasLeader) return done(ETCD_ERRORS.NO_LEADER.message);
+    return door.barrier(
+      () => done(undefined),
+      (error) => done(error.message),
+    );
+  },
+  non_learner: (door, done) => done(door.isLearner ? 'not supported for learner' : undefined),
+  data_corruption: (door, done) => {
+    const { replica } = door;
+    const { health } = replica.status();
+    const isRaised = raisedAlarms(replica.state).some(({ alarm }) => alarm === AlarmType.CORRUPT);
+    if (isRaised) done('alarm activated: CORRUPT');
+    else done(/damage|corrupt/.test(health) ? health : undefined);
+  },
+};
+
+/** Alive: it must not be restarted. Ready: clients may be sent to it. */
+const PROBES: Readonly<Record<string, readonly string[]>> = {
+  livez: ['serializable_read'],
+  readyz: ['serializable_read', 'linearizable_read', 'non_learner', 'data_corruption'],
+};
+
+/**
+ * Answers `/livez` and `/readyz`, or a single check below them (`/readyz/non_learner`), as
+ * Kubernetes asks for them: `exclude` leaves a check out, `verbose` lists them all. False when the
+ * path is none of theirs.
+ */
+export function answerProbe(door: Door, url: URL, response: ServerResponse): boolean {
+  const [, probe = '', only, ...rest] = url.pathname.split('/');
+  const checks = PROBES[probe];
+  if (checks === undefined || rest.length > 0) return false;
+  if (only !== undefined && !checks.includes(only)) return false;
+  const excluded = url.searchParams.getAll('exclude');
+  const names = checks.filter((name) => (only ?? name) === name && !excluded.includes(name));
+  const lines = new Map<string, string>();
+  let failed = false;
+  const finish = (): void => {
+    const listed = names.map((name) => `${lines.get(name)}\n`).join('');
+    response.writeHead(failed ? 503 : 200, { 'Content-Type': 'text/plain; charset=utf-8' });
+    if (failed) response.end(`${listed}\n`);
+    else response.end(url.searchParams.has('verbose') ? `${listed}ok\n` : 'ok\n');
+  };
+  for (const name of names) {
+    CHECKS[name]!(door, (failure) => {
+      failed ||= failure !== undefined;
+      door.healthCounts.checked(probe, name, failure === undefined ? 'success' : 'error');
+      lines.set(name, failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);
+      if (lines.size === names.length) finish();
+    });
+  }
+  if (names.length === 0) finish();
+  return true;
+}

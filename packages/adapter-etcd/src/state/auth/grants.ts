@@ -1,0 +1,48 @@
+import type { KeyRange } from '../../wire/key-range.ts';
+
+/**
+ * Keys that somebody may read or write: the union of all ranges granted, so that a request may
+ * span grants that touch each other.
+ */
+export class Grants {
+  /** Disjoint, ascending. */
+  readonly #ranges: readonly KeyRange[];
+
+  constructor(ranges: readonly KeyRange[]) {
+    this.#ranges = union(ranges);
+  }
+
+  /** True when every key of the range lies in it; of an empty range, its first. */
+  covers({ from, to }: KeyRange): boolean {
+    const range = this.#rangeAround(from);
+    if (range === undefined) return false;
+    return range.to === undefined || (to !== undefined && to <= range.to);
+  }
+
+  #rangeAround(key: string): KeyRange | undefined {
+    let low = 0;
+    let high = this.#ranges.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#ranges[middle]!.from <= key) low = middle + 1;
+      else high = middle;
+    }
+    const range = this.#ranges[low - 1];
+    return range === undefined || (range.to !== undefined && range.to <= key) ? undefined : range;
+  }
+}
+
+function union(ranges: readonly KeyRange[]): KeyRange[] {
+  const merged: KeyRange[] = [];
+  for (const next of [...ranges].sort((a, b) => (a.from < b.from ? -1 : 1))) {
+    const last = merged.at(-1);
+    if (last === undefined || (last.to !== undefined && last.to < next.from)) merged.push(next);
+    else merged[merged.length - 1] = { ...last, to: later(last.to, next.to) };
+  }
+  return merged;
+}
+
+function later(a: string | undefined, b: string | undefined): string | undefined {
+  if (a === undefined || b === undefined) return undefined;
+  return a < b ? b : a;
+}

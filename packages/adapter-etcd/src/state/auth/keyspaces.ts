@@ -1,0 +1,83 @@
+import type { BinaryReader, BinaryWriter, ByteString, Principal } from '@lockstep/model';
+import type { KeyspaceDefinition, StateReader, Transaction } from '@lockstep/state-machine';
+import { prefixEnd } from '../../wire/key-range.ts';
+import type { Access } from './access.ts';
+import { AuthIndex } from './auth-index.ts';
+import { type AuthRecord, authCodec, type Role, roleKey, type User, userKey } from './records.ts';
+
+/** Users, roles and settings of the etcd door. Their changes take no revision. */
+export const AUTH: KeyspaceDefinition<AuthRecord> = {
+  id: 17,
+  name: 'etcd/auth',
+  unnumbered: true,
+  history: false,
+  ordered: true,
+  codec: authCodec,
+  index: () => new AuthIndex(),
+};
+
+/**
+ * Who holds a simple token, under the token's SHA-256: neither log nor image can be used to log in.
+ * A record ends with its deadline, on all members alike, and a cluster restored from a backup knows
+ * none of them.
+ */
+export const TOKENS: KeyspaceDefinition<Principal> = {
+  id: 18,
+  name: 'etcd/tokens',
+  unnumbered: true,
+  leftByRestore: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer: BinaryWriter, principal: Principal) => void writer.varint(principal),
+    decode: (reader: BinaryReader) => reader.varint(),
+    sizeBytes: () => 8,
+  },
+};
+
+let recentReader: StateReader | undefined;
+let recentIndex: AuthIndex | undefined;
+
+/** Every command asks, mostly to hear that authentication is off: the last answer is kept. */
+export function authOf(reader: StateReader): AuthIndex {
+  if (reader !== recentReader || recentIndex === undefined) {
+    recentReader = reader;
+    recentIndex = reader.index<AuthIndex>(AUTH);
+  }
+  return recentIndex;
+}
+
+export function isEtcdAuthEnabled(reader: StateReader): boolean {
+  return authOf(reader).settings.enabled;
+}
+
+/** What the client of a command may do at its place in the log. */
+export function accessOf(tx: Transaction): Access {
+  return authOf(tx).accessOf(tx.principal);
+}
+
+export function userOf(reader: StateReader, name: ByteString): User | undefined {
+  return reader.get(AUTH, userKey(name))?.value as User | undefined;
+}
+
+export function roleOf(reader: StateReader, name: ByteString): Role | undefined {
+  return reader.get(AUTH, roleKey(name))?.value as Role | undefined;
+}
+
+/** Every user with his name, in byte order. */
+export function usersOf(reader: StateReader): [ByteString, User][] {
+  return listOf(reader, userKey('')) as [ByteString, User][];
+}
+
+export function rolesOf(reader: StateReader): [ByteString, Role][] {
+  return listOf(reader, roleKey('')) as [ByteString, Role][];
+}
+
+function listOf(reader: StateReader, prefix: ByteString): [ByteString, AuthRecord][] {
+  const found: [ByteString, AuthRecord][] = [];
+  reader.range(AUTH, prefix, prefixEnd(prefix), (key, { value }) => {
+    found.push([key.slice(prefix.length), value]);
+    return undefined;
+  });
+  return found;
+}

@@ -1,0 +1,90 @@
+import { LeaseKind } from '@lockstep/model';
+import type { StateReader } from '@lockstep/state-machine';
+import type { EtcdErrorName } from '../../wire/errors.ts';
+import { keyRange } from '../../wire/key-range.ts';
+import type { DeleteOperation, Operation, PutOperation, TxnOperation } from '../operation.ts';
+import { COST, type Work } from '../work.ts';
+import type { Access } from './access.ts';
+
+type Refusal = EtcdErrorName | undefined;
+
+/** Who hangs a key on a lease must be able to revoke it, and with it all its keys. */
+export function refusePut(
+  access: Access,
+  reader: StateReader,
+  put: PutOperation,
+  work: Work,
+): Refusal {
+  if (access.unlimited) return undefined;
+  const range = keyRange(put.key, '');
+  return (
+    access.write(range) ??
+    refuseLeaseKeys(access, 'write', reader, put.leaseId, work) ??
+    (put.previous ? access.read(range) : undefined)
+  );
+}
+
+export function refuseDelete(access: Access, operation: DeleteOperation): Refusal {
+  if (access.unlimited) return undefined;
+  const range = keyRange(operation.key, operation.rangeEnd);
+  return access.write(range) ?? (operation.previous ? access.read(range) : undefined);
+}
+
+/** Both branches are looked at, whichever will run: else the answer would tell of keys. */
+export function refuseTxn(
+  access: Access,
+  reader: StateReader,
+  txn: TxnOperation,
+  work: Work,
+): Refusal {
+  if (access.unlimited) return undefined;
+  for (const { key, rangeEnd } of txn.comparisons) {
+    work.spend(COST.lookUp);
+    const refusal = access.read(keyRange(key, rangeEnd));
+    if (refusal !== undefined) return refusal;
+  }
+  for (const operation of [...txn.success, ...txn.failure]) {
+    work.spend(COST.lookUp);
+    const refusal = refuseOperation(access, reader, operation, work);
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
+}
+
+function refuseOperation(
+  access: Access,
+  reader: StateReader,
+  operation: Operation,
+  work: Work,
+): Refusal {
+  switch (operation.kind) {
+    case 'range':
+      return access.read(keyRange(operation.key, operation.rangeEnd));
+    case 'put':
+      return refusePut(access, reader, operation, work);
+    case 'delete':
+      return refuseDelete(access, operation);
+    case 'txn':
+      return refuseTxn(access, reader, operation, work);
+  }
+}
+
+/** To change a lease, or to see its keys, one must be allowed to with each key hanging on it. */
+export function refuseLeaseKeys(
+  access: Access,
+  use: 'read' | 'write',
+  reader: StateReader,
+  leaseId: bigint,
+  work: Work,
+): Refusal {
+  const refusal = access.any();
+  if (refusal !== undefined || access.unlimited || leaseId === 0n) return refusal;
+  const lease = reader.leaseById(LeaseKind.Etcd, leaseId);
+  if (lease === undefined) return undefined;
+  work.spend(lease.keyCount * COST.lookUp);
+  for (const { key } of reader.leaseKeys(lease.handle)) {
+    const denial = access[use](keyRange(key, ''));
+    if (denial !== undefined) return denial;
+  }
+  return undefined;
+}

@@ -1,0 +1,123 @@
+import { BinaryReader, BinaryWriter, type ByteString, invariant } from '@lockstep/model';
+import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
+import type { CommandSpec, DataCommand, Execution, KeyPositions } from '../state/command.ts';
+import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
+import type { Collection, CollectionKind } from '../state/value.ts';
+import { lockOfVirtualKey } from '../state/virtual-token.ts';
+import { getCollection, writing } from '../values/access.ts';
+import { collectionCommand } from '../values/collection-command.ts';
+import { CommandError } from '../wire/errors.ts';
+import { parseFloatStrict } from '../wire/float.ts';
+import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
+
+/**
+ * A command that takes something out of the first of its keys that has anything, and waits in the
+ * queues of all of them when none has. Its waiter keeps the words: when one of the keys changes,
+ * the command runs again at that place, oldest waiter first.
+ */
+export interface BlockingPop {
+  readonly kind: 'list' | 'zset';
+  readonly timeout: (argv: readonly ByteString[]) => ByteString;
+  /** Keys waited for, in the order in which they are tried; throws on other words it refuses. */
+  readonly keys: (argv: readonly ByteString[]) => readonly ByteString[];
+  readonly take: (
+    execution: Execution,
+    argv: readonly ByteString[],
+    key: ByteString,
+    value: Collection,
+  ) => Reply;
+  /** Reply inside MULTI and scripts, where nothing waits; the time-out's is always a null array. */
+  readonly none?: Reply;
+}
+
+const NO_TIMEOUT = 'ERR timeout is not a float or out of range';
+
+/** Seconds with fractions as milliseconds; 0 waits for ever. */
+function timeoutMs(text: ByteString): number {
+  const seconds = parseFloatStrict(text);
+  if (seconds === undefined) throw new CommandError(NO_TIMEOUT);
+  const ms = Math.ceil(seconds * 1000);
+  if (ms > Number.MAX_SAFE_INTEGER / 2) throw new CommandError('ERR timeout is out of range');
+  if (ms < 0) throw new CommandError('ERR timeout is negative');
+  return ms;
+}
+
+function blockingCommand(pop: BlockingPop): DataCommand {
+  return (execution, argv) => {
+    const keys = pop.keys(argv);
+    const waitMs = timeoutMs(pop.timeout(argv));
+    for (const key of keys) {
+      const value = getCollection(execution, key, pop.kind);
+      if (value !== undefined) return pop.take(execution, argv, key, value);
+    }
+    if (execution.nested) return pop.none === undefined ? NULL_ARRAY : pop.none;
+    const deadline = waitMs === 0 ? 0 : execution.time + waitMs;
+    const writer = new BinaryWriter(64).varint(argv.length);
+    for (const word of argv) writer.byteString(word);
+    const waiter = writing(execution).enqueueWaiter(
+      waiterKind(pop.kind),
+      keyspaceOf(execution.db),
+      keys,
+      deadline,
+      writer.take(),
+    );
+    return { kind: 'queued', waiter: waiter.id };
+  };
+}
+
+const waiterKind = (kind: CollectionKind) => `redis.pop-${kind}`;
+
+/** The waiters behind `pops`, by lower-case command name. */
+export function popWaiterKinds(
+  pops: ReadonlyMap<string, BlockingPop>,
+  executionOf: (tx: Transaction, db: number) => Execution,
+): readonly WaiterKind[] {
+  return (['list', 'zset'] as const).map((kind) => ({
+    name: waiterKind(kind),
+    // Whoever finds nothing at a key leaves nothing for those behind it.
+    strict: true,
+    serve(tx: Transaction, waiter: Waiter): Reply | undefined {
+      const found = waiter.keys.find((key) => isKind(tx, waiter, key, kind));
+      if (found === undefined) return undefined;
+      const argv = readWords(waiter.args);
+      const pop = pops.get(argv[0]!.toLowerCase());
+      invariant(pop !== undefined, () => `nothing known waits by the name of ${argv[0]}`);
+      const execution = executionOf(tx, databaseOf.get(waiter.keyspace)!);
+      try {
+        return pop.take(execution, argv, found, getCollection(execution, found, kind)!);
+      } catch (failure) {
+        // BLMOVE to a key that has become something else: its client is told, the item stays.
+        if (failure instanceof CommandError) return failure.reply;
+        throw failure;
+      }
+    },
+  }));
+}
+
+function isKind(tx: Transaction, waiter: Waiter, key: ByteString, kind: CollectionKind): boolean {
+  const record = tx.get(keyspaceOf(databaseOf.get(waiter.keyspace)!), key);
+  // What was there before its name came to show a token is hidden from commands.
+  return record?.value.kind === kind && lockOfVirtualKey(tx, key) === undefined;
+}
+
+function readWords(args: Uint8Array): ByteString[] {
+  const reader = new BinaryReader(args);
+  return Array.from({ length: reader.varint() }, () => reader.byteString());
+}
+
+/** The line of the command table for such a command. */
+export function blockingSpec(
+  name: string,
+  arity: number,
+  keys: KeyPositions,
+  summary: string,
+  pop: BlockingPop,
+): CommandSpec {
+  const flags = ['write', 'denyoom', 'blocking'] as const;
+  return {
+    ...collectionCommand(name, arity, flags, keys, summary, blockingCommand(pop)),
+    blocks: () => true,
+    served: (_session, _argv, result) => result as Reply,
+    unserved: NULL_ARRAY,
+  };
+}

@@ -1,0 +1,151 @@
+import type { ByteString } from '@lockstep/model';
+import { arityFits, type CommandSpec } from '../state/command.ts';
+import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';
+import type { ErrorReply } from '../wire/reply.ts';
+import { aclCommands } from './acl.ts';
+import { blockingListCommands } from './blocking-list.ts';
+import { blockingSortedSetCommands } from './blocking-sorted-set.ts';
+import { clientCommands } from './client.ts';
+import { clusterCommands } from './cluster.ts';
+import { connectionCommands } from './connection.ts';
+import { diagnosticsCommands } from './diagnostics.ts';
+import { dumpCommands } from './dump.ts';
+import { expireCommands } from './expire.ts';
+import { ofFirstRelease } from './first-release.ts';
+import { functionCommands } from './function.ts';
+import { guardCommands } from './guard.ts';
+import { hashCommands } from './hash.ts';
+import { increxCommand } from './increx.ts';
+import { introspectionCommands } from './introspection.ts';
+import { keyCommands } from './keys.ts';
+import { lcsCommand } from './lcs.ts';
+import { listCommands } from './list.ts';
+import { lockCommands } from './lock.ts';
+import { pubsubCommands } from './pubsub.ts';
+import { scriptCommands } from './script.ts';
+import { sentinelCommands } from './sentinel.ts';
+import { serverCommands } from './server.ts';
+import { setCommands } from './set.ts';
+import { setTypeCommands } from './set-type.ts';
+import { sortCommands } from './sort.ts';
+import { sortedSetCommands } from './sorted-set.ts';
+import { sortedSetCombinationCommands } from './sorted-set-combination.ts';
+import { sortedSetRangeCommands } from './sorted-set-range.ts';
+import { streamCommands } from './stream.ts';
+import { streamReadCommands } from './stream-read.ts';
+import { stringCommands } from './string.ts';
+import { swapCommand } from './swap.ts';
+import { transactionCommands } from './transaction.ts';
+
+const groups: readonly (readonly CommandSpec[])[] = [
+  connectionCommands,
+  clientCommands,
+  serverCommands,
+  diagnosticsCommands,
+  clusterCommands,
+  sentinelCommands,
+  stringCommands,
+  [increxCommand, lcsCommand],
+  setCommands,
+  setTypeCommands,
+  hashCommands,
+  listCommands,
+  blockingListCommands,
+  sortedSetCommands,
+  sortedSetRangeCommands,
+  sortedSetCombinationCommands,
+  blockingSortedSetCommands,
+  sortCommands,
+  streamCommands,
+  streamReadCommands,
+  keyCommands,
+  dumpCommands,
+  [swapCommand],
+  expireCommands,
+  transactionCommands,
+  scriptCommands,
+  functionCommands,
+  pubsubCommands,
+  lockCommands,
+  guardCommands,
+];
+
+/** Every command of this door by lower-case name, COMMAND itself included. */
+export const commandTable: ReadonlyMap<string, CommandSpec> = buildTable();
+
+/** Also in upper case: to fold a name costs more than to find it. */
+export const commandsAsTyped: ReadonlyMap<string, CommandSpec> = new Map([
+  ...commandTable,
+  ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
+]);
+
+const firstTable = ofFirstRelease(commandTable);
+
+function buildTable(): ReadonlyMap<string, CommandSpec> {
+  const table = new Map<string, CommandSpec>();
+  for (const spec of groups.flat()) table.set(spec.name, spec);
+  for (const spec of introspectionCommands(table, resolveIn)) table.set(spec.name, spec);
+  for (const spec of aclCommands(table)) table.set(spec.name, spec);
+  return table;
+}
+
+/**
+ * The command that the words name, or the error that Redis gives for them. A command that some
+ * member of the cluster may not know yet is unknown to all.
+ */
+export function resolveCommand(
+  argv: readonly ByteString[],
+  featureLevel: number,
+): CommandSpec | ErrorReply {
+  return resolveIn(commandsAsTyped, argv, featureLevel);
+}
+
+/**
+ * The same for procedures. A script can store the error that it gets, so that even what it may not
+ * call is refused in the words of the oldest member.
+ */
+export function resolveInLog(
+  argv: readonly ByteString[],
+  featureLevel: number,
+): CommandSpec | ErrorReply {
+  return resolveIn(featureLevel > 1 ? commandsAsTyped : firstTable, argv, featureLevel);
+}
+
+function resolveIn(
+  table: ReadonlyMap<string, CommandSpec>,
+  argv: readonly ByteString[],
+  featureLevel = Number.POSITIVE_INFINITY,
+): CommandSpec | ErrorReply {
+  // Most clients type names in one case; folding is for the others.
+  const spec = table.get(argv[0]!) ?? table.get(argv[0]!.toLowerCase());
+  if (spec === undefined || (spec.level ?? 0) > featureLevel) return unknownCommand(argv);
+  const { subcommands } = spec;
+  if (subcommands === undefined || argv.length < 2) return withArity(spec, argv.length);
+  const typed = argv[1]!.toLowerCase();
+  const isHelp = typed === 'help' && table !== firstTable;
+  const subcommand = subcommands.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
+  if (subcommand === undefined) return unknownSubcommand(spec.name, argv[1]!);
+  if ((subcommand.level ?? 0) > featureLevel) return unknownCommand(argv);
+  return withArity(subcommand, argv.length);
+}
+
+/** What the error of an unknown subcommand points to. */
+function helpOf({ name, subcommands }: CommandSpec): CommandSpec {
+  const lines = [`${name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
+  for (const [subcommand, { summary }] of subcommands ?? []) {
+    lines.push(subcommand.toUpperCase(), `    ${summary}`);
+  }
+  lines.push('HELP', '    Shows this.');
+  return {
+    name: `${name}|help`,
+    arity: 2,
+    flags: ['loading', 'stale'],
+    keys: [0, 0, 0],
+    summary: 'Shows the subcommands.',
+    door: () => lines.map((text) => ({ kind: 'status', text })),
+  };
+}
+
+function withArity(spec: CommandSpec, count: number): CommandSpec | ErrorReply {
+  return arityFits(spec, count) ? spec : wrongArity(spec.name);
+}

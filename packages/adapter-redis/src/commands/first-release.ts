@@ -1,0 +1,22 @@
+import type { CommandSpec } from '../state/command.ts';
+
+/** Came after the first release, and have no level since they do not enter the log themselves. */
+const LATER: ReadonlySet<string> = new Set([
+  ...['acl', 'function', 'latency', 'memory', 'monitor', 'sentinel', 'slowlog', 'lock|history'],
+  ...['client|caching', 'client|fence', 'client|fencing', 'client|pause', 'client|tracking'],
+  ...['client|trackinginfo', 'client|unpause', 'command|getkeysandflags'],
+]);
+
+/** The commands as members of the first release know them. */
+export function ofFirstRelease(
+  table: ReadonlyMap<string, CommandSpec>,
+): ReadonlyMap<string, CommandSpec> {
+  const known = new Map<string, CommandSpec>();
+  for (const [word, { subcommands, ...spec }] of table) {
+    if (LATER.has(spec.name) || (spec.level ?? 1) > 1) continue;
+    if (spec.name === 'command|list') known.set(word, { ...spec, arity: 2 });
+    else if (subcommands === undefined || spec.name === 'cluster') known.set(word, spec);
+    else known.set(word, { ...spec, subcommands: ofFirstRelease(subcommands) });
+  }
+  return known;
+}

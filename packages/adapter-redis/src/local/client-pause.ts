@@ -1,0 +1,67 @@
+import type { Clock, Timer } from '@lockstep/model';
+import type { StateReader } from '@lockstep/state-machine';
+import { isInCategory } from '../acl/categories.ts';
+import { callsNoWrites } from '../scripting/no-writes.ts';
+import { hasFlag } from '../state/command.ts';
+import type { HeldCommand } from './door-session.ts';
+
+/** Timers do not take every time that a client may name. */
+const TIMER_MS_MAX = 3_600_000;
+
+/** Nobody knows beforehand whether they write, unless a script says so. */
+const MAY_WRITE: ReadonlySet<string> = new Set(['eval', 'evalsha', 'fcall', 'guard']);
+
+/** A connection that waits for the end of a pause. */
+export interface Paused {
+  resume(): void;
+}
+
+/** CLIENT PAUSE of one member: until when it lasts, what it stops, and who waits. */
+export class ClientPause {
+  readonly waiting = new Set<Paused>();
+  readonly #clock: Clock;
+  #timer: Timer | undefined;
+  #untilMs = 0;
+  #stopsAll = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isOn(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  /** Of two pauses the later end and the stricter mode count. */
+  begin(durationMs: number, stopsAll: boolean): void {
+    this.#untilMs = Math.max(this.#untilMs, this.#clock.monotonicMs() + durationMs);
+    this.#stopsAll ||= stopsAll;
+    if (!this.isOn) this.#endWhenDue();
+  }
+
+  /** Whether one of the commands has to wait while the pause is on. */
+  stops(state: StateReader, commands: readonly HeldCommand[]): boolean {
+    if (this.#stopsAll) return true;
+    return commands.some(({ spec, argv }) => {
+      if (MAY_WRITE.has(spec.name)) return !callsNoWrites(state, spec, argv);
+      return hasFlag(spec, 'may_replicate') || isInCategory(spec, 'write');
+    });
+  }
+
+  /** Connections go on in the order in which they were stopped. */
+  end(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#untilMs = 0;
+    this.#stopsAll = false;
+    const waiting = [...this.waiting];
+    this.waiting.clear();
+    for (const connection of waiting) connection.resume();
+  }
+
+  #endWhenDue(): void {
+    const leftMs = Math.min(this.#untilMs - this.#clock.monotonicMs(), TIMER_MS_MAX);
+    if (leftMs <= 0) this.end();
+    else this.#timer = this.#clock.setTimer(leftMs, () => this.#endWhenDue());
+  }
+}

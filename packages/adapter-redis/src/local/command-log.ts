@@ -1,0 +1,154 @@
+import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
+import type { CommandSpec } from '../state/command.ts';
+
+/** One line of SLOWLOG GET. */
+export interface SlowCommand {
+  readonly id: number;
+  readonly wallMs: number;
+  readonly tookMs: number;
+  /** Made when asked for: of a busy member's slow commands next to none is ever looked at. */
+  readonly argv: () => readonly ByteString[];
+  readonly address: ByteString;
+  readonly clientName: ByteString;
+}
+
+export interface CommandCount {
+  calls: number;
+  failed: number;
+  /** Milliseconds from the request's arrival to its reply, all calls together. */
+  tookMs: number;
+  /** How many took up to 1 µs, 2 µs, 4 µs … */
+  readonly times: number[];
+}
+
+const TIMES = 32;
+
+/** The place in `times` of a call that took so long. */
+function timeIndex(tookMs: number): number {
+  const micros = Math.min(Math.ceil(tookMs * 1000), 2 ** (TIMES - 1));
+  return micros <= 1 ? 0 : 32 - Math.clz32(micros - 1);
+}
+
+/** Within how many µs that part of the calls was answered, up to the next power of two. */
+export function percentile({ calls, times }: CommandCount, part: number): number {
+  let count = 0;
+  const at = times.findIndex((some) => {
+    count += some;
+    return count >= part * calls;
+  });
+  return 2 ** at;
+}
+
+/** The slowest call of one second, for LATENCY HISTORY. */
+export interface Spike {
+  readonly wallMs: number;
+  tookMs: number;
+}
+
+const SPIKES_MAX = 160;
+/** As Redis cuts what SLOWLOG keeps. */
+const ARGUMENTS_MAX = 32;
+const ARGUMENT_BYTES_MAX = 128;
+
+/** The beginning of a long text, copied: a slice would keep all of it in memory. */
+export function excerpt(text: ByteString): ByteString {
+  const rest = text.length - ARGUMENT_BYTES_MAX;
+  if (rest <= 0) return text;
+  const start = toByteString(fromByteString(text.slice(0, ARGUMENT_BYTES_MAX)));
+  return `${start}... (${rest} more bytes)`;
+}
+
+/** The first words of a command, the beginning of each. */
+export function excerpts(argv: readonly ByteString[]): readonly ByteString[] {
+  const shown = argv.slice(0, argv.length > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : ARGUMENTS_MAX);
+  const cut = shown.map(excerpt);
+  const left = argv.length - shown.length;
+  if (left > 0) cut.push(`... (${left} more arguments)`);
+  return cut;
+}
+
+/**
+ * What this member's operators see of its commands: counts by name, those that took long, and the
+ * latency of the worst. A time is that of the client: waiting for the commit is part of it.
+ */
+export class CommandLog {
+  readonly counts = new Map<string, CommandCount>();
+  /** Commands that were refused before they ran, by name. */
+  readonly rejected = new Map<string, number>();
+  /** Errors by their code. */
+  readonly errors = new Map<string, number>();
+  /** Oldest first. */
+  spikes: Spike[] = [];
+  /** Shortest time that SLOWLOG keeps; none when infinite. */
+  slowMs = 0;
+  /** Shortest time that LATENCY keeps. */
+  spikeMs = 0;
+  /** Oldest first, up to twice as many as are shown: on a busy member every command is slow. */
+  #slow: SlowCommand[] = [];
+  #slowMax = 0;
+  #lastId = 0;
+
+  constructor(settings: ReadonlyMap<string, string>) {
+    this.configure(settings);
+  }
+
+  /** Takes over the directives, which are not to be read for every command. */
+  configure(settings: ReadonlyMap<string, string>): void {
+    const slowerThanUs = Number(settings.get('slowlog-log-slower-than'));
+    this.slowMs = slowerThanUs < 0 ? Number.POSITIVE_INFINITY : slowerThanUs / 1000;
+    this.spikeMs = Number(settings.get('latency-monitor-threshold')) || Number.POSITIVE_INFINITY;
+    this.#slowMax = Math.max(0, Number(settings.get('slowlog-max-len')));
+    this.#slow = this.slow.reverse();
+  }
+
+  /** Newest first. */
+  get slow(): SlowCommand[] {
+    return this.#slow.slice(Math.max(0, this.#slow.length - this.#slowMax)).reverse();
+  }
+
+  forgetSlow(): void {
+    this.#slow = [];
+  }
+
+  /** Counts a call, or the error of what named no command. */
+  answered({ name }: CommandSpec, tookMs: number, error: ByteString | undefined): void {
+    if (error !== undefined) this.#countError(error);
+    if (name === '') return;
+    let count = this.counts.get(name);
+    if (count === undefined) {
+      count = { calls: 0, failed: 0, tookMs: 0, times: Array(TIMES).fill(0) };
+      this.counts.set(name, count);
+    }
+    count.calls++;
+    count.tookMs += tookMs;
+    count.times[timeIndex(tookMs)]!++;
+    if (error !== undefined) count.failed++;
+  }
+
+  #countError(error: ByteString): void {
+    const code = error.split(' ', 1)[0]!;
+    if (!/^[A-Z][A-Z0-9_]{1,19}$/.test(code)) return;
+    this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
+  }
+
+  addSlow({ wallMs, tookMs, argv, address, clientName }: Omit<SlowCommand, 'id'>): void {
+    if (this.#slow.length >= 2 * this.#slowMax) this.#slow = this.slow.reverse();
+    this.#slow.push({ id: this.#lastId++, wallMs, tookMs, argv, address, clientName });
+  }
+
+  addSpike(wallMs: number, tookMs: number): void {
+    const last = this.spikes.at(-1);
+    if (last !== undefined && Math.floor(last.wallMs / 1000) === Math.floor(wallMs / 1000)) {
+      last.tookMs = Math.max(last.tookMs, tookMs);
+      return;
+    }
+    this.spikes.push({ wallMs, tookMs });
+    if (this.spikes.length > SPIKES_MAX) this.spikes.shift();
+  }
+
+  reset(): void {
+    this.counts.clear();
+    this.rejected.clear();
+    this.errors.clear();
+  }
+}

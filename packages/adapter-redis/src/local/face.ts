@@ -1,0 +1,42 @@
+import type { ByteString, MemberId } from '@lockstep/model';
+import type { MemberRecord } from '@lockstep/state-machine';
+import { sha1 } from '../wire/sha1.ts';
+import type { Door } from './door-session.ts';
+
+/**
+ * What the port a client came in by looks like: a plain Redis, or, for clients configured for
+ * those, a Sentinel or a node of a Redis Cluster with one shard.
+ */
+export type Face = 'standalone' | 'sentinel' | 'cluster';
+
+/** A node of a Redis Cluster that does not lead calls itself a replica, though it takes writes. */
+export function isReplica(door: Door, face: Face): boolean {
+  const { leader, member } = door.replica.status();
+  return face === 'cluster' && leader !== member;
+}
+
+/** A member as such a client is told of it. */
+export interface FacedMember {
+  readonly member: MemberId;
+  readonly host: ByteString;
+  readonly port: number;
+  /** 40 hex digits, always the same for a member. */
+  readonly id: ByteString;
+}
+
+/** Members that publish an address for that door (`redis`, `redis-sentinel`, `redis-cluster`). */
+export function publishedMembers(door: Door, name: string): FacedMember[] {
+  return door.replica.state
+    .members()
+    .filter(({ learner }) => !learner)
+    .flatMap((record) => facedMember(record, name));
+}
+
+function facedMember({ id, addresses, dataDirectory }: MemberRecord, name: string): FacedMember[] {
+  const address = addresses[name];
+  if (address === undefined) return [];
+  const split = address.lastIndexOf(':');
+  const host = address.slice(0, split).replace(/^\[|\]$/g, '');
+  const port = Number(address.slice(split + 1));
+  return [{ member: id, host, port, id: sha1(`${id}:${dataDirectory}`) }];
+}

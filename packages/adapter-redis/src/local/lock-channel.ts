@@ -1,0 +1,52 @@
+import type { ByteString } from '@lockstep/model';
+import { type ChangeEvent, isClosed, type StateReader } from '@lockstep/state-machine';
+import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { LOCK_CHANNELS, type PubSub } from './pubsub.ts';
+
+export function lockChannel(db: number, key: ByteString): ByteString {
+  return `${LOCK_CHANNELS}${db}__:${key}`;
+}
+
+/** `free`, `closed`, or `held`, the token and the owner, as one text for clients of any kind. */
+export function lockState(
+  reader: StateReader,
+  db: number,
+  key: ByteString,
+  record: RedisRecord | undefined,
+): ByteString {
+  if (record === undefined) return 'free';
+  if (isClosed(reader, keyspaceOf(db), key)) return 'closed';
+  return `held ${record.token} ${holderOf(record)}`;
+}
+
+/** Empty where a key holds more than one name. */
+function holderOf({ value }: RedisRecord): ByteString {
+  if (value.kind === 'string') return value.text;
+  return value.elements?.length === 1 ? value.elements[0]!.name : '';
+}
+
+/** A key changed: whoever watches it as a lock hears of another holder or token. */
+export function tellLock(
+  pubsub: PubSub,
+  db: number,
+  event: ChangeEvent,
+  reader: StateReader,
+): void {
+  const { key } = event;
+  const record = event.record as RedisRecord | undefined;
+  const previous = event.previous as RedisRecord | undefined;
+  // A hand-over frees it first: only how the transaction left it counts.
+  if (reader.get(keyspaceOf(db), key) !== record) return;
+  const isSame =
+    record?.token === previous?.token &&
+    (record && holderOf(record)) === (previous && holderOf(previous));
+  if (!isSame) pubsub.tellOfLock(key, lockChannel(db, key), lockState(reader, db, key, record));
+}
+
+/** FLUSHDB, FLUSHALL: every lock of a database is free. */
+export function tellFlushed(pubsub: PubSub, db: number): void {
+  const prefix = lockChannel(db, '');
+  for (const channel of pubsub.lockChannelsFrom(prefix)) {
+    pubsub.tellOfLock(channel.slice(prefix.length), channel, 'free');
+  }
+}

@@ -1,0 +1,220 @@
+import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
+import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
+import type { RedisRecord } from '../state/keyspaces.ts';
+import { decodeLockDetails } from '../state/lock-session.ts';
+import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+import { Recent, RecentTable } from './recent-table.ts';
+
+/** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
+export type LockEventName = CountedEvent | 'flush';
+
+/** What INFO counts: not a flush, which is one event for thousands of locks. */
+const COUNTED = ['acquire', 'extend', 'release', 'expire', 'disconnect', 'force'] as const;
+type CountedEvent = (typeof COUNTED)[number];
+
+export interface LockEvent {
+  readonly name: LockEventName;
+  readonly token: Token;
+  readonly owner: ByteString;
+  readonly wallMs: WallTimeMs;
+  /** Address of who took it; null when a plain SET did. */
+  readonly client: ByteString | null;
+}
+
+/** What all locks remembered may take, about; those that changed hands last stay. */
+const BYTES_MAX = 8 * 1024 * 1024;
+const EVENTS_MAX = 32;
+/** More than are forgotten for one that is added. */
+const SPARE_MAX = 16;
+/** As many as a lock has that is taken once: a spare one keeps what it had. */
+const SPARE_EVENTS_MAX = 3;
+/** A lock keeps its place for so many events of all: it need not be moved for each of its own. */
+const PLACE_EVENTS = 4096;
+/** An event beside the text of its owner, a lock beside its name. */
+const EVENT_BYTES = 160;
+const LOCK_BYTES = 200;
+/** Longer texts are no lock's name or owner. */
+const NAME_BYTES_MAX = 1024;
+
+/** Owner of a record that ends by itself: a string, or a hash of one field as Redisson has it. An
+ * empty one is nobody: the lock is closed. */
+export function ownerOf(record: RedisRecord | undefined): ByteString | undefined {
+  if (record === undefined || (record.deadline === 0 && record.lease === 0)) return undefined;
+  const { value } = record;
+  if (value.kind === 'string') return value.text || undefined;
+  return value.kind === 'hash' && value.elements?.length === 1
+    ? value.elements[0]!.name || undefined
+    : undefined;
+}
+
+/** Written over when it is forgotten. */
+type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };
+
+/** The last events of one lock, in a ring. */
+class Remembered extends Recent {
+  readonly #ring: KeptEvent[] = [];
+  /** Events so far; the newest are in the ring. */
+  count = 0;
+  /** What they take, with its name. */
+  bytes = 0;
+  /** Number of the last of them among the events of all locks. */
+  at = 0;
+  /** Number of the one that gave it its place among the others. */
+  placedAt = 0;
+
+  get last(): LockEvent | undefined {
+    return this.count === 0 ? undefined : this.#ring[(this.count - 1) % EVENTS_MAX];
+  }
+
+  /** Newest first. */
+  events(): LockEvent[] {
+    const length = Math.min(this.count, EVENTS_MAX);
+    return Array.from({ length }, (_, back) => this.#ring[(this.count - 1 - back) % EVENTS_MAX]!);
+  }
+
+  add({ name, token, owner, wallMs, client }: LockEvent): void {
+    // One that is extended all the time shows the last time.
+    const isRepeated = name === 'extend' && this.last?.name === 'extend';
+    if (!isRepeated) this.count++;
+    const place = (this.count - 1) % EVENTS_MAX;
+    this.#ring[place] ??= { name, token, owner, wallMs, client };
+    const kept = this.#ring[place];
+    const isReplaced = isRepeated || this.count > EVENTS_MAX;
+    this.bytes += owner.length + (isReplaced ? -kept.owner.length : EVENT_BYTES);
+    kept.name = name;
+    kept.token = token;
+    kept.owner = owner;
+    kept.wallMs = wallMs;
+    kept.client = client;
+  }
+}
+
+/** The last FLUSHDB of a database, behind the event of that number. */
+interface Flush {
+  readonly at: number;
+  readonly wallMs: WallTimeMs;
+}
+
+/**
+ * Who had a lock and how it was lost, for LOCK HISTORY: seen in the event stream, so that every
+ * member knows the same since it started, and no lock costs a write more.
+ */
+export class LockHistory {
+  /** By database and key, those that changed hands last at the end. */
+  readonly #locks: RecentTable<Remembered>;
+  /** Forgotten, and used for other locks. What is remembered lives long enough to grow old: as
+   * garbage it would have the whole heap collected every few seconds. */
+  readonly #spare: Remembered[] = [];
+  /** By database. A lock gets its own event of it when it is asked for or changes again: a flush
+   * costs the same however many there are. */
+  readonly #flushes = new Map<number, Flush>();
+  /** Why the last transaction removed locks: there may be thousands, and as many events. */
+  #loss: { readonly transaction: AppliedTransaction; readonly name: CountedEvent } | undefined;
+  #bytes = 0;
+  #count = 0;
+  /** How often each happened, to any lock. */
+  readonly counts = new Map(COUNTED.map((name) => [name, { times: 0 }]));
+
+  /** `seed` as for a RecentTable. */
+  constructor(seed: number) {
+    this.#locks = new RecentTable(seed);
+  }
+
+  changed(
+    db: number,
+    { keyspace, key, record, previous }: ChangeEvent,
+    transaction: AppliedTransaction,
+    state: StateReader,
+  ): void {
+    const after = ownerOf(record as RedisRecord | undefined);
+    const before = ownerOf(previous as RedisRecord | undefined);
+    if (after === undefined && before === undefined) return;
+    if (key.length > NAME_BYTES_MAX || (after ?? before)!.length > NAME_BYTES_MAX) return;
+    const lock = this.#placed(lockName(db, key));
+    const { bytes } = lock;
+    const flush = this.#flushOf(db, lock);
+    if (flush !== undefined) lock.add(flush);
+    const { token } = (after === undefined ? previous : record)!;
+    let name: CountedEvent = after === undefined ? this.#lossOf(transaction) : 'extend';
+    let client: ByteString | null | undefined;
+    if (after !== undefined && token !== previous?.token) {
+      name = 'acquire';
+      const note = state.lockNote(keyspace, key);
+      client = note && decodeLockDetails(note.meta).client?.address;
+    } else client = lock.last?.client;
+    const owner = (after ?? before)!;
+    lock.add({ name, token, owner, wallMs: transaction.wall, client: client ?? null });
+    lock.at = ++this.#count;
+    this.counts.get(name)!.times++;
+    this.#bytes += lock.bytes - bytes;
+    while (this.#bytes > BYTES_MAX) this.#forget(this.#locks.oldest!);
+  }
+
+  /** What is remembered of a lock, among the newest. */
+  #placed(name: string): Remembered {
+    let lock = this.#locks.get(name);
+    if (lock === undefined) {
+      lock = this.#spare.pop() ?? new Remembered();
+      lock.count = 0;
+      lock.bytes = LOCK_BYTES + name.length;
+      this.#bytes += lock.bytes;
+    } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.remove(lock);
+    else return lock;
+    lock.placedAt = this.#count;
+    this.#locks.add(name, lock);
+    return lock;
+  }
+
+  /** FLUSHDB, FLUSHALL: whoever held a lock of that database has lost it. */
+  cleared(db: number, wallMs: WallTimeMs): void {
+    this.#flushes.set(db, { at: this.#count, wallMs });
+  }
+
+  /** How a flush ended what a lock's last event tells of, unless that is told already. */
+  #flushOf(db: number, lock: Remembered): LockEvent | undefined {
+    const flush = this.#flushes.get(db);
+    if (flush === undefined || lock.at > flush.at) return undefined;
+    const { last } = lock;
+    const isHeld = last?.name === 'acquire' || last?.name === 'extend';
+    return isHeld ? { ...last, name: 'flush', wallMs: flush.wallMs } : undefined;
+  }
+
+  #forget(lock: Remembered): void {
+    this.#locks.remove(lock);
+    this.#bytes -= lock.bytes;
+    if (lock.count <= SPARE_EVENTS_MAX && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
+  }
+
+  /** Newest first; good until the next change of any lock. */
+  of(db: number, key: ByteString): readonly LockEvent[] {
+    const lock = this.#locks.get(lockName(db, key));
+    if (lock === undefined) return [];
+    const flush = this.#flushOf(db, lock);
+    return flush === undefined ? lock.events() : [flush, ...lock.events()];
+  }
+
+  #lossOf(transaction: AppliedTransaction): CountedEvent {
+    if (transaction.events.length === 1) return lossOf(transaction);
+    if (this.#loss?.transaction !== transaction) {
+      this.#loss = { transaction, name: lossOf(transaction) };
+    }
+    return this.#loss.name;
+  }
+}
+
+/** From the events of the transaction that removed a lock. */
+function lossOf({ origin, events }: AppliedTransaction): CountedEvent {
+  for (const event of events) {
+    if (event.kind === 'lease-ended') return 'disconnect';
+    const isOurs = event.kind === 'door' && event.door === DOOR;
+    if (isOurs && (event.payload as RedisDoorEvent).kind === 'forced') return 'force';
+  }
+  return origin === 0 ? 'expire' : 'release';
+}
+
+/**
+ * The key itself in database 0, which shares the text with its record; in others behind a character
+ * that no byte string has.
+ */
+const lockName = (db: number, key: ByteString): string =>
+  db === 0 ? key : String.fromCharCode(256 + db) + key;

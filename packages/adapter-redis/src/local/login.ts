@@ -1,0 +1,23 @@
+import type { ByteString, Principal } from '@lockstep/model';
+import { hashPassword } from '../acl/password.ts';
+import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
+import type { Door } from './door-session.ts';
+
+/** What commands of that user carry; undefined when he is not let in. */
+export function logIn(door: Door, name: ByteString, password: ByteString): Principal | undefined {
+  const { replica, password: expected } = door;
+  const user = usersOf(replica.state).user(name);
+  if (user === undefined || !user.enabled) return undefined;
+  // The member's own password stands before what the cluster says of the default user.
+  const isOwn = name === DEFAULT_NAME && expected !== '';
+  const known = isOwn ? sameSecret(expected, password) : user.nopass;
+  if (!known && !user.passwords.includes(hashPassword(password))) return undefined;
+  return principalOf(replica.state, name);
+}
+
+/** Compares all of it, so that the time tells nothing of where they differ. */
+function sameSecret(a: ByteString, b: ByteString): boolean {
+  let difference = a.length ^ b.length;
+  for (let i = 0; i < b.length; i++) difference |= b.charCodeAt(i) ^ a.charCodeAt(i % a.length);
+  return difference === 0;
+}

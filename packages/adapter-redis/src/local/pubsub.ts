@@ -1,0 +1,230 @@
+import { BinaryReader, BinaryWriter, type ByteString, type MemberId } from '@lockstep/model';
+import { Matcher } from '../wire/glob.ts';
+import type { PushReply } from '../wire/reply.ts';
+import type { Face } from './face.ts';
+import { ListenerMatching } from './listener-matching.ts';
+
+/** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */
+export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
+
+export interface Subscriber {
+  readonly face: Face;
+  /** In log order with everything else; a subscriber that falls too far behind is closed. */
+  deliver(message: PushReply): void;
+  /** Whether it may know what happens to a key. */
+  mayRead(key: ByteString): boolean;
+  destroy(): void;
+}
+
+/** Channels that tell of locks. */
+export const LOCK_CHANNELS = '__lock@';
+
+type Table = Map<ByteString, Set<Subscriber>>;
+
+/** Subscribers of another member by name, as that member last gossiped them. */
+interface RemoteCounts {
+  readonly tables: Readonly<Record<SubscriptionKind, ReadonlyMap<ByteString, number>>>;
+  readonly receivedMs: number;
+}
+
+const noSubscriptions = (): Record<SubscriptionKind, Table> => ({
+  channel: new Map(),
+  pattern: new Map(),
+  shard: new Map(),
+});
+
+const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
+const COUNTING_STEPS_MAX = 500_000;
+/** Gossip is refreshed more often than that; a member that fell silent is forgotten. */
+const REMOTE_AGE_MS_MAX = 30_000;
+/** Of each kind in one gossip message; counts beyond are left out. */
+const GOSSIP_BYTES_MAX = 1 << 20;
+/** What a row counts beside its name. */
+const GOSSIP_ROW_BYTES = 32;
+
+/**
+ * Subscriptions of this member's connections, and how many the other members have: messages ride
+ * the log to all, only the numbers of PUBLISH and PUBSUB need gossip.
+ */
+export class PubSub {
+  readonly #local = noSubscriptions();
+  /** Those of them to channels about locks: every lock that changes hands asks for them. */
+  readonly #aboutLocks = noSubscriptions();
+  readonly #remote = new Map<MemberId, RemoteCounts>();
+  readonly matching = new ListenerMatching();
+  /** For the numbers that PUBLISH answers in one transaction. */
+  #counting: Matcher | undefined;
+  /** Called when what `encodeCounts` gives has changed. */
+  changed: () => void = () => {};
+
+  /** The news of another transaction begins. */
+  renew(): void {
+    this.matching.renew();
+    this.#counting = undefined;
+  }
+
+  subscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
+    const table = this.#local[kind];
+    const subscribers = table.get(name) ?? new Set();
+    if (subscribers.size === 0) {
+      table.set(name, subscribers);
+      if (name.startsWith(LOCK_CHANNELS)) this.#aboutLocks[kind].set(name, subscribers);
+    }
+    subscribers.add(subscriber);
+    this.changed();
+  }
+
+  unsubscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
+    const present = this.#local[kind].get(name);
+    if (present?.delete(subscriber) !== true) return;
+    if (present.size === 0) {
+      this.#local[kind].delete(name);
+      this.#aboutLocks[kind].delete(name);
+    }
+    this.changed();
+  }
+
+  /** With a face: only for those who came in by such a port. */
+  publish(channel: ByteString, message: ByteString, face?: Face): void {
+    const exact = this.#local.channel.get(channel);
+    if (exact !== undefined)
+      send(exact, { kind: 'push', items: ['message', channel, message] }, face);
+    for (const [pattern, subscribers] of this.#local.pattern) {
+      if (!this.#reaches(pattern, subscribers, channel)) continue;
+      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, face);
+    }
+  }
+
+  /** Tried once, at the cost of its oldest subscriber that can afford it. */
+  #reaches(pattern: ByteString, subscribers: Set<Subscriber>, channel: ByteString): boolean {
+    for (const payer of subscribers) {
+      const matcher = this.matching.of(payer);
+      const fits = matcher.matches(pattern, channel);
+      if (!matcher.isSpent) return fits;
+    }
+    return false;
+  }
+
+  /** News of the lock `key`, for those who may read it. Patterns hear them only if they begin like
+   * the channel: `*` asks for what people publish. */
+  tellOfLock(key: ByteString, channel: ByteString, news: ByteString): void {
+    const tell = (subscribers: ReadonlySet<Subscriber>, items: readonly ByteString[]) => {
+      const allowed = [...subscribers].filter((subscriber) => subscriber.mayRead(key));
+      send(new Set(allowed), { kind: 'push', items });
+    };
+    const exact = this.#local.channel.get(channel);
+    if (exact !== undefined) tell(exact, ['message', channel, news]);
+    for (const [pattern, subscribers] of this.#aboutLocks.pattern) {
+      if (!this.#reaches(pattern, subscribers, channel)) continue;
+      tell(subscribers, ['pmessage', pattern, channel, news]);
+    }
+  }
+
+  /** Names of this member's subscriptions to channels about locks that begin so. */
+  lockChannelsFrom(prefix: ByteString): ByteString[] {
+    return [...this.#aboutLocks.channel.keys()].filter((name) => name.startsWith(prefix));
+  }
+
+  publishSharded(channel: ByteString, message: ByteString): void {
+    const subscribers = this.#local.shard.get(channel);
+    if (subscribers === undefined) return;
+    send(subscribers, { kind: 'push', items: ['smessage', channel, message] });
+  }
+
+  /** Subscriptions in the cluster that a message on `channel` reaches; of patterns as many as
+   * can be tried. */
+  receivers(channel: ByteString, sharded: boolean): number {
+    if (sharded) return this.count('shard', channel);
+    let total = this.count('channel', channel);
+    this.#counting ??= new Matcher(COUNTING_STEPS_MAX);
+    const matcher = this.#counting;
+    for (const [pattern, subscribers] of this.#local.pattern) {
+      if (matcher.isSpent) return total;
+      if (matcher.matches(pattern, channel)) total += subscribers.size;
+    }
+    for (const { tables } of this.#remote.values()) {
+      for (const [pattern, count] of tables.pattern) {
+        if (matcher.isSpent) return total;
+        if (matcher.matches(pattern, channel)) total += count;
+      }
+    }
+    return total;
+  }
+
+  /** Subscribers of one name in the cluster. */
+  count(kind: SubscriptionKind, name: ByteString): number {
+    let total = this.#local[kind].get(name)?.size ?? 0;
+    for (const { tables } of this.#remote.values()) total += tables[kind].get(name) ?? 0;
+    return total;
+  }
+
+  /** Names with subscribers in the cluster. */
+  names(kind: SubscriptionKind): ByteString[] {
+    const names = new Set(this.#local[kind].keys());
+    for (const { tables } of this.#remote.values()) {
+      for (const name of tables[kind].keys()) names.add(name);
+    }
+    return [...names];
+  }
+
+  /** Closes in on whoever listens here: after a snapshot install messages are missing. */
+  subscribers(): Set<Subscriber> {
+    const all = new Set<Subscriber>();
+    for (const kind of KINDS) {
+      for (const set of this.#local[kind].values()) for (const one of set) all.add(one);
+    }
+    return all;
+  }
+
+  /** This member's counts for the others. The caller owns the bytes. */
+  encodeCounts(): Uint8Array {
+    const writer = new BinaryWriter();
+    for (const kind of KINDS) {
+      const rows: [ByteString, Set<Subscriber>][] = [];
+      let bytes = 0;
+      for (const row of this.#local[kind]) {
+        bytes += GOSSIP_ROW_BYTES + row[0].length;
+        if (bytes > GOSSIP_BYTES_MAX) break;
+        rows.push(row);
+      }
+      writer.varint(rows.length);
+      for (const [name, subscribers] of rows) writer.byteString(name).varint(subscribers.size);
+    }
+    return writer.take();
+  }
+
+  /** Takes over another member's counts. Throws BinaryFormatError when malformed. */
+  receiveCounts(from: MemberId, payload: Uint8Array, nowMs: number): void {
+    const reader = new BinaryReader(payload);
+    const read = () => {
+      const table = new Map<ByteString, number>();
+      for (let left = reader.varint(); left > 0; left--) {
+        table.set(reader.byteString(), reader.varint());
+      }
+      return table;
+    };
+    const tables = { channel: read(), pattern: read(), shard: read() };
+    this.#remote.set(from, { tables, receivedMs: nowMs });
+  }
+
+  /** Forgets members that have not been heard of for long. */
+  forgetSilent(nowMs: number): void {
+    for (const [member, { receivedMs }] of this.#remote) {
+      if (nowMs - receivedMs > REMOTE_AGE_MS_MAX) this.#remote.delete(member);
+    }
+  }
+
+  get hearsOfLocks(): boolean {
+    return KINDS.some((kind) => this.#aboutLocks[kind].size > 0);
+  }
+
+  get isEmpty(): boolean {
+    return KINDS.every((kind) => this.#local[kind].size === 0);
+  }
+}
+
+function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, face?: Face): void {
+  for (const subscriber of subscribers) {
+    if (face === undefined || subscriber.face === face) subscriber.deliver(message);
+  }
+}

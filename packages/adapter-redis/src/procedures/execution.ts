@@ -1,0 +1,256 @@
+import { type Allowance, DEFAULT_BUDGET } from '@lockstep/lua';
+import {
+  type ByteString,
+  type ClusterTimeMs,
+  LIMITS,
+  type Principal,
+  type WallTimeMs,
+} from '@lockstep/model';
+import {
+  BudgetExceeded,
+  type StateReader,
+  TRANSACTION_STEPS_OPTION,
+  type Transaction,
+} from '@lockstep/state-machine';
+import { noPermission, type Refusal } from '../acl/access.ts';
+import { usersOf } from '../acl/user-table.ts';
+import { resolveInLog } from '../commands/command-table.ts';
+import type { ClientIdentity, CommandSpec, Execution } from '../state/command.ts';
+import { keysOf } from '../state/command-keys.ts';
+import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { type CalledEvent, DOOR, notifyKeyspace, tellsMisses } from '../state/notification.ts';
+import { scanHash } from '../state/scan.ts';
+import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
+import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
+import { Matcher } from '../wire/glob.ts';
+import { type ErrorReply, error, type Reply } from '../wire/reply.ts';
+
+/** Bytes of arguments, values and replies that cost one step of the budget. */
+const BYTES_PER_STEP = 64;
+/** Steps for each key that a command names to write it: one takes about 10 µs, image and all.
+ * Counted first, so that what is too much is refused before it writes. */
+const WRITTEN_KEY_STEPS = 80;
+/** Members of the first release count otherwise. */
+const COUNTED_LEVEL = 2;
+/** For a command that fails in an EXEC or a script, and how many times more its words count: it
+ * may have folded a long one to upper case, looking for an option. */
+const FAILURE_STEPS = 100;
+const FAILURE_FACTOR = 16;
+/** For a notification of a missing key, which every member gives out. */
+const KEY_MISS_STEPS = 40;
+/** What an item of a reply takes beside its own bytes. */
+const ITEM_BYTES = 16;
+
+export interface ExecutionOptions {
+  readonly reader: StateReader;
+  readonly tx?: Transaction;
+  readonly time: ClusterTimeMs;
+  readonly wall: WallTimeMs;
+  readonly db: number;
+  /** Whose command it is. */
+  readonly principal: Principal;
+  readonly client?: ClientIdentity | undefined;
+  readonly nested?: boolean;
+  /** Shared by the commands of an EXEC; left out: one of its own. */
+  readonly allowance?: Allowance;
+  /** Seed of what must look random where no log entry gives one. */
+  readonly seed?: number;
+  /** Hears what scripts call where no transaction has events. */
+  readonly called?: (event: CalledEvent) => void;
+}
+
+/** One command, or one transaction's row of commands, on a state. */
+export class CommandExecution implements Execution {
+  readonly reader: StateReader;
+  readonly tx: Transaction | undefined;
+  readonly time: ClusterTimeMs;
+  readonly wall: WallTimeMs;
+  readonly client: ClientIdentity | undefined;
+  nested: boolean;
+  db: number;
+  readonly #principal: Principal;
+  #allowance: Allowance | undefined;
+  readonly #seed: number | undefined;
+  readonly #called: ExecutionOptions['called'];
+  /** A key was not found since the last look at that. */
+  #hasMissed = false;
+  #drawn = 0;
+  /** Steps of a read behind a barrier, which has no transaction to count them. */
+  #spent = 0;
+
+  constructor(options: ExecutionOptions) {
+    this.reader = options.reader;
+    this.tx = options.tx;
+    this.time = options.time;
+    this.wall = options.wall;
+    this.db = options.db;
+    this.#principal = options.principal;
+    this.client = options.client;
+    this.nested = options.nested ?? false;
+    this.#allowance = options.allowance;
+    this.#called = options.called;
+    this.#seed = options.seed;
+  }
+
+  /** Made when a script asks for it: most commands run none. */
+  get allowance(): Allowance {
+    this.#allowance ??= { ...DEFAULT_BUDGET };
+    return this.#allowance;
+  }
+
+  seed(): number {
+    this.#drawn++;
+    const base = this.tx === undefined ? this.#seed : this.tx.entryIndex;
+    return scanHash(`${base}:${this.tx?.sequence}:${this.#drawn}`);
+  }
+
+  resolve(argv: readonly ByteString[]): CommandSpec | ErrorReply {
+    return resolveInLog(argv, this.reader.featureLevel);
+  }
+
+  refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
+    const access = usersOf(this.reader).accessOf(this.#principal);
+    if (access === undefined) return undefined;
+    const matcher = new Matcher();
+    const refusal = access.refuses(spec, argv, (words) => this.resolve(words), matcher);
+    this.spend(matcher.budgetSteps);
+    return refusal;
+  }
+
+  mayReadAll(argv: readonly ByteString[]): boolean {
+    const access = usersOf(this.reader).accessOf(this.#principal);
+    const matcher = new Matcher();
+    const may = access?.allowsReadingAll(argv, (words) => this.resolve(words), matcher) ?? true;
+    this.spend(matcher.budgetSteps);
+    return may;
+  }
+
+  perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
+    if (spec.run === undefined) throw new CommandError('ERR command has no place in a transaction');
+    if (this.tx?.outOfSpace === true && spec.flags.includes('denyoom')) return error(OUT_OF_MEMORY);
+    const shown = writtenVirtualKey(this, spec, argv);
+    if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
+    this.spend(cost(argv));
+    if (this.reader.featureLevel >= COUNTED_LEVEL) {
+      this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
+    }
+    try {
+      const reply = spec.run(this, argv);
+      if (this.nested && this.#hasMissed) this.#tellMisses(spec, argv);
+      this.spendBytes(replyBytes(reply));
+      return reply;
+    } catch (failure) {
+      if (!(failure instanceof CommandError)) throw failure;
+      if (this.nested && this.reader.featureLevel >= COUNTED_LEVEL) {
+        this.spend(FAILURE_STEPS + FAILURE_FACTOR * cost(argv));
+      }
+      return failure.reply;
+    }
+  }
+
+  /** Of a read in MULTI or a script; the door tells those of one that stands alone. */
+  #tellMisses(spec: CommandSpec, argv: readonly ByteString[]): void {
+    if (this.tx !== undefined && tellsMisses(this.reader, spec)) {
+      for (const key of keysOf(spec, argv, (words) => this.resolve(words)) ?? []) {
+        if (this.get(key) !== undefined) continue;
+        this.spend(KEY_MISS_STEPS);
+        this.notify('m', 'keymiss', key);
+      }
+    }
+    this.#hasMissed = false;
+  }
+
+  show(argv: readonly ByteString[]): void {
+    const event: CalledEvent = { kind: 'called', db: this.db, argv };
+    if (this.tx?.wanted === true) this.tx.emit(DOOR, event);
+    else this.#called?.(event);
+  }
+
+  get stepsLeft(): number {
+    return this.tx?.stepsLeft ?? this.reader.option(TRANSACTION_STEPS_OPTION) - this.#spent;
+  }
+
+  spend(steps: number): void {
+    if (this.tx !== undefined) {
+      this.tx.spend(steps);
+      return;
+    }
+    this.#spent += steps;
+    const limit = this.reader.option(TRANSACTION_STEPS_OPTION);
+    if (this.#spent > limit) throw new BudgetExceeded(`read spent ${this.#spent} of ${limit}`);
+  }
+
+  spendBytes(bytes: number): void {
+    if (bytes >= BYTES_PER_STEP) this.spend(Math.floor(bytes / BYTES_PER_STEP));
+  }
+
+  get(key: ByteString): RedisRecord | undefined {
+    const lock = lockOfVirtualKey(this.reader, key);
+    if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);
+    const record = this.reader.get(keyspaceOf(this.db), key);
+    if (record === undefined) this.#hasMissed = true;
+    return record;
+  }
+
+  notify(letter: string, event: ByteString, key: ByteString): void {
+    if (this.tx !== undefined) notifyKeyspace(this.tx, this.db, letter, event, key);
+  }
+}
+
+/** A read behind a barrier has no transaction that the machine could undo for it. */
+export function performRead(
+  execution: CommandExecution,
+  spec: CommandSpec,
+  argv: readonly ByteString[],
+): Reply {
+  try {
+    const refusal = execution.refuses(spec, argv);
+    return refusal === undefined ? execution.perform(spec, argv) : error(noPermission(refusal));
+  } catch (failure) {
+    if (failure instanceof BudgetExceeded) return error(OVER_BUDGET);
+    throw failure;
+  }
+}
+
+/** Resolves and runs; what the log holds was resolved at the door before, by the same table.
+ * `refused` words the error of what its user may not. */
+export function runCommand(
+  execution: Execution,
+  argv: readonly ByteString[],
+  refused = noPermission,
+): Reply {
+  const spec = execution.resolve(argv);
+  if ('kind' in spec) return spec;
+  const refusal = execution.refuses(spec, argv);
+  return refusal === undefined ? execution.perform(spec, argv) : error(refused(refusal));
+}
+
+/** About how many bytes it is on the wire: strings in it are references until it is written. */
+function replyBytes(reply: Reply): number {
+  if (typeof reply === 'string') return reply.length;
+  if (typeof reply !== 'object' || reply === null) return 0;
+  if ('kind' in reply) {
+    if ('items' in reply) return replyBytes(reply.items);
+    return 'text' in reply ? reply.text.length : 0;
+  }
+  let bytes = 0;
+  for (const item of reply) bytes += ITEM_BYTES + replyBytes(item);
+  return bytes;
+}
+
+/** Also those that may be waited for. Scripts pay for what they call. */
+function writtenKeys({ flags, keys, keysOf }: CommandSpec, argv: readonly ByteString[]): number {
+  const isCounted = flags.includes('write') || flags.includes('blocking');
+  if (!isCounted || flags.includes('noscript')) return 0;
+  if (keysOf !== undefined) return keysOf(argv)?.length ?? 0;
+  const [first, last, step] = keys;
+  if (first === 0) return 0;
+  const end = last < 0 ? argv.length + last : last;
+  return Math.floor((end - first) / step) + 1;
+}
+
+function cost(argv: readonly ByteString[]): number {
+  let bytes = 0;
+  for (const argument of argv) bytes += argument.length;
+  return argv.length + Math.floor(Math.min(bytes, LIMITS.commandBytesMaxRedis) / BYTES_PER_STEP);
+}

@@ -1,0 +1,346 @@
+import { DEFAULT_BUDGET } from '@lockstep/lua';
+import {
+  BinaryReader,
+  BinaryWriter,
+  type ByteString,
+  decodeCommand,
+  LeaseKind,
+  type Principal,
+  ProcedureFamily,
+  type Token,
+  writeCommandHead,
+} from '@lockstep/model';
+import {
+  type Extension,
+  isClosed,
+  type Procedure,
+  type Transaction,
+} from '@lockstep/state-machine';
+import { userKeyspace } from '../acl/user-table.ts';
+import { popWaiterKinds } from '../commands/blocking.ts';
+import { blockingListPops } from '../commands/blocking-list.ts';
+import { blockingSortedSetPops } from '../commands/blocking-sorted-set.ts';
+import { resolveCommand } from '../commands/command-table.ts';
+import { streamReaders } from '../commands/stream-read.ts';
+import { postSentries, sentries } from '../state/absent-watch.ts';
+import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
+import type { ClientIdentity } from '../state/command.ts';
+import {
+  evaluatedScriptsMax,
+  functionKeyspace,
+  keyspaceOf,
+  lockQueueMax,
+  redisKeyspaces,
+  scriptKeyspace,
+  scriptUseKeyspace,
+} from '../state/keyspaces.ts';
+import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
+import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
+import { notifyKeyspaceEvents } from '../state/notification.ts';
+import { reportedVersion } from '../state/version.ts';
+import { fenceKeySuffix } from '../state/virtual-token.ts';
+import type { WatchedKey } from '../state/watched-key.ts';
+import type { Request } from '../wire/codec.ts';
+import { OUT_OF_MEMORY } from '../wire/errors.ts';
+import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { CommandExecution, runCommand } from './execution.ts';
+import {
+  type QueuedCommand,
+  readTurns,
+  runQueued,
+  type Turn,
+  writeTurns,
+} from './queued-commands.ts';
+import { loggedExecution } from './tracked-execution.ts';
+
+/** Commands as the log holds them: the client's own words behind a small head. */
+export interface CommandArguments {
+  readonly db: number;
+  readonly client: ClientIdentity | undefined;
+  readonly argv: readonly ByteString[];
+}
+
+export interface TransactionArguments {
+  readonly client: ClientIdentity | undefined;
+  readonly watched: readonly WatchedKey[];
+  /** Waiters that stand at the absent ones among them, while these stay unchanged. */
+  readonly posted?: readonly number[] | undefined;
+  readonly commands: readonly QueuedCommand[];
+  readonly turns?: readonly Turn[];
+}
+
+interface HeldLock {
+  readonly db: number;
+  readonly key: ByteString;
+  readonly token: Token;
+}
+
+/** Whose command it is, and where it runs. */
+export interface CommandOrigin {
+  readonly principal: Principal;
+  readonly db: number;
+  readonly client: ClientIdentity | undefined;
+}
+
+const ProcedureNumber = {
+  command: ProcedureFamily.Redis,
+  read: ProcedureFamily.Redis + 1,
+  transaction: ProcedureFamily.Redis + 2,
+  endConnection: ProcedureFamily.Redis + 3,
+  // The next is that of `postSentries`.
+} as const;
+const VERSION = 1;
+/** Of a transaction: it depends on locks or sentries as well, or has turns. */
+const UNDER_LOCKS = 2;
+const NO_CLIENT = 0;
+const HAS_CLIENT = 1;
+const HAS_LIBRARY = 2;
+/** Stands before either. */
+const IS_TRACKED = 3;
+
+function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): void {
+  if (client === undefined) {
+    writer.u8(NO_CLIENT);
+    return;
+  }
+  const { id, address, library } = client;
+  if (client.tracked === true) writer.u8(IS_TRACKED);
+  writer
+    .u8(library === undefined ? HAS_CLIENT : HAS_LIBRARY)
+    .f64(id)
+    .byteString(address);
+  if (library !== undefined) writer.byteString(library);
+}
+
+function readClient(reader: BinaryReader): ClientIdentity | undefined {
+  const kind = reader.u8();
+  if (kind === NO_CLIENT) return undefined;
+  if (kind === IS_TRACKED) return { ...readIdentity(reader, reader.u8()), tracked: true };
+  return readIdentity(reader, kind);
+}
+
+function readIdentity(reader: BinaryReader, kind: number): ClientIdentity {
+  const client = { id: reader.f64(), address: reader.byteString() };
+  return kind === HAS_LIBRARY ? { ...client, library: reader.byteString() } : client;
+}
+
+function readArgv(reader: BinaryReader): ByteString[] {
+  const argv: ByteString[] = [];
+  for (let left = reader.varint(); left > 0; left--) argv.push(reader.byteString());
+  return argv;
+}
+
+function writeArgv(writer: BinaryWriter, argv: readonly ByteString[]): void {
+  writer.varint(argv.length);
+  for (const argument of argv) writer.byteString(argument);
+}
+
+/** One command, straight from the request's bytes. The caller owns the result. */
+export function encodeRequest(
+  writer: BinaryWriter,
+  readOnly: boolean,
+  { principal, db, client }: CommandOrigin,
+  request: Request,
+): Uint8Array {
+  const procedure = readOnly ? ProcedureNumber.read : ProcedureNumber.command;
+  writeCommandHead(writer, procedure, VERSION, principal);
+  writeClient(writer.u8(db), client);
+  request.writeTo(writer);
+  return writer.cut();
+}
+
+/** The same from words, for commands that the door makes or changes itself. */
+export function encodeWords(
+  writer: BinaryWriter,
+  { principal, db, client }: CommandOrigin,
+  argv: readonly ByteString[],
+): Uint8Array {
+  writeCommandHead(writer, ProcedureNumber.command, VERSION, principal);
+  writeClient(writer.u8(db), client);
+  writeArgv(writer, argv);
+  return writer.cut();
+}
+
+export function encodeTransaction(
+  writer: BinaryWriter,
+  principal: Principal,
+  args: TransactionArguments,
+): Uint8Array {
+  const locks = args.watched.filter(({ token }) => token !== undefined);
+  const keys = args.watched.filter(({ token }) => token === undefined);
+  const { posted = [], turns = [] } = args;
+  const version = locks.length + posted.length + turns.length === 0 ? VERSION : UNDER_LOCKS;
+  writeCommandHead(writer, ProcedureNumber.transaction, version, principal);
+  if (version === UNDER_LOCKS) writer.varint(locks.length);
+  for (const { db, key, token } of locks) writer.u8(db).byteString(key).varint(token!);
+  if (version === UNDER_LOCKS) writer.varint(posted.length);
+  for (const sentry of posted) writer.varint(sentry);
+  if (version === UNDER_LOCKS) writeTurns(writer, turns);
+  writeClient(writer, args.client);
+  writer.varint(keys.length);
+  for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
+  writer.varint(args.commands.length);
+  for (const { db, argv } of args.commands) writeArgv(writer.u8(db), argv);
+  return writer.cut();
+}
+
+/** Ends the lease of a connection with its SESSION locks. */
+export function encodeEndConnection(connection: number): Uint8Array {
+  return writeCommandHead(new BinaryWriter(24), ProcedureNumber.endConnection, VERSION)
+    .f64(connection)
+    .copy();
+}
+
+function decodeArguments(reader: BinaryReader): CommandArguments {
+  return { db: reader.u8(), client: readClient(reader), argv: readArgv(reader) };
+}
+
+/** The client's words in a `redis.command` or `redis.read`. */
+export function commandWords(command: Uint8Array): readonly ByteString[] {
+  return decodeArguments(new BinaryReader(decodeCommand(command).args)).argv;
+}
+
+function runOne(tx: Transaction, { db, client, argv }: CommandArguments): Reply {
+  const { time, wall, principal } = tx;
+  const options = { reader: tx, tx, time, wall, principal, db, client };
+  return runCommand(loggedExecution(options), argv);
+}
+
+const command: Procedure<CommandArguments, Reply> = {
+  id: ProcedureNumber.command,
+  version: VERSION,
+  name: 'redis.command',
+  readOnly: false,
+  decode: decodeArguments,
+  run(tx, args) {
+    const reply = runOne(tx, args);
+    freeDropped(tx);
+    return reply;
+  },
+};
+
+/** A read behind a write of its own connection: evaluated at its place. */
+const read: Procedure<CommandArguments, Reply> = {
+  id: ProcedureNumber.read,
+  version: VERSION,
+  name: 'redis.read',
+  readOnly: true,
+  decode: decodeArguments,
+  run: runOne,
+};
+
+function addsData(argv: readonly ByteString[], featureLevel: number): boolean {
+  const spec = resolveCommand(argv, featureLevel);
+  return 'flags' in spec && spec.flags.includes('denyoom');
+}
+
+/** EXEC: void unless every watched key is as it was; then all commands, errors in their places. */
+const transaction: Procedure<TransactionArguments, Reply> = {
+  id: ProcedureNumber.transaction,
+  version: VERSION,
+  name: 'redis.transaction',
+  readOnly: false,
+  decode(reader) {
+    const client = readClient(reader);
+    const watched: WatchedKey[] = [];
+    for (let left = reader.varint(); left > 0; left--) {
+      watched.push({ db: reader.u8(), key: reader.byteString(), revision: reader.varint() });
+    }
+    const commands: QueuedCommand[] = [];
+    for (let left = reader.varint(); left > 0; left--) {
+      commands.push({ db: reader.u8(), argv: readArgv(reader) });
+    }
+    return { client, watched, commands };
+  },
+  run(tx, { client, watched, commands, turns }) {
+    for (const { db, key, revision } of watched) {
+      if ((tx.get(keyspaceOf(db), key)?.modRevision ?? 0) !== revision) return NULL_ARRAY;
+    }
+    if (tx.outOfSpace && commands.some(({ argv }) => addsData(argv, tx.featureLevel))) {
+      return error(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
+    }
+    const { time, wall, principal } = tx;
+    const allowance = { ...DEFAULT_BUDGET };
+    const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
+    const replies = runQueued(options, commands, turns);
+    freeDropped(tx);
+    return replies;
+  },
+};
+
+/** The same, void as well unless each lock is held under its token and each sentry stands. */
+const transactionUnderLocks: Procedure<
+  readonly [locks: readonly HeldLock[], posted: readonly number[], args: TransactionArguments],
+  Reply
+> = {
+  id: ProcedureNumber.transaction,
+  version: UNDER_LOCKS,
+  since: 2,
+  name: 'redis.transaction',
+  readOnly: false,
+  decode(reader) {
+    const locks: HeldLock[] = [];
+    for (let left = reader.varint(); left > 0; left--) {
+      locks.push({ db: reader.u8(), key: reader.byteString(), token: reader.varint() });
+    }
+    const posted: number[] = [];
+    for (let left = reader.varint(); left > 0; left--) posted.push(reader.varint());
+    const turns = readTurns(reader);
+    return [locks, posted, { ...transaction.decode(reader), turns }];
+  },
+  run(tx, [locks, posted, args]) {
+    const stood = posted.map((sentry) => tx.removeWaiter(sentry));
+    if (stood.includes(false)) return NULL_ARRAY;
+    const isHeld = ({ db, key, token }: HeldLock) =>
+      tx.get(keyspaceOf(db), key)?.token === token && !isClosed(tx, keyspaceOf(db), key);
+    return locks.every(isHeld) ? transaction.run(tx, args) : NULL_ARRAY;
+  },
+};
+
+const endConnection: Procedure<number, boolean> = {
+  id: ProcedureNumber.endConnection,
+  version: VERSION,
+  name: 'redis.endConnection',
+  readOnly: false,
+  decode: (reader) => reader.f64(),
+  run(tx, connection) {
+    const lease = connectionLease(tx, connection);
+    if (lease !== undefined) tx.revokeLease(lease.handle);
+    return lease !== undefined;
+  },
+};
+
+const blockingPops = new Map([...blockingListPops, ...blockingSortedSetPops]);
+
+/** What the Redis door contributes to the state machine. */
+export const redisExtension: Extension = {
+  name: 'redis',
+  keyspaces: [
+    ...redisKeyspaces,
+    scriptKeyspace,
+    ...elementKeyspaces,
+    collectionKeyspace,
+    functionKeyspace,
+    userKeyspace,
+    scriptUseKeyspace,
+  ],
+  procedures: [command, read, transaction, transactionUnderLocks, endConnection, postSentries],
+  waiters: [
+    ...popWaiterKinds(blockingPops, (tx, db) => {
+      const { time, wall, principal } = tx;
+      return new CommandExecution({ reader: tx, tx, time, wall, principal, db, nested: true });
+    }),
+    streamReaders,
+    sentries,
+  ],
+  options: [
+    notifyKeyspaceEvents,
+    lockQueueMax,
+    evaluatedScriptsMax,
+    sessionLockTtl,
+    fenceKeySuffix,
+    lockDelay,
+    reportedVersion,
+  ],
+  leaseEnded: new Map([[LeaseKind.RedisConnection, loseSessionLocks]]),
+};

@@ -1,0 +1,61 @@
+import type { BinaryReader, BinaryWriter, ByteString, Principal } from '@lockstep/model';
+import { permissionLost } from '../acl/access.ts';
+import { DOOR, type TurnEvent } from '../state/notification.ts';
+import type { Reply } from '../wire/reply.ts';
+import { type ExecutionOptions, runCommand } from './execution.ts';
+import { loggedExecution } from './tracked-execution.ts';
+
+/** A command of an EXEC as the log holds it. */
+export interface QueuedCommand {
+  readonly db: number;
+  readonly argv: readonly ByteString[];
+}
+
+/** The place of a command of the connection itself, and whose the commands behind it are. */
+export interface Turn {
+  /** How many commands of the log stand before it. */
+  readonly after: number;
+  readonly principal: Principal;
+  readonly tracked: boolean;
+}
+
+export function writeTurns(writer: BinaryWriter, turns: readonly Turn[]): void {
+  writer.varint(turns.length);
+  for (const { after, principal, tracked } of turns) {
+    writer.varint(after).varint(principal);
+    writer.u8(tracked ? 1 : 0);
+  }
+}
+
+export function readTurns(reader: BinaryReader): Turn[] {
+  const turns: Turn[] = [];
+  for (let left = reader.varint(); left > 0; left--) {
+    turns.push({ after: reader.varint(), principal: reader.varint(), tracked: reader.u8() === 1 });
+  }
+  return turns;
+}
+
+/** Runs the commands of an EXEC, errors in their places. */
+export function runQueued(
+  first: Omit<ExecutionOptions, 'db'>,
+  commands: readonly QueuedCommand[],
+  turns: readonly Turn[] = [],
+): Reply[] {
+  const results: Reply[] = [];
+  let options = first;
+  const runUpTo = (end: number) => {
+    for (const { db, argv } of commands.slice(results.length, end)) {
+      results.push(runCommand(loggedExecution({ ...options, db }), argv, permissionLost));
+    }
+  };
+  for (const { after, principal, tracked } of turns) {
+    runUpTo(after);
+    const { tx, client } = first;
+    if (client === undefined) continue;
+    const event: TurnEvent = { kind: 'turn', connection: client.id, results };
+    if (tx?.wanted === true) tx.emit(DOOR, event);
+    options = { ...first, principal, client: { ...client, tracked } };
+  }
+  runUpTo(commands.length);
+  return results;
+}

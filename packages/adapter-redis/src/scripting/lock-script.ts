@@ -1,0 +1,97 @@
+import { type ByteString, invariant } from '@lockstep/model';
+import type { CommandSpec, Execution } from '../state/command.ts';
+import { monitorsOfProcess } from '../state/monitored.ts';
+import { lockOfVirtualKey } from '../state/virtual-token.ts';
+import { isError, type Reply } from '../wire/reply.ts';
+
+/**
+ * What nearly every lock library sends: if the owner in ARGV[1] stands at KEYS[1], delete the key,
+ * or give it the time in ARGV[2], and answer 1; else 0. Such a script runs without the interpreter.
+ * It takes fewer steps so, which makes the shapes below part of what the log means: another one
+ * needs another feature level.
+ */
+export interface LockScript {
+  /** Names of its two commands, as it spells them. */
+  readonly read: ByteString;
+  readonly write: ByteString;
+  readonly takesTime: boolean;
+  /** Its answer when nobody has the lock. */
+  readonly whenFree: number;
+}
+
+const LEVEL = 2;
+const SOURCE_BYTES_MAX = 512;
+
+/** Shapes are written in tokens with one space between them; `n` is a local variable. */
+const call = (words: string) => String.raw`redis \. p?call \( ${words} \)`;
+const KEY = String.raw`KEYS \[ 1 \]`;
+const OWNER = String.raw`ARGV \[ 1 \]`;
+const READ = call(`'(?<read>get|GET)' , ${KEY}`);
+const WRITE = call(
+  `(?:'(?<remove>del|DEL|unlink|UNLINK)' , ${KEY}|` +
+    String.raw`'(?<extend>p?expire|P?EXPIRE)' , ${KEY} , ARGV \[ 2 \])`,
+);
+const LOCAL = `local (?!redis )(?<n>[a-z_]+) = ${READ}`;
+const OTHERWISE = '(?:else return 0 end|end return 0)';
+const SHAPES = [
+  `if ${READ} == ${OWNER} then return ${WRITE} ${OTHERWISE}`,
+  String.raw`${LOCAL} if \k<n> == ${OWNER} then return ${WRITE} ` +
+    String.raw`(?<free>elseif \k<n> == false then return - 1 )?${OTHERWISE}`,
+  String.raw`${LOCAL} if not \k<n> or \k<n> ~= ${OWNER} then return 0 end ${WRITE} return 1`,
+].map((shape) => new RegExp(`^${shape}$`));
+
+/** Of source that compiles; undefined for any other script. */
+export function recogniseLockScript(text: ByteString): LockScript | undefined {
+  if (text.length > SOURCE_BYTES_MAX) return undefined;
+  const tokens = text.match(/\w+|'\w*'|"\w*"|[=~]=|[^ \t\r\n;]/g) ?? [];
+  const spaced = tokens.join(' ').replaceAll('"', "'");
+  for (const shape of SHAPES) {
+    const { read, remove, extend, free } = shape.exec(spaced)?.groups ?? {};
+    const write = remove ?? extend;
+    if (read === undefined || write === undefined) continue;
+    return { read, write, takesTime: extend !== undefined, whenFree: free === undefined ? 0 : -1 };
+  }
+  return undefined;
+}
+
+/** A time that neither EXPIRE nor PEXPIRE refuses. */
+const TIME = /^[1-9]\d{0,10}$/;
+
+/**
+ * Runs it as the interpreter would. Undefined, with nothing done, where a command would fail: the
+ * interpreter knows what the script makes of that, and on which line.
+ */
+export function runLockScript(
+  execution: Execution,
+  { read, write, takesTime, whenFree }: LockScript,
+  [key]: readonly ByteString[],
+  [owner, time = '']: readonly ByteString[],
+): Reply | undefined {
+  const { reader, nested } = execution;
+  if (key === undefined || owner === undefined || reader.featureLevel < LEVEL) return undefined;
+  if (takesTime && !TIME.test(time)) return undefined;
+  const reading = [read, key];
+  const writing = takesTime ? [write, key, time] : [write, key];
+  const get = allowed(execution, reading);
+  const change = allowed(execution, writing);
+  if (get === undefined || change === undefined) return undefined;
+  const kind = execution.get(key)?.value.kind ?? 'string';
+  if (kind !== 'string' || lockOfVirtualKey(reader, key) !== undefined) return undefined;
+  execution.nested = true;
+  const holder = perform(execution, get, reading);
+  const reply = holder === owner ? perform(execution, change, writing) : 0;
+  execution.nested = nested;
+  return holder === null ? whenFree : reply;
+}
+
+function allowed(execution: Execution, argv: readonly ByteString[]): CommandSpec | undefined {
+  const spec = execution.resolve(argv);
+  return 'kind' in spec || execution.refuses(spec, argv) !== undefined ? undefined : spec;
+}
+
+function perform(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): Reply {
+  if (monitorsOfProcess.size > 0) execution.show(argv);
+  const reply = execution.perform(spec, argv);
+  invariant(!isError(reply), 'a command of a recognised lock script has failed');
+  return reply;
+}

@@ -1,0 +1,100 @@
+import { type Allowance, LuaBudgetError, type Meter } from '@lockstep/lua';
+import type { ByteString } from '@lockstep/model';
+import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
+import type { Execution } from '../state/command.ts';
+import { type ErrorReply, error } from '../wire/reply.ts';
+import { LIMITS_LEVEL, SCRIPT_STEPS } from './script-limits.ts';
+
+/** Of a transaction's budget: the rest is there to run what was compiled. */
+const SHARE_MAX = 3 / 4;
+const TOO_LARGE = error(
+  'ERR the script is too large to be compiled in one transaction: split it, pass its data as ' +
+    'arguments, or raise the cluster option transaction-steps',
+);
+/** Of the transaction, for each script of an EXEC: to begin a run takes microseconds. */
+const USE_STEPS = 200;
+/** For its digest, and for keeping it in place of another. */
+const TEXT_STEPS = 6000;
+/** For each byte of a first line that begins with `#!`: it is split into words. */
+const HEAD_STEPS = 16;
+/** Closures take about a byte for each step that they cost. */
+const KEPT_STEPS_MAX = 32_000_000;
+const KEPT_BYTES_MAX = 2 << 20;
+
+interface Compiled<T> {
+  readonly result: T | ErrorReply;
+  /** Of a script, not of the transaction. */
+  readonly steps: number;
+}
+
+/**
+ * Compiles texts and keeps some. What is kept is invisible: a transaction pays for each of its
+ * texts once, and the same whether or not this member has compiled it before.
+ */
+export class Sources<T extends object> {
+  readonly #compile: (text: ByteString, meter: Meter) => T | ErrorReply;
+  readonly #kept = new Map<ByteString, Compiled<T>>();
+  #keptSteps = 0;
+  #keptBytes = 0;
+  /** By the allowance, which the commands of an EXEC share. */
+  readonly #paid = new WeakMap<Allowance, Map<ByteString, T | ErrorReply>>();
+
+  /** `compile` is a pure function of the text, and counts `meter` down. */
+  constructor(compile: (text: ByteString, meter: Meter) => T | ErrorReply) {
+    this.#compile = compile;
+  }
+
+  get(execution: Execution, text: ByteString): T | ErrorReply {
+    if (execution.reader.featureLevel < LIMITS_LEVEL) {
+      return this.#compiled(text, Number.MAX_SAFE_INTEGER).result;
+    }
+    if (!execution.nested) return this.#payFor(execution, text);
+    const paid = this.#paid.get(execution.allowance) ?? new Map<ByteString, T | ErrorReply>();
+    execution.spend(USE_STEPS);
+    // A long text is found by comparing it with others.
+    execution.spendBytes(text.length);
+    const result = paid.get(text) ?? this.#payFor(execution, text);
+    this.#paid.set(execution.allowance, paid.set(text, result));
+    return result;
+  }
+
+  #payFor(execution: Execution, text: ByteString): T | ErrorReply {
+    const limit = Math.floor(SHARE_MAX * execution.reader.option(TRANSACTION_STEPS_OPTION));
+    const { result, steps } = this.#compiled(
+      text,
+      SCRIPT_STEPS * Math.min(limit, execution.stepsLeft),
+    );
+    const cost = Math.ceil(steps / SCRIPT_STEPS);
+    // Nobody knows how far beyond the limit a text is that was not read to its end.
+    execution.spend(Math.min(cost, limit));
+    return cost > limit ? TOO_LARGE : result;
+  }
+
+  /** Stops as soon as the text has cost more than `stepsMax`. */
+  #compiled(text: ByteString, stepsMax: number): Compiled<T> {
+    const known = this.#kept.get(text);
+    if (known !== undefined) return known;
+    const head = text.startsWith('#!') ? Math.max(0, text.indexOf('\n')) : 0;
+    const meter = { steps: stepsMax - TEXT_STEPS - HEAD_STEPS * head };
+    try {
+      const result = meter.steps < 0 ? TOO_LARGE : this.#compile(text, meter);
+      const compiled = { result, steps: stepsMax - meter.steps };
+      if (!('kind' in result)) this.#keep(text, compiled);
+      return compiled;
+    } catch (failure) {
+      if (!(failure instanceof LuaBudgetError)) throw failure;
+      return { result: TOO_LARGE, steps: stepsMax + 1 };
+    }
+  }
+
+  #keep(text: ByteString, compiled: Compiled<T>): void {
+    this.#keptSteps += compiled.steps;
+    this.#keptBytes += text.length;
+    if (this.#keptSteps > KEPT_STEPS_MAX || this.#keptBytes > KEPT_BYTES_MAX) {
+      this.#kept.clear();
+      this.#keptSteps = compiled.steps;
+      this.#keptBytes = text.length;
+    }
+    this.#kept.set(text, compiled);
+  }
+}

@@ -1,0 +1,149 @@
+import { type ByteString, LIMITS } from '@lockstep/model';
+import { noPermission, type Refusal } from '../acl/access.ts';
+import { usersOf } from '../acl/user-table.ts';
+import { commandTable, resolveCommand } from '../commands/command-table.ts';
+import { NOT_GUARDED } from '../commands/guard.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { arityFits, type CommandSpec, hasFlag } from '../state/command.ts';
+import { WRAPPERS_MAX } from '../state/command-keys.ts';
+import { DATABASES } from '../state/keyspace-numbers.ts';
+import { INSTANCE_LEVEL } from '../state/redlock.ts';
+import type { Request } from '../wire/codec.ts';
+import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
+import { type ErrorReply, error } from '../wire/reply.ts';
+
+/** Commands that run at once although MULTI is open; EXEC is the session's own business. */
+export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
+  'multi',
+  'discard',
+  'watch',
+  'quit',
+  'reset',
+]);
+
+const RUNS_SUBSCRIBED: ReadonlySet<string> = new Set([
+  'ping',
+  'quit',
+  'reset',
+  'subscribe',
+  'psubscribe',
+  'ssubscribe',
+  'unsubscribe',
+  'punsubscribe',
+  'sunsubscribe',
+  'lock|watch',
+]);
+
+const NO_INSTANCES = error('ERR this port opens once every member runs this version');
+
+/** Refused inside MULTI without spoiling it. */
+const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');
+
+/** The command a request names, the error it gets, or `close` for what is not Redis at all. */
+export function admit(
+  session: DoorSession,
+  request: Request,
+  sizeBytes: number,
+  simple: ReadonlyMap<string, CommandSpec>,
+): CommandSpec | ErrorReply | 'close' {
+  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
+  if (request.count > NAMES_MAX) return tooMany('arguments');
+  const name = request.argument(0);
+  const known = simple.get(name);
+  const level = session.door.replica.state.featureLevel;
+  if (known !== undefined && arityFits(known, request.count) && (known.level ?? 0) <= level) {
+    return refusal(session, known, request) ?? known;
+  }
+  // A browser tricked into talking to us sends these first.
+  if (/^(post|host:)$/i.test(name)) return 'close';
+  const resolved = resolveWords(request.argv(), level);
+  if (isErrorReply(resolved)) return resolved;
+  return refusal(session, resolved, request) ?? resolved;
+}
+
+/** Checks what a wrapper (GUARD) has inside as well; the log must not get passwords that way. */
+function resolveWords(
+  argv: readonly ByteString[],
+  level: number,
+  wrappers = 0,
+): CommandSpec | ErrorReply {
+  const spec = resolveCommand(argv, level);
+  if (isErrorReply(spec) || spec.wraps === undefined) return spec;
+  if (wrappers === WRAPPERS_MAX) return NOT_GUARDED;
+  const inner = argv.slice(spec.wraps(argv));
+  const wrapped = inner.length > 0 ? resolveWords(inner, level, wrappers + 1) : spec;
+  if (isErrorReply(wrapped)) return wrapped;
+  return wrapped.sealed !== undefined && wrapped.name.startsWith('acl|') ? NOT_GUARDED : spec;
+}
+
+/** Why the connection's user may not run a command now; undefined when he may. */
+export function forbids(
+  { door, principal }: Pick<DoorSession, 'door' | 'principal'>,
+  spec: CommandSpec,
+  request: Pick<Request, 'argv'>,
+): Refusal | undefined {
+  const { state } = door.replica;
+  const access = usersOf(state).accessOf(principal);
+  return access?.refuses(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel));
+}
+
+function refusal(
+  session: DoorSession,
+  spec: CommandSpec,
+  request: Request,
+): ErrorReply | undefined {
+  if (!session.authenticated && !hasFlag(spec, 'no_auth')) return error(NO_AUTH);
+  const denied = forbids(session, spec, request);
+  if (denied !== undefined) {
+    session.denied(denied, session.transaction === undefined ? 'toplevel' : 'multi');
+    return error(noPermission(denied));
+  }
+  const { state } = session.door.replica;
+  if (session.db >= DATABASES && state.featureLevel < INSTANCE_LEVEL) return NO_INSTANCES;
+  if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
+    return error(
+      `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / ` +
+        'RESET are allowed in this context',
+    );
+  }
+  if (session.transaction === undefined) return undefined;
+  if (spec.name === 'watch') return WATCH_IN_MULTI;
+  if (!hasFlag(spec, 'no_multi')) return undefined;
+  return error('ERR Command not allowed inside a transaction');
+}
+
+/** False when it must enter the log as a write. */
+export function onlyReads({ door }: DoorSession, spec: CommandSpec, request: Request): boolean {
+  if (!hasFlag(spec, 'readonly') || spec.blocks?.(request.argv()) === true) return false;
+  return spec.keeps?.(door.replica.state, request.argv()) !== true;
+}
+
+/** Refuses a request that was not admitted, and counts it if it names a command. */
+export function reject(session: DoorSession, request: Request, reply: ErrorReply): ErrorReply {
+  const word = (at: number) => request.argument(at).toLowerCase();
+  let spec = commandTable.get(word(0));
+  if (spec?.subcommands !== undefined && request.count > 1) spec = spec.subcommands.get(word(1));
+  const { rejected } = session.door.log;
+  if (spec !== undefined) rejected.set(spec.name, (rejected.get(spec.name) ?? 0) + 1);
+  return refuse(session, reply);
+}
+
+/** What EXEC answers after a refusal. */
+export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';
+
+/** Books a refusal with the open transaction; the reply may change by it. */
+export function refuse(session: DoorSession, reply: ErrorReply): ErrorReply {
+  if (reply.text === "ERR wrong number of arguments for 'exec' command") {
+    session.transaction = undefined;
+    session.door.watches.clear(session);
+    return error(`EXECABORT Transaction discarded because of: ${reply.text.slice(4)}`);
+  }
+  if (session.transaction !== undefined && reply !== WATCH_IN_MULTI) {
+    session.transaction.failed = true;
+  }
+  return reply;
+}
+
+export function isErrorReply(resolved: CommandSpec | ErrorReply): resolved is ErrorReply {
+  return 'kind' in resolved;
+}

@@ -1,0 +1,392 @@
+import {
+  BinaryFormatError,
+  BinaryWriter,
+  type ByteString,
+  type Clock,
+  type Incarnation,
+  type MemberId,
+  type Random,
+  type Scheduler,
+  type Sequence,
+  type Timer,
+} from '@lockstep/model';
+import type { EventSink, Replica } from '@lockstep/replica';
+import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
+import { userKeyspace } from '../acl/user-table.ts';
+import { commandsAsTyped } from '../commands/command-table.ts';
+import { ClientPause } from '../local/client-pause.ts';
+import { CommandLog } from '../local/command-log.ts';
+import { DeniedLog } from '../local/denied-log.ts';
+import type { Door, DoorStatistics } from '../local/door-session.ts';
+import { tellFlushed, tellLock } from '../local/lock-channel.ts';
+import { LockHistory } from '../local/lock-history.ts';
+import { LockNews } from '../local/lock-news.ts';
+import { showCall } from '../local/monitor.ts';
+import { PubSub } from '../local/pubsub.ts';
+import { MasterNews } from '../local/sentinel-master.ts';
+import { initialSettings } from '../local/settings.ts';
+import { TrackingTable } from '../local/tracking.ts';
+import { WatchTable } from '../local/watch-registry.ts';
+import type { ExecutionOptions } from '../procedures/execution.ts';
+import { encodeEndConnection } from '../procedures/procedures.ts';
+import type { CommandSpec } from '../state/command.ts';
+import { databaseOf } from '../state/keyspaces.ts';
+import {
+  type CalledEvent,
+  DOOR,
+  type NotificationEvent,
+  type RedisDoorEvent,
+} from '../state/notification.ts';
+import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
+import type { Wire } from '../wire/wire.ts';
+import { KeyMisses } from './key-miss.ts';
+import type { ReadTimes } from './read-queue.ts';
+import { Session } from './session.ts';
+import type { Slot } from './slot.ts';
+import { WaitTable } from './wait-table.ts';
+
+export interface DoorCoreOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly scheduler: Scheduler;
+  readonly password: ByteString;
+  readonly port: number;
+  /** Left out: `mymaster`. */
+  readonly sentinelName?: ByteString;
+  readonly clientsMax: number;
+  /** Receives redis.log of scripts run here. */
+  readonly log: (level: number, text: string) => void;
+}
+
+/** Counts are gossiped this long after they changed, so that many changes make one message. */
+const GOSSIP_DELAY_MS = 50;
+const GOSSIP_REFRESH_MS = 5_000;
+/** Level of redis.log. */
+const WARNING = 3;
+
+/** Everything of the door but its socket: sessions, subscriptions, watches, waits. */
+export class RedisDoorCore implements EventSink {
+  readonly door: Door;
+  readonly scheduler: Scheduler;
+  readonly encoder = new BinaryWriter(16_384);
+  readonly waits: WaitTable;
+  /** Commands found by their name alone, in the two spellings clients use. */
+  readonly simple: ReadonlyMap<string, CommandSpec> = simpleCommands();
+  readonly #options: DoorCoreOptions;
+  readonly #sessions = new Map<number, Session>();
+  readonly #watches = new WatchTable();
+  readonly #pubsub = new PubSub();
+  readonly #tracking = new TrackingTable(this.#sessions);
+  readonly #unsubscribe: () => void;
+  readonly #called = (event: CalledEvent) => showCall(this.door, event);
+  #incarnation: Incarnation;
+  #applying: Sequence = 0;
+  /** Whose command it is, once somebody asked. */
+  #author: Session | undefined;
+  /** The last FLUSHDB of each database in the transaction given out: a script may have thousands,
+   * and each is news to every lock and listener. */
+  #clears: ReadonlyMap<unknown, StateEvent> | undefined;
+  /** The last transaction that changed users: it may have removed thousands. */
+  #usersSeen: AppliedTransaction | undefined;
+  #lastConnection = 0;
+  #gossip: Timer | undefined;
+  #refresh: Timer | undefined;
+  #closed = false;
+
+  constructor(options: DoorCoreOptions) {
+    this.#options = options;
+    const { replica, clock, random, password, port, sentinelName = 'mymaster' } = options;
+    this.scheduler = options.scheduler;
+    this.#incarnation = replica.incarnation;
+    this.waits = new WaitTable(replica, this.encoder);
+    const settings = initialSettings(port);
+    const statistics: DoorStatistics = {
+      connections: 0,
+      rejectedConnections: 0,
+      commands: 0,
+      errors: 0,
+      commandsPerSecond: 0,
+      expiredKeys: 0,
+      hits: 0,
+      misses: 0,
+    };
+    this.door = {
+      replica,
+      clock,
+      password,
+      port,
+      sentinelName,
+      masterNews: new MasterNews(),
+      startedMs: clock.monotonicMs(),
+      runId: randomHex(random, 20),
+      sessions: this.#sessions,
+      pubsub: this.#pubsub,
+      watches: this.#watches,
+      tracking: this.#tracking,
+      settings,
+      statistics,
+      keyMisses: new KeyMisses(replica),
+      pause: new ClientPause(clock),
+      monitors: new Set(),
+      log: new CommandLog(settings),
+      lockNews: new LockNews(clock),
+      lockHistory: new LockHistory(random.u32()),
+      denied: new DeniedLog(),
+      randomHex: (bytes) => randomHex(random, bytes),
+      redlock: new RedlockDetector(),
+      endConnection: (connection) => {
+        replica.submit(encodeEndConnection(connection));
+      },
+    };
+    this.#pubsub.changed = () => this.#gossipSoon();
+    this.#unsubscribe = replica.subscribe(this);
+    this.#refreshLater();
+  }
+
+  /** Undefined when there are too many clients already. */
+  accept(wire: Wire): Session | undefined {
+    const { statistics } = this.door;
+    statistics.connections++;
+    if (this.#sessions.size >= this.#options.clientsMax) {
+      statistics.rejectedConnections++;
+      return undefined;
+    }
+    const session = new Session(this, wire, this.#nextId());
+    this.#sessions.set(session.id, session);
+    return session;
+  }
+
+  /** Grows within a member's life and differs between members and incarnations. */
+  #nextId(): number {
+    const { member, incarnation } = this.door.replica;
+    this.#lastConnection++;
+    return (member % 512) * 2 ** 44 + (incarnation % 4096) * 2 ** 32 + this.#lastConnection;
+  }
+
+  /** Where a read behind a barrier runs. */
+  readOptions(session: Session, db: number, times: ReadTimes): ExecutionOptions {
+    return {
+      reader: this.door.replica.state,
+      time: times.clusterMs,
+      wall: times.wallMs,
+      db,
+      principal: session.principal,
+      client: session.identity,
+      seed: this.#options.random.u32(),
+      called: this.#called,
+    };
+  }
+
+  forget(session: Session, blocking: Slot | undefined): void {
+    this.#sessions.delete(session.id);
+    this.waits.abandon(blocking);
+  }
+
+  /** True while the events of that command of ours are given out. */
+  isApplying(sequence: Sequence): boolean {
+    return this.#applying !== 0 && this.#applying === sequence;
+  }
+
+  drain(): void {
+    for (const session of [...this.#sessions.values()]) session.end();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#gossip?.cancel();
+    this.#refresh?.cancel();
+    for (const session of [...this.#sessions.values()]) session.destroy();
+    this.door.pause.end();
+    this.#unsubscribe();
+  }
+
+  // ---- the event stream -------------------------------------------------------------------
+
+  transaction(transaction: AppliedTransaction): void {
+    const { events } = transaction;
+    if (events.length === 0) return;
+    const own = transaction.origin === this.door.replica.member;
+    this.#applying = own ? transaction.sequence : 0;
+    this.#pubsub.renew();
+    for (const event of events) this.#event(event, transaction);
+    this.#tracking.flush();
+    this.#author = undefined;
+    this.#clears = undefined;
+    this.#applying = 0;
+  }
+
+  #event(event: StateEvent, transaction: AppliedTransaction): void {
+    switch (event.kind) {
+      case 'change': {
+        if (event.keyspace === userKeyspace && this.#usersSeen !== transaction) {
+          this.#usersSeen = transaction;
+          this.#usersChanged();
+        }
+        const db = databaseOf.get(event.keyspace);
+        if (db === undefined) return;
+        const { lockHistory, lockNews, replica, statistics } = this.door;
+        // What nobody sent a command for.
+        if (event.record === undefined && transaction.origin === 0) statistics.expiredKeys++;
+        lockHistory.changed(db, event, transaction, replica.state);
+        if (this.#pubsub.hearsOfLocks) tellLock(this.#pubsub, db, event, replica.state);
+        if (!lockNews.isEmpty) lockNews.changed(db, event, transaction, replica.state);
+        if (!this.#watches.isEmpty) this.#watches.changed(db, event.key);
+        if (!this.#tracking.isEmpty) this.#tracking.changed(event.key);
+        return;
+      }
+      case 'clear': {
+        const db = databaseOf.get(event.keyspace);
+        if (db === undefined) return;
+        this.#clears ??= lastClears(transaction);
+        if (this.#clears.get(event.keyspace) !== event) return;
+        tellFlushed(this.#pubsub, db);
+        this.door.lockNews.cleared(db);
+        this.door.lockHistory.cleared(db, transaction.wall);
+        this.#tracking.changedAll();
+        return;
+      }
+      case 'waiter':
+        this.waits.ended(event);
+        return;
+      case 'door':
+        if (event.door === DOOR)
+          this.#doorEvent(event.payload as RedisDoorEvent, transaction.origin);
+        return;
+      default:
+        return;
+    }
+  }
+
+  #doorEvent(event: RedisDoorEvent, origin: MemberId): void {
+    const own = origin === this.door.replica.member;
+    switch (event.kind) {
+      case 'message':
+        if (event.sharded) this.#pubsub.publishSharded(event.channel, event.message);
+        else this.#pubsub.publish(event.channel, event.message);
+        return;
+      case 'notification':
+        this.#notify(event);
+        return;
+      case 'read': {
+        const session = own ? this.#sessions.get(event.connection) : undefined;
+        if (session !== undefined) this.#tracking.remember(session, event.keys);
+        return;
+      }
+      case 'turn':
+        this.#sessions.get(event.connection)?.takeTurn(event.results);
+        return;
+      case 'called':
+        this.#called(event);
+        return;
+      case 'flushed':
+        this.#tracking.changedAll();
+        return;
+      case 'script-log':
+        if (own) this.#options.log(event.level, event.text);
+        return;
+      case 'denied': {
+        if (!own) return;
+        // A script may be refused much, and its connection is one of thousands.
+        if (this.#author?.isAuthor !== true) {
+          this.#author = [...this.#sessions.values()].find((session) => session.isAuthor);
+        }
+        this.#author?.denied(event.refusal, 'lua');
+        return;
+      }
+      case 'refused-owner': {
+        const { clock, redlock } = this.door;
+        const isRedlock = redlock.refused(event, origin, clock.monotonicMs());
+        // Once is enough, and at one member.
+        if (isRedlock && own && redlock.seen === 1) this.#options.log(WARNING, REDLOCK_WARNING);
+        return;
+      }
+    }
+  }
+
+  #notify({ db, event, key, keyspace, keyevent }: NotificationEvent): void {
+    if (keyspace) this.#pubsub.publish(`__keyspace@${db}__:${key}`, event);
+    if (keyevent) this.#pubsub.publish(`__keyevent@${db}__:${event}`, key);
+  }
+
+  /** As in Redis, whoever is no more, or hears or awaits what he may not any more, is cut off. */
+  #usersChanged(): void {
+    for (const session of [...this.#sessions.values()]) {
+      if (session.isWithinRights) continue;
+      if (session.isAuthor) session.end();
+      else session.destroy();
+    }
+  }
+
+  /** After a snapshot install messages are missing and waits may be over. */
+  skipped(): void {
+    this.#watches.changedAll();
+    this.#tracking.changedAll();
+    this.#tracking.flush();
+    this.waits.skipped();
+    const lost = this.#pubsub.subscribers();
+    for (const session of [...this.#sessions.values()]) {
+      if (session.blocked || lost.has(session)) session.destroy();
+    }
+    this.#usersChanged();
+  }
+
+  /** A new incarnation: what the old one's connections held or waited for is gone. */
+  changed(): void {
+    this.door.masterNews.changed(this.door);
+    const { incarnation } = this.door.replica;
+    if (incarnation === this.#incarnation) return;
+    this.#incarnation = incarnation;
+    for (const session of [...this.#sessions.values()]) session.destroy();
+  }
+
+  gossip(from: MemberId, door: string, payload: Uint8Array): void {
+    if (door !== DOOR) return;
+    try {
+      this.#pubsub.receiveCounts(from, payload, this.door.clock.monotonicMs());
+    } catch (failure) {
+      // A member of another version may count differently; only PUBLISH's number suffers.
+      if (!(failure instanceof BinaryFormatError)) throw failure;
+    }
+  }
+
+  #gossipSoon(): void {
+    if (this.#gossip !== undefined || this.#closed) return;
+    this.#gossip = this.door.clock.setTimer(GOSSIP_DELAY_MS, () => {
+      this.#gossip = undefined;
+      this.door.replica.gossip(DOOR, this.#pubsub.encodeCounts());
+    });
+  }
+
+  #refreshLater(): void {
+    const { statistics } = this.door;
+    const { commands } = statistics;
+    this.#refresh = this.door.clock.setTimer(GOSSIP_REFRESH_MS, () => {
+      const recent = Math.max(0, statistics.commands - commands);
+      statistics.commandsPerSecond = Math.round((1000 * recent) / GOSSIP_REFRESH_MS);
+      this.#pubsub.forgetSilent(this.door.clock.monotonicMs());
+      if (!this.#pubsub.isEmpty) this.#gossipSoon();
+      this.#refreshLater();
+    });
+  }
+}
+
+function lastClears({ events }: AppliedTransaction): ReadonlyMap<unknown, StateEvent> {
+  const last = new Map<unknown, StateEvent>();
+  for (const event of events) if (event.kind === 'clear') last.set(event.keyspace, event);
+  return last;
+}
+
+function simpleCommands(): ReadonlyMap<string, CommandSpec> {
+  return new Map(
+    [...commandsAsTyped].filter(
+      ([, spec]) => spec.subcommands === undefined && spec.wraps === undefined,
+    ),
+  );
+}
+
+function randomHex(random: Random, count: number): ByteString {
+  const bytes = new Uint8Array(count);
+  random.fill(bytes);
+  return Buffer.from(bytes).toString('hex');
+}

@@ -1,0 +1,103 @@
+import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
+import type { DoorSession, OpenTransaction } from '../local/door-session.ts';
+import { guardedWords } from '../local/lock-news.ts';
+import { encodeRequest, encodeWords } from '../procedures/procedures.ts';
+import {
+  type ClientIdentity,
+  type CommandSpec,
+  type DoorCommand,
+  hasFlag,
+} from '../state/command.ts';
+import type { Request } from '../wire/codec.ts';
+import { CommandError, NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
+import { isError, QUEUED, type Reply } from '../wire/reply.ts';
+import { refuse } from './admission.ts';
+import { countLookups } from './lookups.ts';
+import { LoggedSlot, type ReadSlot } from './slot.ts';
+
+/** Runs a command of the connection itself; its refusals are replies. */
+export function runAtDoor<S>(
+  session: S,
+  spec: { readonly door?: DoorCommand<S> },
+  argv: readonly ByteString[],
+): Reply {
+  try {
+    return spec.door!(session, argv);
+  } catch (failure) {
+    if (failure instanceof CommandError) return failure.reply;
+    throw failure;
+  }
+}
+
+/** Counts against the limit beside the words of a held command. */
+const HELD_OVERHEAD_BYTES = 16;
+
+/** EXEC runs them in one go. */
+const COMMANDS_MAX = 10_000;
+const WORDS_MAX = 2 * NAMES_MAX;
+/** No budget counts these, and some list all commands or connections. */
+const SLOW_AT_DOOR_MAX = 16;
+
+function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
+  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
+  if (commands > COMMANDS_MAX) return tooMany('commands in MULTI', COMMANDS_MAX);
+  if (words > WORDS_MAX) return tooMany('arguments in MULTI', WORDS_MAX);
+  if (slowAtDoor <= SLOW_AT_DOOR_MAX) return undefined;
+  return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_AT_DOOR_MAX);
+}
+
+/** What MULTI holds becomes one entry, so that the limit of one command is that of all. */
+export function holdCommand(
+  session: DoorSession,
+  open: OpenTransaction,
+  spec: CommandSpec,
+  request: Request,
+): Reply {
+  open.sizeBytes += request.sizeBytes + HELD_OVERHEAD_BYTES;
+  open.commands++;
+  open.words += request.count;
+  if (spec.door !== undefined && !hasFlag(spec, 'fast')) open.slowAtDoor++;
+  const excess = excessOf(open);
+  if (excess !== undefined) {
+    open.held.length = 0;
+    return refuse(session, excess);
+  }
+  const argv = request.argv();
+  open.held.push({ spec, argv: spec.sealed?.(argv) ?? argv });
+  return QUEUED;
+}
+
+/** What the client gets for the reply of a command that has just run on the state. */
+export function completedReply(
+  session: DoorSession,
+  slot: LoggedSlot | ReadSlot,
+  reply: Reply,
+): Reply {
+  countLookups(session.door, slot, reply);
+  if (isError(reply)) return reply;
+  if (slot instanceof LoggedSlot && slot.held !== undefined && Array.isArray(reply)) {
+    return slot.held.finish(reply);
+  }
+  if (slot.spec.completed === undefined) return reply;
+  return slot.spec.completed(session, slot.argv ?? [], reply, slot.db);
+}
+
+/** A command as the log gets it: the request's own bytes, unless the door has to change words. */
+export function encodeCommand(
+  { principal, db, lockInterest }: DoorSession,
+  identity: ClientIdentity,
+  encoder: BinaryWriter,
+  readOnly: boolean,
+  spec: CommandSpec,
+  request: Request,
+): Uint8Array {
+  const origin = { principal, db, client: spec.identified === true ? identity : undefined };
+  if (spec.sealed !== undefined) {
+    const words = spec.sealed(request.argv());
+    return encodeWords(encoder, origin, guardedWords(lockInterest, spec, words));
+  }
+  if (lockInterest.guard === undefined || readOnly) {
+    return encodeRequest(encoder, readOnly, origin, request);
+  }
+  return encodeWords(encoder, origin, guardedWords(lockInterest, spec, request.argv()));
+}

@@ -1,0 +1,40 @@
+import { BinaryWriter, type ByteString } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { MEMBER } from '../acl/user-table.ts';
+import { encodeWords } from '../procedures/procedures.ts';
+import { notifyKeyspaceEvents } from '../state/notification.ts';
+
+/** No reader waits for its notifications, so that nothing else would bound them. */
+const IN_FLIGHT_BYTES_MAX = 1 << 20;
+/** What one counts beside its words. */
+const OVERHEAD_BYTES = 256;
+
+/** Notifications `keymiss` of reads that only this member runs: published through the log. */
+export class KeyMisses {
+  readonly #replica: Replica;
+  readonly #encoder = new BinaryWriter(1024);
+  #inFlightBytes = 0;
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  /** Tells all members, unless too much is under way. */
+  tell(db: number, key: ByteString): void {
+    const flags = this.#replica.state.option(notifyKeyspaceEvents);
+    if (flags.includes('K')) this.#publish(`__keyspace@${db}__:${key}`, 'keymiss');
+    if (flags.includes('E')) this.#publish(`__keyevent@${db}__:keymiss`, key);
+  }
+
+  #publish(channel: ByteString, message: ByteString): void {
+    const bytes = channel.length + message.length + OVERHEAD_BYTES;
+    if (this.#inFlightBytes + bytes > IN_FLIGHT_BYTES_MAX) return;
+    this.#inFlightBytes += bytes;
+    const ended = () => {
+      this.#inFlightBytes -= bytes;
+    };
+    const origin = { principal: MEMBER, db: 0, client: undefined };
+    const command = encodeWords(this.#encoder, origin, ['PUBLISH', channel, message]);
+    this.#replica.submit(command, { applied: ended, failed: ended });
+  }
+}

@@ -1,0 +1,183 @@
+import { LIMITS, type Scheduler } from '@lockstep/model';
+import type { BufferSizes, DoorStatistics } from '../local/door-session.ts';
+import { isError, type PushReply, type Reply, type StatusReply } from '../wire/reply.ts';
+import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
+import type { Wire } from '../wire/wire.ts';
+import { type Slot, SlotQueue } from './slot.ts';
+
+/** What the queue must know of its connection while it writes. */
+export interface ReplyQueueOwner {
+  readonly protocol: Protocol;
+  readonly closed: boolean;
+  /** It gets messages out of band: too much unsent closes it. */
+  readonly listening: boolean;
+  destroy(): void;
+  /** It is written, or would be if its client wanted it. */
+  answered(slot: Slot, reply: Reply): void;
+  /** There is room again. */
+  drained(): void;
+}
+
+/** What tells of subscriptions comes also to whoever wants no replies. */
+function isMessage(reply: Reply): boolean {
+  const kind = typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind;
+  return kind === 'push' || kind === 'many';
+}
+
+/**
+ * The answering half of a connection: slots in the order of their requests, replies written when
+ * all before them are, one write to the socket per turn.
+ */
+export class ReplyQueue {
+  readonly #output = new ReplyWriter();
+  readonly #slots = new SlotQueue();
+  readonly #owner: ReplyQueueOwner;
+  readonly #wire: Wire;
+  readonly #scheduler: Scheduler;
+  readonly #statistics: DoorStatistics;
+  #bytesInFlight = 0;
+  #deferred: ReplyWriter | undefined;
+  #flushPosted = false;
+  #ending = false;
+  #wantsRoom = false;
+
+  constructor(
+    owner: ReplyQueueOwner,
+    wire: Wire,
+    scheduler: Scheduler,
+    statistics: DoorStatistics,
+  ) {
+    this.#owner = owner;
+    this.#wire = wire;
+    this.#scheduler = scheduler;
+    this.#statistics = statistics;
+  }
+
+  get length(): number {
+    return this.#slots.length;
+  }
+
+  get unanswered(): Slot | undefined {
+    return this.#slots.unanswered;
+  }
+
+  /** Replies wait for the client to read. */
+  get isBehind(): boolean {
+    return this.#slots.head?.reply !== undefined;
+  }
+
+  get ending(): boolean {
+    return this.#ending;
+  }
+
+  /** True while neither requests nor replies of this connection take more than they may. */
+  get hasRoom(): boolean {
+    return (
+      this.#slots.length < LIMITS.connectionRequestsInFlightMax &&
+      this.#bytesInFlight < LIMITS.connectionBytesInFlightMax &&
+      !this.#isFull()
+    );
+  }
+
+  get buffers(): Omit<BufferSizes, 'qbuf' | 'qbufFree'> {
+    const { chunk, length } = this.#output;
+    return {
+      argvMem: this.#bytesInFlight,
+      rbs: chunk.size,
+      rbp: chunk.filled,
+      obl: length,
+      oll: this.#slots.countAnswered(),
+      omem: this.#wire.unsentBytes(),
+    };
+  }
+
+  push(slot: Slot): void {
+    this.#statistics.commands++;
+    this.#bytesInFlight += slot.sizeBytes;
+    this.#slots.push(slot);
+  }
+
+  complete(slot: Slot, reply: Reply): void {
+    slot.reply = reply;
+    this.pump();
+  }
+
+  /**
+   * Writes what is answered, in order, while the socket keeps up: a reply not yet written is a
+   * reference to what the store holds, a written one a copy.
+   */
+  pump(): void {
+    for (let head = this.#slots.head; head?.reply !== undefined; head = this.#slots.head) {
+      if (this.#isFull()) break;
+      this.#slots.shift();
+      this.#bytesInFlight -= head.sizeBytes;
+      if (isError(head.reply)) this.#statistics.errors++;
+      this.#owner.answered(head, head.reply);
+      if (!head.silent || isMessage(head.reply)) {
+        this.#output.write(head.reply, this.#owner.protocol);
+      }
+    }
+    if (this.#deferred !== undefined && !this.isBehind) {
+      this.#output.append(this.#deferred.take());
+      this.#deferred = undefined;
+    }
+    if (this.#output.length > 0 || this.#ending) this.#postFlush();
+  }
+
+  #isFull(): boolean {
+    const unsent = this.#wire.unsentBytes() + this.#output.length;
+    const full = unsent >= LIMITS.connectionBytesUnsentMax;
+    if (full) this.#wantsRoom = true;
+    return full;
+  }
+
+  /** Out of band; `afterReply` keeps it until all replies that are known by then are written. */
+  message(message: PushReply | StatusReply, afterReply: boolean): void {
+    // One transaction may publish much: what is over the limit is not even written.
+    const unsent = this.#wire.unsentBytes() + this.#output.length + (this.#deferred?.length ?? 0);
+    if (unsent > LIMITS.subscriberBytesUnsentMax) {
+      this.#owner.destroy();
+      return;
+    }
+    if (afterReply) this.#deferred ??= new ReplyWriter();
+    (afterReply ? this.#deferred! : this.#output).write(message, this.#owner.protocol);
+    this.#postFlush();
+  }
+
+  /** Closes once everything is answered and sent. */
+  end(): void {
+    this.#ending = true;
+    this.#postFlush();
+  }
+
+  /** Hands over what was answered, as far as the socket takes it, then closes. */
+  destroy(): void {
+    if (this.#output.length > 0) this.#wire.write(this.#output.take());
+    this.#wire.destroy();
+  }
+
+  #postFlush(): void {
+    if (this.#flushPosted) return;
+    this.#flushPosted = true;
+    this.#scheduler.post(() => {
+      this.#flushPosted = false;
+      if (!this.#owner.closed) this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (this.#output.length > 0) this.#wire.write(this.#output.take());
+    if (this.#ending && this.#slots.length === 0) {
+      this.#wire.end();
+      return;
+    }
+    const unsent = this.#wire.unsentBytes();
+    if (this.#owner.listening && unsent > LIMITS.subscriberBytesUnsentMax) {
+      this.#owner.destroy();
+    } else if (this.#wantsRoom && unsent < LIMITS.connectionBytesUnsentMax) {
+      // A socket that takes everything at once never says that it is drained.
+      this.#wantsRoom = false;
+      this.#owner.drained();
+    }
+  }
+}

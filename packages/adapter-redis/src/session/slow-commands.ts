@@ -1,0 +1,40 @@
+import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
+import { excerpts } from '../local/command-log.ts';
+import type { Door } from '../local/door-session.ts';
+import { commandWords } from '../procedures/procedures.ts';
+import { hasFlag } from '../state/command.ts';
+import type { Sent, Slot } from './slot.ts';
+
+/** A larger command is not kept whole. */
+const KEPT_BYTES_MAX = 1024;
+
+const shown = (sent: Sent): readonly ByteString[] =>
+  excerpts(sent instanceof Uint8Array ? commandWords(sent) : sent);
+// Apart, so that each function holds on to nothing else.
+const given = (words: readonly ByteString[]) => () => words;
+const decoded = (command: ByteString) => () => shown(fromByteString(command));
+
+function wordsLater({ sent }: Slot): () => readonly ByteString[] {
+  const isSmall = sent instanceof Uint8Array && sent.length <= KEPT_BYTES_MAX;
+  // A copy: the command itself would pin the buffer that it was cut from.
+  return isSmall ? decoded(toByteString(sent)) : given(shown(sent));
+}
+
+/** Notes what an answered command took, and keeps it if that was long. */
+export function recordAnswer(
+  door: Door,
+  client: { readonly address: ByteString; readonly name: ByteString },
+  slot: Slot,
+  error: ByteString | undefined,
+): void {
+  const tookMs = Math.max(0, door.clock.monotonicMs() - slot.startedMs);
+  door.log.answered(slot.spec, tookMs, error);
+  // One that waits is not slow.
+  if (hasFlag(slot.spec, 'blocking')) return;
+  const { log, clock } = door;
+  if (tookMs >= log.slowMs) {
+    const { address, name: clientName } = client;
+    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(slot), address, clientName });
+  }
+  if (tookMs >= log.spikeMs) log.addSpike(clock.wallMs(), tookMs);
+}

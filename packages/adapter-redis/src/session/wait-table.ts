@@ -1,0 +1,138 @@
+import type { BinaryWriter, ByteString, Incarnation, Sequence } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { encodeReleaseWaiter, type WaiterEvent } from '@lockstep/state-machine';
+import { MEMBER } from '../acl/user-table.ts';
+import type { DoorSession } from '../local/door-session.ts';
+import { CommandExecution, performRead } from '../procedures/execution.ts';
+import { encodeWords } from '../procedures/procedures.ts';
+import { keysOf } from '../state/command-keys.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import { error, type Reply } from '../wire/reply.ts';
+import { LoggedSlot, type Slot } from './slot.ts';
+
+/** A connection whose command waits in a queue of the cluster. */
+export interface BlockedSession extends DoorSession {
+  readonly closed: boolean;
+  unblock(slot: LoggedSlot, reply: Reply): void;
+}
+
+interface Wait {
+  readonly slot: LoggedSlot;
+  readonly incarnation: Incarnation;
+  readonly session: BlockedSession;
+  /** What it is answered when it leaves the queue unserved. */
+  unserved: Reply;
+}
+
+const UNBLOCKED = error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+const REPLACED = error(
+  'UNBLOCKED another connection asked as the same owner and has its place in the queue: ' +
+    'give each contender an owner of its own',
+);
+/** Nothing that waits wraps another command. */
+const NO_WRAPPERS = () => UNBLOCKED;
+
+/**
+ * Commands of this member that queued a waiter, by their number: the waiter's event finds its
+ * connection here. When the client is gone its place, or the lock it got meanwhile, is given back.
+ */
+export class WaitTable {
+  readonly #waits = new Map<Sequence, Wait>();
+  readonly #replica: Replica;
+  readonly #encoder: BinaryWriter;
+
+  constructor(replica: Replica, encoder: BinaryWriter) {
+    this.#replica = replica;
+    this.#encoder = encoder;
+  }
+
+  add(slot: LoggedSlot, session: BlockedSession): void {
+    const { incarnation } = this.#replica;
+    this.#waits.set(slot.sequence, {
+      slot,
+      incarnation,
+      session,
+      unserved: slot.spec.unserved ?? null,
+    });
+    if (session.closed) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+  }
+
+  has(slot: Slot | undefined): slot is LoggedSlot {
+    return slot instanceof LoggedSlot && this.#waits.has(slot.sequence);
+  }
+
+  /** The connection of a blocked command closed. */
+  abandon(slot: Slot | undefined): void {
+    if (this.has(slot)) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+  }
+
+  /** CLIENT UNBLOCK: the reply comes when the log has taken the waiter out, unless it is served
+   * before. False when the slot does not wait. */
+  leave(slot: Slot | undefined, withError: boolean): boolean {
+    const wait = slot instanceof LoggedSlot ? this.#waits.get(slot.sequence) : undefined;
+    if (wait === undefined) return false;
+    if (withError) wait.unserved = UNBLOCKED;
+    this.#replica.submit(encodeReleaseWaiter(wait.slot.sequence));
+    return true;
+  }
+
+  /** A snapshot was installed: who left the queue in between never gets an event here, and what
+   * it got ends with its expiry or its connection. */
+  skipped(): void {
+    const { member, state } = this.#replica;
+    for (const [request, { slot, incarnation }] of this.#waits) {
+      const [key = ''] = keysOf(slot.spec, slot.argv ?? [], NO_WRAPPERS) ?? [];
+      const waiters = state.waiters(keyspaceOf(slot.db), key);
+      const isQueued = waiters.some(
+        (waiter) =>
+          waiter.request === request &&
+          waiter.origin === member &&
+          waiter.incarnation === incarnation,
+      );
+      if (!isQueued) this.#waits.delete(request);
+    }
+  }
+
+  /** Commands known to wait, or not yet known to have stopped. */
+  get size(): number {
+    return this.#waits.size;
+  }
+
+  ended({ waiter, outcome, result }: WaiterEvent): void {
+    if (waiter.origin !== this.#replica.member) return;
+    const wait = this.#waits.get(waiter.request);
+    if (wait === undefined || wait.incarnation !== waiter.incarnation) return;
+    this.#waits.delete(waiter.request);
+    const { slot, session, unserved } = wait;
+    const argv = slot.argv ?? [];
+    if (outcome !== 'served') session.unblock(slot, outcome === 'replaced' ? REPLACED : unserved);
+    else if (session.closed) this.#giveBack(slot, argv, result);
+    else session.unblock(slot, this.#reply(session, slot, argv, result));
+  }
+
+  #reply(
+    session: BlockedSession,
+    { spec, db }: LoggedSlot,
+    argv: readonly ByteString[],
+    result: unknown,
+  ): Reply {
+    if (spec.reread === undefined) return spec.served!(session, argv, result, db);
+    const { state: reader } = this.#replica;
+    const { time, wall } = reader;
+    const execution = new CommandExecution({
+      reader,
+      time,
+      wall,
+      db,
+      principal: session.principal,
+    });
+    return performRead(execution, spec, spec.reread(argv, result));
+  }
+
+  #giveBack(slot: LoggedSlot, argv: readonly ByteString[], result: unknown): void {
+    const words = slot.spec.giveBack?.(argv, result);
+    if (words === undefined) return;
+    const origin = { principal: MEMBER, db: slot.db, client: undefined };
+    this.#replica.submit(encodeWords(this.#encoder, origin, words));
+  }
+}

@@ -1,0 +1,145 @@
+import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
+import type {
+  ClusterOption,
+  KeyspaceDefinition,
+  LiveRecord,
+  Transaction,
+} from '@lockstep/state-machine';
+import { CommandError, DB_OUT_OF_RANGE } from '../wire/errors.ts';
+import { dropElements } from './collections.ts';
+import { type KeptLibrary, libraryCodec } from './kept-library.ts';
+import {
+  DATABASES,
+  FUNCTIONS_TABLE,
+  INSTANCES,
+  recordsTable,
+  SCRIPT_USES_TABLE,
+  SCRIPTS_TABLE,
+} from './keyspace-numbers.ts';
+import { loseLock } from './lock-delay.ts';
+import { notifyKeyspace } from './notification.ts';
+import { ScanIndex } from './scan.ts';
+import { type KeptScript, ScriptIndex, ScriptUses } from './script-index.ts';
+import { type RedisValue, stringValue, valueCodec } from './value.ts';
+
+export type RedisKeyspace = KeyspaceDefinition<RedisValue>;
+export type RedisRecord = LiveRecord<RedisValue>;
+
+function redisKeyspace(db: number): RedisKeyspace {
+  const keyspace: RedisKeyspace = {
+    id: recordsTable(db),
+    name: `redis/${db}`,
+    history: false,
+    ordered: false,
+    codec: valueCodec,
+    // The owner of a lock is its value: setting the same one again is not a new grant.
+    changesOwner: (before, after) =>
+      before.kind === 'string' && after.kind === 'string'
+        ? before.text !== after.text
+        : before.kind !== after.kind,
+    lock: {
+      ownerOf: (value) => (value.kind === 'string' ? value.text : undefined),
+      valueOf: (owner) => stringValue(owner),
+    },
+    expired(tx: Transaction, key: ByteString, record: RedisRecord): void {
+      dropElements(tx, db, record.value);
+      loseLock(tx, keyspace, key, record);
+      notifyKeyspace(tx, db, 'x', 'expired', key);
+    },
+    index: () => new ScanIndex(),
+  };
+  return keyspace;
+}
+
+/** `redis/0` … `redis/15`, then those of instances for Redlock. */
+export const redisKeyspaces: readonly RedisKeyspace[] = Array.from(
+  { length: DATABASES + INSTANCES },
+  (_, db) => redisKeyspace(db),
+);
+
+/** Script bodies by SHA-1 in lower-case hex: replicated, so that EVALSHA works at any member. */
+export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
+  id: SCRIPTS_TABLE,
+  name: 'redis/scripts',
+  unnumbered: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer: BinaryWriter, { body, loaded }: KeptScript) => {
+      writer.u8(loaded ? 1 : 0).byteString(body);
+    },
+    decode: (reader: BinaryReader) => {
+      const loaded = reader.u8() === 1;
+      return { loaded, body: reader.byteString() };
+    },
+    sizeBytes: ({ body }: KeptScript) => body.length,
+  },
+  index: () => new ScriptIndex(),
+};
+
+/** When EVAL used each of its scripts last: apart from the bodies, which are written only once. */
+export const scriptUseKeyspace: KeyspaceDefinition<number> = {
+  id: SCRIPT_USES_TABLE,
+  name: 'redis/script-uses',
+  unnumbered: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer: BinaryWriter, use: number) => void writer.f64(use),
+    decode: (reader: BinaryReader) => reader.f64(),
+    sizeBytes: () => 8,
+  },
+  index: () => new ScriptUses(),
+};
+
+/** Libraries of functions by name. */
+export const functionKeyspace: KeyspaceDefinition<KeptLibrary> = {
+  id: FUNCTIONS_TABLE,
+  name: 'redis/functions',
+  unnumbered: true,
+  history: false,
+  ordered: true,
+  codec: libraryCodec,
+};
+
+/** Caller has checked the range. */
+export function keyspaceOf(db: number): RedisKeyspace {
+  return redisKeyspaces[db]!;
+}
+
+const common = Array.from({ length: DATABASES }, (_, db) => db);
+
+/** All that a client can reach from a database, by its numbers: an instance has its own as 0. */
+export function databasesFrom(present: number): readonly number[] {
+  return present < DATABASES ? common : [present];
+}
+
+/** The database that a client means by a number; throws when there is none. */
+export function databaseFrom(present: number, number: number): number {
+  const db = databasesFrom(present)[number];
+  if (db === undefined) throw new CommandError(DB_OUT_OF_RANGE);
+  return db;
+}
+
+/** Database number by keyspace, for events. */
+export const databaseOf: ReadonlyMap<unknown, number> = new Map(
+  redisKeyspaces.map((keyspace, db) => [keyspace, db]),
+);
+
+/** Scripts kept because EVAL brought them; the least recent make room, as in Redis since 7.4. */
+export const evaluatedScriptsMax: ClusterOption<number> = {
+  name: 'redis-evaluated-scripts-max',
+  default: 500,
+  doc: 'scripts kept because EVAL brought them; SCRIPT LOAD is not limited by it',
+  min: 0,
+  max: 1_000_000,
+};
+
+/** Longest queue of one lock; MAXQUEUE may ask for a shorter one. */
+export const lockQueueMax: ClusterOption<number> = {
+  name: 'redis-lock-queue-max',
+  default: 10_000,
+  doc: 'clients that may wait for one lock with LOCK ACQUIRE … BLOCK; more get QUEUEFULL',
+  min: 0,
+  max: 1_000_000,
+};

@@ -1,0 +1,90 @@
+import type { ByteString } from '@lockstep/model';
+import {
+  type ClusterOption,
+  closeLock,
+  type Lease,
+  type Transaction,
+} from '@lockstep/state-machine';
+import { ownerOf } from '../local/lock-history.ts';
+import type { RedisKeyspace, RedisRecord } from './keyspaces.ts';
+import { type RedisValue, stringValue } from './value.ts';
+
+/** Rules with spaces between, each the time in ms, a colon and the prefix. */
+export const lockDelay: ClusterOption<string> = {
+  name: 'redis-lock-delay',
+  default: '',
+  doc: 'how long locks stay closed whose holder was lost, in ms by prefix: `15000:report: 500:`',
+  since: 2,
+  form: {
+    fits: (text) => parseDelays(text) !== undefined,
+    words: 'MS:PREFIX with spaces between, up to 3600000 ms',
+  },
+};
+
+/** Longest delay: a lock that nobody may have for longer is better taken by an operator. */
+export const DELAY_MS_MAX = 3_600_000;
+const TEXT_MAX = 4096;
+
+/** Delays in ms by prefix. */
+export type LockDelays = ReadonlyMap<ByteString, number>;
+
+/** Undefined when a rule is malformed, or all together are too long. */
+export function parseDelays(text: string): LockDelays | undefined {
+  const delays = new Map<ByteString, number>();
+  if (text.length > TEXT_MAX) return undefined;
+  for (const rule of text.split(' ')) {
+    if (rule === '') continue;
+    const [, ms, prefix] = /^(\d{1,7}):(.*)$/.exec(rule) ?? [];
+    if (prefix === undefined || !isPrefix(prefix) || Number(ms) > DELAY_MS_MAX) return undefined;
+    if (Number(ms) > 0) delays.set(prefix, Number(ms));
+  }
+  return delays;
+}
+
+/** What separates rules cannot stand in them. */
+export const isPrefix = (text: ByteString): boolean => /^[!-\u00ff]*$/.test(text);
+
+export function showDelays(delays: LockDelays): string {
+  return [...delays].map(([prefix, ms]) => `${ms}:${prefix}`).join(' ');
+}
+
+/** Locks expire by the thousand, rules hardly ever change. */
+let known: { readonly text: string; readonly delays: LockDelays } = { text: '', delays: new Map() };
+
+/** The longest prefix counts. */
+function delayOf(text: string, key: ByteString): number {
+  if (known.text !== text) known = { text, delays: parseDelays(text) ?? new Map() };
+  let longest = -1;
+  let delayMs = 0;
+  for (const [prefix, ms] of known.delays) {
+    if (prefix.length <= longest || !key.startsWith(prefix)) continue;
+    longest = prefix.length;
+    delayMs = ms;
+  }
+  return delayMs;
+}
+
+/** The record of a key whose time or connection ended: if it was a lock, that may now be closed. */
+export function loseLock(
+  tx: Transaction,
+  keyspace: RedisKeyspace,
+  key: ByteString,
+  record: RedisRecord,
+): void {
+  const text = tx.option(lockDelay);
+  const delayMs = text === '' || ownerOf(record) === undefined ? 0 : delayOf(text, key);
+  if (delayMs === 0) tx.delete(keyspace, key);
+  else closeLock(tx, keyspace, key, nobodys(record.value), delayMs);
+}
+
+/** Of the same type, since a library that keeps its lock in a hash looks for a hash. */
+function nobodys({ kind }: RedisValue): RedisValue {
+  return kind === 'string' ? stringValue('') : { kind, elements: [{ name: '', value: '1' }] };
+}
+
+/** A connection ended without giving its SESSION locks back. */
+export function loseSessionLocks(tx: Transaction, { handle }: Lease): void {
+  for (const { keyspace, key } of tx.leaseKeys(handle)) {
+    loseLock(tx, keyspace, key, tx.get(keyspace, key)!);
+  }
+}

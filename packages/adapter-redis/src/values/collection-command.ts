@@ -1,0 +1,95 @@
+import type { ByteString } from '@lockstep/model';
+import { elementsOf } from '../state/collections.ts';
+import type {
+  CommandFlag,
+  CommandSpec,
+  DataCommand,
+  Execution,
+  KeyPositions,
+} from '../state/command.ts';
+import type { Collection, Element } from '../state/value.ts';
+import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
+import { clampInteger, parseInteger } from '../wire/integer.ts';
+import { flatItems, type Reply } from '../wire/reply.ts';
+import { membersOf, memberValue } from './members.ts';
+import { matches, pageOf, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from './scan-options.ts';
+
+/** Collections came with this feature level. */
+const LEVEL = 2;
+
+export const ONE_KEY: KeyPositions = [1, 1, 1];
+export const ALL_KEYS: KeyPositions = [1, -1, 1];
+export const READ: readonly CommandFlag[] = ['readonly'];
+export const READ_FAST: readonly CommandFlag[] = ['readonly', 'fast'];
+export const WRITE: readonly CommandFlag[] = ['write'];
+export const WRITE_FAST: readonly CommandFlag[] = ['write', 'fast'];
+export const GROW: readonly CommandFlag[] = ['write', 'denyoom'];
+export const GROW_FAST: readonly CommandFlag[] = ['write', 'denyoom', 'fast'];
+
+/** A command on hashes, lists, sets or sorted sets. */
+export function collectionCommand(
+  name: string,
+  arity: number,
+  flags: readonly CommandFlag[],
+  keys: KeyPositions,
+  summary: string,
+  run: DataCommand,
+): CommandSpec {
+  return { name, arity, flags, keys, summary, run, level: LEVEL };
+}
+
+/** A count as an argument; throws `otherwise` when it is none. */
+export function countOf(text: ByteString, otherwise: ByteString): number {
+  const count = parseInteger(text);
+  if (count === undefined) throw new CommandError(otherwise);
+  return clampInteger(count);
+}
+
+/** How many to choose at random; so many that no reply could hold them is an error of its own. */
+export function randomCount(text: ByteString): number {
+  const count = countOf(text, NOT_AN_INTEGER);
+  if (count > Number.MIN_SAFE_INTEGER) return count;
+  throw new CommandError('ERR value is out of range');
+}
+
+/** The same for a count that may be 0 but not less. */
+export function notNegative(text: ByteString, otherwise: ByteString): number {
+  const count = countOf(text, otherwise);
+  if (count < 0) throw new CommandError(otherwise);
+  return count;
+}
+
+/** SSCAN, HSCAN, ZSCAN: a small collection comes whole, as in Redis, a large one by pages. */
+export function scanCommand(
+  find: (execution: Execution, key: ByteString) => Collection | undefined,
+  shown: (element: Element) => readonly Reply[],
+  withoutValue?: (element: Element) => readonly Reply[],
+): DataCommand {
+  const flagName = withoutValue && 'NOVALUES';
+  return (execution, argv) => {
+    const cursor = parseCursor(argv[2]!);
+    const value = find(execution, argv[1]!);
+    if (value === undefined) return ['0', []];
+    const { count, pattern, flagged } = parseScanOptions(argv, 3, undefined, flagName);
+    if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
+    const [next, elements] = elementsFrom(execution, value, cursor, count);
+    const found = elements.filter(({ name }) => matches(execution, pattern, name));
+    return [String(next), flatItems(found, flagged ? withoutValue! : shown)];
+  };
+}
+
+function elementsFrom(
+  execution: Execution,
+  value: Collection,
+  cursor: number,
+  count: number,
+): readonly [next: number, elements: readonly Element[]] {
+  if (value.elements !== undefined) return [0, [...membersOf(execution, value)]];
+  const { names } = elementsOf(execution.reader, execution.db, value);
+  const page = pageOf(execution, names, cursor, count);
+  const elements = page.keys.map((name) => ({
+    name,
+    value: memberValue(execution, value, name)!,
+  }));
+  return [page.next, elements];
+}

@@ -1,0 +1,41 @@
+import type { ByteString } from '@lockstep/model';
+import type { Execution } from '../state/command.ts';
+import { digestOf } from '../wire/digest.ts';
+import { CommandError } from '../wire/errors.ts';
+
+/** Condition on the text that stands at a key, or on its digest (SET, DELEX). */
+export interface Comparison {
+  readonly kind: 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
+  readonly text: ByteString;
+}
+
+/** Digests came with this feature level; before, the words are unknown to all members. */
+const DIGEST_LEVEL = 2;
+
+export function isComparison(execution: Execution, word: string): word is Comparison['kind'] {
+  if (word === 'IFEQ' || word === 'IFNE') return true;
+  const { featureLevel } = execution.reader;
+  return (word === 'IFDEQ' || word === 'IFDNE') && featureLevel >= DIGEST_LEVEL;
+}
+
+const DIGEST_LENGTH = 16;
+
+/** Throws when a digest has not the length of one; as in Redis, only once it is compared. */
+export function holdsFor(
+  execution: Execution,
+  { kind, text }: Comparison,
+  present: ByteString,
+): boolean {
+  if (kind === 'IFEQ') return present === text;
+  if (kind === 'IFNE') return present !== text;
+  if (text.length !== DIGEST_LENGTH) {
+    throw new CommandError(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
+  }
+  return (countedDigest(execution, present) === text.toLowerCase()) === (kind === 'IFDEQ');
+}
+
+/** Hashing costs more than the bytes alone. */
+export function countedDigest(execution: Execution, text: ByteString): ByteString {
+  execution.spend(text.length >> 3);
+  return digestOf(text);
+}

@@ -1,0 +1,216 @@
+import type { ByteString } from '@lockstep/model';
+import {
+  elementsOf,
+  elementValue,
+  enlarge,
+  putElement,
+  readSteps,
+  removeElement,
+  spendOnElements,
+  spendOnSorting,
+} from '../state/collections.ts';
+import type { Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import { everyKey } from '../state/scan.ts';
+import { comesBefore, ScoreOrder } from '../state/score-order.ts';
+import {
+  type Collection,
+  type Element,
+  type ElementValue,
+  elementBytes,
+  type LargeCollection,
+  sizeOf,
+} from '../state/value.ts';
+import { parseInteger } from '../wire/integer.ts';
+import { dropFormer, putCollection, writing } from './access.ts';
+
+/** Elements with names: members of sets and sorted sets, fields of hashes. */
+export type NamedKind = 'set' | 'hash' | 'zset';
+
+/** A collection that outgrows either moves into records of its own, and stays there. */
+const SMALL_ELEMENTS_MAX = 128;
+const SMALL_BYTES_MAX = 4096;
+
+/** Undefined when there is no such element. */
+export function memberValue(
+  execution: Execution,
+  value: Collection | undefined,
+  name: ByteString,
+): ElementValue | undefined {
+  // A small one is searched from its beginning.
+  execution.spend(readSteps(value) + ((value?.elements?.length ?? 0) >> 2) + (name.length >> 4));
+  if (value === undefined) return undefined;
+  if (value.elements === undefined) {
+    return elementValue(execution.reader, execution.db, value, name);
+  }
+  return value.elements.find((element) => element.name === name)?.value;
+}
+
+/** By score in a sorted set; else in the order of the record, or of a hash when it is large.
+ * Unless the caller may stop early, all are paid for first: too many are refused unread. */
+export function* membersOf(
+  execution: Execution,
+  value: Collection | undefined,
+  mayStop = false,
+): Generator<Element> {
+  if (value === undefined) return;
+  if (!mayStop) execution.spend(sizeOf(value) * readSteps(value));
+  for (const element of inOrder(execution, value)) {
+    if (mayStop) execution.spend(readSteps(value));
+    execution.spendBytes(elementBytes(element));
+    yield element;
+  }
+}
+
+function inOrder(execution: Execution, value: Collection): Iterable<Element> {
+  if (value.kind === 'zset') return scoresOf(execution, value).from(0, 1);
+  if (value.elements === undefined) return byHash(execution, value);
+  if (value.kind !== 'set') return value.elements;
+  spendOnSorting(execution, value.elements.length);
+  return integersFirst(value.elements);
+}
+
+function* byHash(execution: Execution, value: LargeCollection): Generator<Element> {
+  const { reader, db } = execution;
+  for (const name of everyKey(elementsOf(reader, db, value).names)) {
+    yield { name, value: elementValue(reader, db, value, name)! };
+  }
+}
+
+/** A small set of integers shows them in ascending order, as Redis does. */
+function integersFirst(elements: readonly Element[]): readonly Element[] {
+  const numbers = elements.map(({ name }) => parseInteger(name));
+  if (numbers.includes(undefined)) return elements;
+  const order = elements.map((element, i) => ({ element, number: numbers[i]! }));
+  return order
+    .sort((a, b) => (a.number < b.number ? -1 : a.number > b.number ? 1 : 0))
+    .map(({ element }) => element);
+}
+
+/** A sorted set by score, a stream's runs by ID. */
+export function scoresOf(
+  { reader, db }: Pick<Execution, 'reader' | 'db'>,
+  value: Collection,
+): ScoreOrder {
+  if (value.elements !== undefined) return ScoreOrder.of(value.elements);
+  return elementsOf(reader, db, value).scores;
+}
+
+/**
+ * Up to `count` different members, from a place that the seed decides; a negative count gives so
+ * many that may repeat.
+ */
+export function chooseMembers(execution: Execution, value: Collection, count: number): Element[] {
+  if (count < 0) {
+    execution.spend(-count * 2 * readSteps(value));
+    return Array.from({ length: -count }, () => chooseMembers(execution, value, 1)[0]!);
+  }
+  if (count >= sizeOf(value)) return [...membersOf(execution, value)];
+  execution.spend(count * readSteps(value));
+  const seed = execution.seed();
+  const { reader, db } = execution;
+  const chosen: Element[] = [];
+  if (value.elements === undefined) {
+    for (const name of elementsOf(reader, db, value).names.round(seed, count)) {
+      chosen.push({ name, value: elementValue(reader, db, value, name)! });
+    }
+  } else {
+    const { elements } = value;
+    for (let i = 0; i < count; i++) chosen.push(elements[(seed + i) % elements.length]!);
+  }
+  for (const element of chosen) execution.spendBytes(elementBytes(element));
+  return chosen;
+}
+
+/** Adds elements of different names, or replaces those of their names. Returns how many are new. */
+export function putMembers(
+  execution: Execution,
+  key: ByteString,
+  kind: NamedKind,
+  former: Collection | undefined,
+  added: readonly Element[],
+): number {
+  const before = former === undefined ? [] : former.elements;
+  if (before !== undefined && staysSmall(before, added)) {
+    // Each is looked for among the others.
+    execution.spend((added.length * (before.length + added.length)) >> 1);
+    const elements = merged(kind, before, added);
+    putCollection(execution, key, { ...former, kind, elements });
+    return elements.length - before.length;
+  }
+  const tx = writing(execution);
+  spendOnElements(tx, added.length);
+  const large = enlarge(tx, execution.db, former ?? { kind, elements: [] });
+  let { size } = large;
+  for (const element of added) {
+    if (elementValue(tx, execution.db, large, element.name) === undefined) size++;
+    putElement(tx, execution.db, large, element);
+  }
+  putCollection(execution, key, { ...large, size });
+  return size - sizeOf(former);
+}
+
+/** Keeps what a command found in place of what stands at `target`; nothing found leaves no key. */
+export function storeMembers(
+  execution: Execution,
+  target: ByteString,
+  kind: 'set' | 'zset',
+  found: readonly Element[],
+  event: ByteString,
+): number {
+  const replaces = execution.get(target) !== undefined;
+  dropFormer(execution, target);
+  if (replaces) writing(execution).delete(keyspaceOf(execution.db), target);
+  if (found.length > 0) {
+    putMembers(execution, target, kind, undefined, found);
+    execution.notify(kind === 'set' ? 's' : 'z', event, target);
+  } else if (replaces) execution.notify('g', 'del', target);
+  return found.length;
+}
+
+/** Takes out elements that are there; an empty collection does not stay. */
+export function removeMembers(
+  execution: Execution,
+  key: ByteString,
+  value: Collection,
+  names: readonly ByteString[],
+  letter: string,
+  event: ByteString,
+): void {
+  const tx = writing(execution);
+  const size = sizeOf(value) - names.length;
+  if (value.elements === undefined) {
+    spendOnElements(tx, names.length);
+    for (const name of names) removeElement(tx, execution.db, value, name);
+    if (size > 0) putCollection(execution, key, { ...value, size });
+  } else if (size > 0) {
+    const gone = new Set(names);
+    const elements = value.elements.filter(({ name }) => !gone.has(name));
+    putCollection(execution, key, { ...value, elements });
+  }
+  if (size === 0) tx.delete(keyspaceOf(execution.db), key);
+  execution.notify(letter, event, key);
+  if (size === 0) execution.notify('g', 'del', key);
+}
+
+/** Whether a small collection may take these in and stay small. */
+export function staysSmall(before: readonly Element[], added: readonly Element[]): boolean {
+  if (before.length + added.length > SMALL_ELEMENTS_MAX) return false;
+  let bytes = 0;
+  for (const element of before) bytes += elementBytes(element);
+  for (const element of added) bytes += elementBytes(element);
+  return bytes <= SMALL_BYTES_MAX;
+}
+
+function merged(kind: NamedKind, before: readonly Element[], added: readonly Element[]): Element[] {
+  const elements = [...before];
+  for (const element of added) {
+    const at = elements.findIndex(({ name }) => name === element.name);
+    if (kind === 'zset') {
+      if (at >= 0) elements.splice(at, 1);
+      const place = elements.findIndex((other) => comesBefore(element, other));
+      elements.splice(place < 0 ? elements.length : place, 0, element);
+    } else elements[at < 0 ? elements.length : at] = element;
+  }
+  return elements;
+}

@@ -1,0 +1,98 @@
+import type { ByteString } from '@lockstep/model';
+import { BudgetExceeded } from '@lockstep/state-machine';
+import type { Execution } from '../state/command.ts';
+import type { RedisRecord } from '../state/keyspaces.ts';
+import type { ScanIndex, ScanPage } from '../state/scan.ts';
+import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
+import { Matcher } from '../wire/glob.ts';
+import { clampInteger, requireInteger } from '../wire/integer.ts';
+
+/** Hashes have 48 bits; a cursor beyond them is at the end. */
+export const SCAN_CURSOR_MAX = 2 ** 48;
+const COUNT_DEFAULT = 10;
+
+export interface ScanOptions {
+  readonly count: number;
+  readonly pattern: ByteString;
+  /** Value of the option that one command has beside MATCH and COUNT. */
+  readonly other: ByteString | undefined;
+  /** Whether the option without a value was given, for a command that has one. */
+  readonly flagged: boolean;
+}
+
+/** Throws `invalid cursor`. */
+export function parseCursor(text: ByteString): number {
+  if (!/^\d{1,20}$/.test(text)) throw new CommandError('ERR invalid cursor');
+  return Number(text);
+}
+
+/** `MATCH pattern`, `COUNT n` and perhaps one more, from `at` on. */
+export function parseScanOptions(
+  argv: readonly ByteString[],
+  at: number,
+  otherName?: string,
+  flagName?: string,
+): ScanOptions {
+  let count = COUNT_DEFAULT;
+  let pattern = '*';
+  let other: ByteString | undefined;
+  let flagged = false;
+  for (let i = at; i < argv.length; i++) {
+    const word = argv[i]!.toUpperCase();
+    if (word === flagName) {
+      flagged = true;
+      continue;
+    }
+    const value = argv[++i];
+    if (value === undefined) throw new CommandError(SYNTAX_ERROR);
+    if (word === 'MATCH') pattern = value;
+    else if (word === otherName) other = value;
+    else if (word === 'COUNT') {
+      count = clampInteger(requireInteger(value));
+      if (count < 1) throw new CommandError(SYNTAX_ERROR);
+    } else throw new CommandError(SYNTAX_ERROR);
+  }
+  return { count, pattern, other, flagged };
+}
+
+/** Members of the first release count what a match may take at worst, and pages once they are
+ * made. */
+const COUNTED_LEVEL = 2;
+/** COUNT is a hint: a longer page would hold up others. */
+const PAGE_MAX = 10_000;
+/** For each name that is gone through. */
+const NAME_STEPS = 6;
+const RECORD_STEPS = 40;
+
+/** So many names from a cursor on, paid for. */
+export function pageOf(
+  execution: Execution,
+  index: ScanIndex,
+  cursor: number,
+  count: number,
+): ScanPage {
+  const isCounted = execution.reader.featureLevel >= COUNTED_LEVEL;
+  const page = index.page(cursor, isCounted ? Math.min(count, PAGE_MAX) : count);
+  execution.spend(page.keys.length * (isCounted ? NAME_STEPS : 1));
+  return page;
+}
+
+/** The record of a key that a page has named, paid for. */
+export function recordOnPage(execution: Execution, key: ByteString): RedisRecord | undefined {
+  if (execution.reader.featureLevel >= COUNTED_LEVEL) execution.spend(RECORD_STEPS);
+  return execution.get(key);
+}
+
+/** Whether a key or member matches; the work is counted. */
+export function matches(execution: Execution, pattern: ByteString, name: ByteString): boolean {
+  if (pattern === '*') return true;
+  if (execution.reader.featureLevel < COUNTED_LEVEL) {
+    execution.spend(Math.floor((pattern.length * name.length) / 16));
+    return new Matcher(Number.POSITIVE_INFINITY).matches(pattern, name);
+  }
+  const matcher = new Matcher();
+  const fits = matcher.matches(pattern, name);
+  if (matcher.isSpent) throw new BudgetExceeded('a pattern takes too long');
+  execution.spend(matcher.budgetSteps);
+  return fits;
+}

@@ -1,0 +1,285 @@
+import type { ByteString } from '@lockstep/model';
+import {
+  dropElements,
+  elementValue,
+  enlarge,
+  putElement,
+  readSteps,
+  removeElement,
+  spendOnElements,
+} from '../state/collections.ts';
+import type { Execution } from '../state/command.ts';
+import { ID_BYTES, idText, LOWEST_ID, type StreamId } from '../state/stream-id.ts';
+import type { Collection, Element, StreamMarks } from '../state/value.ts';
+import { getCollection, writing } from './access.ts';
+import { scoresOf, staysSmall } from './members.ts';
+
+/**
+ * Streams without consumer groups. Entries that follow each other share an element, a run, named by
+ * the first it had: adding one writes a short record, however long the stream is, and each takes
+ * little more than its own bytes. Functions that change a stream return what is still to be put at
+ * its key.
+ */
+export const NEW_STREAM: Collection = {
+  kind: 'stream',
+  elements: [],
+  marks: { lastId: LOWEST_ID, deletedId: LOWEST_ID, added: 0, length: 0 },
+};
+
+/** A longer run gets no more entries. */
+const RUN_ENTRIES_MAX = 100;
+const RUN_BYTES_MAX = 1024;
+
+/** Steps of the budget for an entry that is shown, and for each of its fields and values. */
+const ENTRY_STEPS = 32;
+const FIELD_STEPS = 4;
+
+/** What reading takes. */
+type Place = Pick<Execution, 'reader' | 'db'>;
+
+export const getStream = (execution: Execution, key: ByteString) =>
+  getCollection(execution, key, 'stream');
+
+export function marksOf(stream: Collection): StreamMarks {
+  return stream.marks!;
+}
+
+/** How many entries it has. */
+export function lengthOf(stream: Collection | undefined): number {
+  return stream?.marks?.length ?? 0;
+}
+
+// ---- entries as a run keeps them ------------------------------------------------------------
+
+const LENGTH_BYTES = 3;
+
+/** An entry as one string: its ID, then each field and value behind its length. */
+function pack(id: StreamId, fields: readonly ByteString[]): ByteString {
+  const parts = [id];
+  for (const text of fields) {
+    const { length } = text;
+    parts.push(String.fromCharCode(length >>> 16, (length >>> 8) & 0xff, length & 0xff), text);
+  }
+  return parts.join('');
+}
+
+const idOf = (entry: ByteString): StreamId => entry.slice(0, ID_BYTES);
+
+function fieldsOf(entry: ByteString): ByteString[] {
+  const fields: ByteString[] = [];
+  for (let at = ID_BYTES; at < entry.length; ) {
+    const high = entry.charCodeAt(at) * 2 ** 16;
+    const length = high + entry.charCodeAt(at + 1) * 2 ** 8 + entry.charCodeAt(at + 2);
+    at += LENGTH_BYTES + length;
+    fields.push(entry.slice(at - length, at));
+  }
+  return fields;
+}
+
+// ---- reading --------------------------------------------------------------------------------
+
+interface Run {
+  readonly name: StreamId;
+  readonly value: readonly ByteString[];
+}
+
+/** Runs from a rank on; with `step` −1 downwards. */
+function* runsFrom(place: Place, stream: Collection, rank: number, step: 1 | -1): Generator<Run> {
+  for (const { name, value } of scoresOf(place, stream).from(rank, step)) {
+    const isHere = stream.elements !== undefined;
+    const entries = isHere ? value : elementValue(place.reader, place.db, stream, name);
+    yield { name, value: entries as readonly ByteString[] };
+  }
+}
+
+/** Rank of the run that has the entry of an ID, if there is one; −1 when all begin behind it. */
+function rankOf(place: Place, stream: Collection, id: StreamId): number {
+  return scoresOf(place, stream).rank(({ name }) => name <= id) - 1;
+}
+
+function newestRun(place: Place, stream: Collection): Run | undefined {
+  for (const run of runsFrom(place, stream, scoresOf(place, stream).size - 1, -1)) return run;
+  return undefined;
+}
+
+/** The highest ID of an entry that is there; the lowest of all when there is none. */
+export function newestId(place: Place, stream: Collection): StreamId {
+  const run = newestRun(place, stream);
+  return run === undefined ? LOWEST_ID : idOf(run.value.at(-1)!);
+}
+
+export type ShownEntry = readonly [id: ByteString, fields: readonly ByteString[]];
+
+/** Entries with first ≤ ID ≤ last as replies, from either end, at most `count`; 0 is all. */
+export function showEntries(
+  execution: Execution,
+  stream: Collection,
+  [first, last]: readonly [first: StreamId, last: StreamId],
+  count: number,
+  isReverse = false,
+): ShownEntry[] {
+  const shown: ShownEntry[] = [];
+  const from = isReverse
+    ? rankOf(execution, stream, last)
+    : Math.max(0, rankOf(execution, stream, first));
+  for (const { value } of runsFrom(execution, stream, from, isReverse ? -1 : 1)) {
+    execution.spend(FIELD_STEPS * value.length);
+    for (const entry of isReverse ? value.toReversed() : value) {
+      const id = idOf(entry);
+      if (isReverse ? id < first : id > last) return shown;
+      if (isReverse ? id > last : id < first) continue;
+      const fields = fieldsOf(entry);
+      execution.spend(ENTRY_STEPS + FIELD_STEPS * fields.length);
+      execution.spendBytes(entry.length);
+      shown.push([idText(id), fields]);
+      if (shown.length === count) return shown;
+    }
+  }
+  return shown;
+}
+
+// ---- writing --------------------------------------------------------------------------------
+
+/** The ID is above all that the stream has given. */
+export function addEntry(
+  execution: Execution,
+  stream: Collection,
+  id: StreamId,
+  fields: readonly ByteString[],
+): Collection {
+  const entry = pack(id, fields);
+  const { added, length, ...rest } = marksOf(stream);
+  const marks = { ...rest, lastId: id, added: added + 1, length: length + 1 };
+  const run = newestRun(execution, stream);
+  const longer =
+    run !== undefined && hasRoom(run, entry)
+      ? { name: run.name, value: [...run.value, entry] }
+      : { name: id, value: [entry] };
+  return { ...putRun(execution, stream, longer), marks };
+}
+
+function hasRoom({ value }: Run, entry: ByteString): boolean {
+  let bytes = entry.length;
+  for (const { length } of value) bytes += length;
+  return value.length < RUN_ENTRIES_MAX && bytes <= RUN_BYTES_MAX;
+}
+
+/** Adds a run, or replaces the one of its name. */
+function putRun(execution: Execution, stream: Collection, run: Element): Collection {
+  if (stream.elements !== undefined) {
+    const at = stream.elements.findIndex(({ name }) => name === run.name);
+    const elements = at < 0 ? [...stream.elements, run] : stream.elements.with(at, run);
+    const next = { ...stream, elements };
+    return staysSmall(elements, []) ? next : enlarge(writing(execution), execution.db, next);
+  }
+  const tx = writing(execution);
+  spendOnElements(tx, 1);
+  const isNew = elementValue(tx, execution.db, stream, run.name) === undefined;
+  putElement(tx, execution.db, stream, run);
+  return isNew ? { ...stream, size: stream.size + 1 } : stream;
+}
+
+function removeRuns(
+  execution: Execution,
+  stream: Collection,
+  names: readonly StreamId[],
+): Collection {
+  if (stream.elements !== undefined) {
+    return { ...stream, elements: stream.elements.filter(({ name }) => !names.includes(name)) };
+  }
+  const tx = writing(execution);
+  spendOnElements(tx, names.length);
+  for (const name of names) removeElement(tx, execution.db, stream, name);
+  return { ...stream, size: stream.size - names.length };
+}
+
+/** Takes out an entry; undefined when there is none of that ID. */
+export function removeEntry(
+  execution: Execution,
+  stream: Collection,
+  id: StreamId,
+): Collection | undefined {
+  execution.spend(RUN_ENTRIES_MAX);
+  for (const { name, value } of runsFrom(execution, stream, rankOf(execution, stream, id), 1)) {
+    const left = value.filter((entry) => !entry.startsWith(id));
+    if (left.length === value.length) return undefined;
+    const former = marksOf(stream);
+    const deletedId = id > former.deletedId ? id : former.deletedId;
+    const marks = { ...former, deletedId, length: former.length - 1 };
+    if (marks.length === 0) return emptied(execution, stream, marks);
+    const shorter =
+      left.length === 0
+        ? removeRuns(execution, stream, [name])
+        : putRun(execution, stream, { name, value: left });
+    return { ...shorter, marks };
+  }
+  return undefined;
+}
+
+/** Takes out the oldest entries. */
+export function removeOldest(execution: Execution, stream: Collection, count: number): Collection {
+  const former = marksOf(stream);
+  const marks = { ...former, length: former.length - count };
+  if (marks.length === 0) return emptied(execution, stream, marks);
+  const names: StreamId[] = [];
+  let left = count;
+  for (const { name, value } of runsFrom(execution, stream, 0, 1)) {
+    execution.spend(readSteps(stream));
+    if (value.length <= left) {
+      names.push(name);
+      left -= value.length;
+      continue;
+    }
+    const shorter = removeRuns(execution, stream, names);
+    const rest = { name, value: value.slice(left) };
+    return { ...(left === 0 ? shorter : putRun(execution, shorter, rest)), marks };
+  }
+  return stream;
+}
+
+function emptied(execution: Execution, stream: Collection, marks: StreamMarks): Collection {
+  dropElements(writing(execution), execution.db, stream);
+  const { absolute } = stream;
+  const empty = { ...NEW_STREAM, marks };
+  return absolute === undefined ? empty : { ...empty, absolute };
+}
+
+/** What a stream is cut down to, from its oldest entries on. */
+export interface Trim {
+  /** How many may stay, or the lowest ID that may. */
+  readonly to: number | StreamId;
+  /** With `~`: only where it is cheap. */
+  readonly isApproximate: boolean;
+  /** Most entries to take out; 0 is any number. */
+  readonly limit: number;
+}
+
+/** Entries in a node of Redis' streams, which `~` removes whole or not at all. */
+export const NODE_ENTRIES = 100;
+/** With `~` one command takes out so many at most: about 20 ms. */
+const APPROXIMATE_MAX = 5000;
+
+/** How many entries go. */
+export function trimmedCount(execution: Execution, stream: Collection, trim: Trim): number {
+  const { to, isApproximate, limit } = trim;
+  const length = lengthOf(stream);
+  const wanted =
+    typeof to === 'number' ? Math.max(0, length - to) : countBelow(execution, stream, to);
+  if (!isApproximate) return wanted;
+  // All of them at once cost nothing.
+  const isAll = wanted === length && (limit === 0 || limit >= length);
+  if (isAll) return length;
+  const most = Math.min(wanted, limit === 0 ? APPROXIMATE_MAX : limit, APPROXIMATE_MAX);
+  return most - (most % NODE_ENTRIES);
+}
+
+function countBelow(execution: Execution, stream: Collection, id: StreamId): number {
+  let count = 0;
+  for (const { value } of runsFrom(execution, stream, 0, 1)) {
+    execution.spend(readSteps(stream) + FIELD_STEPS * value.length);
+    const below = value.filter((entry) => entry < id).length;
+    count += below;
+    if (below < value.length) break;
+  }
+  return count;
+}

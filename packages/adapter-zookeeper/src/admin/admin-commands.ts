@@ -1,0 +1,327 @@
+import { type ByteString, LeaseKind, type MemberId, utf8Text } from '@lockstep/model';
+import type { MemberRecord } from '@lockstep/state-machine';
+import type { Sizes } from '../local/statistics.ts';
+import type { Door } from '../session/door.ts';
+import { Session } from '../session/session.ts';
+import { groupsOf } from '../state/groups.ts';
+import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
+import { operationName } from '../wire/opcodes.ts';
+import { environmentOf, systemProperties } from './environment.ts';
+import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
+import { serverMode } from './server-mode.ts';
+
+type Answer = Readonly<Record<string, unknown>>;
+type Command = (door: Door, query: URLSearchParams) => Answer;
+
+/**
+ * JSON text of a command of ZooKeeper's AdminServer, by its name or one of its short ones.
+ * Session ids are numbers there, too long for JavaScript's, so they go in as written.
+ */
+export function answerCommand(name: string, door: Door, query: URLSearchParams): string {
+  const command = ADMIN_COMMANDS.get(ALIASES[name] ?? name);
+  const answer =
+    command === undefined
+      ? { command: name, error: `Unknown command: ${name}` }
+      : { error: null, ...command(door, query), command: ALIASES[name] ?? name };
+  const text = JSON.stringify(
+    answer,
+    (_key, value) => (typeof value === 'bigint' ? `${LONG}${value}` : value),
+    2,
+  );
+  return text.replaceAll(new RegExp(`"${LONG}(-?\\d+)"`, 'g'), '$1');
+}
+
+/** Marks a number among strings; a path begins with a slash. */
+const LONG = 'long:';
+
+const textOf = (path: ByteString): string => utf8Text(Buffer.from(path, 'latin1'));
+
+const ALIASES: Readonly<Record<string, string>> = {
+  conf: 'configuration',
+  config: 'configuration',
+  cons: 'connections',
+  crst: 'connection_stat_reset',
+  env: 'environment',
+  envi: 'environment',
+  gtmk: 'get_trace_mask',
+  icfg: 'initial_configuration',
+  isro: 'is_read_only',
+  lead: 'leader',
+  lsnp: 'last_snapshot',
+  mntr: 'monitor',
+  obsr: 'observers',
+  orst: 'observer_connection_stat_reset',
+  srst: 'stat_reset',
+  srvr: 'server_stats',
+  stat: 'stats',
+  stmk: 'set_trace_mask',
+  sysp: 'system_properties',
+  wchc: 'watches',
+  wchp: 'watches_by_path',
+  wchs: 'watch_summary',
+};
+
+function configuration({ settings }: Door): Answer {
+  return {
+    client_port: settings.clientPort,
+    data_dir: settings.dataDirectory,
+    data_log_dir: settings.dataDirectory,
+    tick_time: settings.tickMs,
+    max_client_cnxns: settings.connectionsPerAddressMax,
+    min_session_timeout: settings.sessionTimeoutMinMs,
+    max_session_timeout: settings.sessionTimeoutMaxMs,
+    server_id: settings.replica.member,
+    client_port_listen_backlog: -1,
+  };
+}
+
+function connectionHead({ wire, queue, statistics, isOpen }: Session): Answer {
+  return {
+    remote_socket_address: `${wire.address}:${wire.port}`,
+    interest_ops: isOpen ? 1 : 0,
+    outstanding_requests: queue.count,
+    packets_received: statistics.received,
+    packets_sent: statistics.sent,
+  };
+}
+
+function connectionRow(session: Session): Answer {
+  const { statistics } = session;
+  const head = connectionHead(session);
+  if (!session.isOpen) return head;
+  return {
+    ...head,
+    session_id: session.sessionId,
+    last_operation: operationName(statistics.lastType),
+    established: session.openedMs,
+    session_timeout: session.timeoutMs,
+    last_cxid: statistics.lastXid,
+    last_zxid: statistics.lastZxid,
+    last_response_time: Math.floor(statistics.lastAnswerMs),
+    last_latency: statistics.lastLatencyMs,
+    min_latency: statistics.minLatencyMs,
+    avg_latency: statistics.averageLatencyMs,
+    max_latency: statistics.maxLatencyMs,
+  };
+}
+
+function connectionsBy(door: Door, row: (session: Session) => Answer): Answer {
+  const of = (isSecure: boolean): Answer[] =>
+    [...door.connections].filter(({ wire }) => (wire.isSecure === true) === isSecure).map(row);
+  return { connections: of(false), secure_connections: of(true) };
+}
+
+function dump({ state }: Door): Answer {
+  const sessions = state.leases(LeaseKind.ZooKeeper);
+  const expiries = sessions.map(({ id, deadline }) => [Math.round(deadline), id] as const);
+  const owners = sessions
+    .filter(({ keyCount }) => keyCount > 0)
+    .map(({ id, handle }) => {
+      const keys = state.leaseKeys(handle);
+      return [String(id), keys.map(({ key }) => textOf(pathOfNodeKey(key) ?? ''))];
+    });
+  return {
+    expiry_time_to_session_ids: Object.fromEntries(groupsOf(expiries)),
+    session_id_to_ephemeral_paths: Object.fromEntries(owners),
+  };
+}
+
+const sizesOf = ({ last, min, max }: Sizes): Answer => ({
+  last_buffer_size: last,
+  min_buffer_size: min,
+  max_buffer_size: max,
+});
+
+function serverStats(door: Door): Answer {
+  const { statistics, settings } = door;
+  const { latency } = statistics;
+  const { imageBytes, logBytes } = settings.replica.status();
+  const responses = sizesOf(statistics.responseSizes);
+  return {
+    version: settings.version,
+    read_only: door.isReadOnly,
+    server_stats: {
+      packets_sent: statistics.sent,
+      packets_received: statistics.received,
+      client_response_stats: responses,
+      uptime: Math.floor(settings.clock.monotonicMs() - door.startedMs),
+      data_dir_size: imageBytes,
+      log_dir_size: logBytes,
+      last_processed_zxid: door.zxid,
+      outstanding_requests: statistics.outstanding,
+      server_state: serverMode(door),
+      avg_latency: fourPlaces(latency.average),
+      max_latency: latency.max,
+      min_latency: latency.min,
+      num_alive_client_connections: door.connections.size,
+      auth_failed_count: statistics.authFailures,
+    },
+    client_response: responses,
+    ...(serverMode(door) === 'leader' && { proposal_stats: sizesOf(statistics.proposalSizes) }),
+    node_count: nodeCount(door.state),
+  };
+}
+
+function leader({ settings, state }: Door): Answer {
+  const { leader: id } = settings.replica.status();
+  const address = state.members().find((member) => member.id === id)?.peerAddress ?? '';
+  const host = address.slice(0, address.lastIndexOf(':'));
+  return { is_leader: id === settings.replica.member, leader_id: id, leader_ip: host };
+}
+
+function observers({ settings, statistics, state }: Door): Answer {
+  const { peers, configuration: now } = settings.replica.status();
+  const learners = peers.filter(({ id, connected }) => connected && now.learners.includes(id));
+  const rows = learners.map(({ id }) => {
+    const frames = settings.framesOf?.(id);
+    const reset = statistics.observerResets.get(id);
+    return {
+      sid: id,
+      remote_socket_address: state.members().find((member) => member.id === id)?.peerAddress,
+      packets_sent: frames && frames.sent - (reset?.sent ?? 0),
+      packets_received: frames && frames.received - (reset?.received ?? 0),
+    };
+  });
+  return { synced_observers: rows.length, observers: rows };
+}
+
+function resetObservers({ settings, statistics }: Door): Answer {
+  for (const id of settings.replica.status().configuration.learners) {
+    const frames = settings.framesOf?.(id);
+    if (frames !== undefined) statistics.observerResets.set(id, frames);
+  }
+  return {};
+}
+
+/** Both are -1 before the first, as in ZooKeeper. */
+function lastSnapshot({ settings }: Door): Answer {
+  const { zxid = -1, timestamp = -1 } = settings.replication?.lastSnapshot ?? {};
+  return { zxid: BigInt.asUintN(64, BigInt(zxid)).toString(16), timestamp };
+}
+
+const sessionIdOf = (watcher: unknown): bigint =>
+  watcher instanceof Session ? watcher.sessionId : 0n;
+
+function watches(door: Door): Answer {
+  const rows = [...door.watches.byWatcher()].map(([watcher, paths]) => [
+    String(sessionIdOf(watcher)),
+    paths.map(textOf),
+  ]);
+  return { session_id_to_watched_paths: Object.fromEntries(rows) };
+}
+
+function watchesByPath(door: Door): Answer {
+  const pairs = [...door.watches.byWatcher()].flatMap(([watcher, paths]) =>
+    paths.map((path) => [textOf(path), sessionIdOf(watcher)] as const),
+  );
+  return { path_to_session_ids: Object.fromEntries(groupsOf(pairs)) };
+}
+
+/** Each peer address serves for both of what ZooKeeper has two for. */
+function votingRow({ peerAddress, addresses, learner }: MemberRecord): Answer {
+  return {
+    server_addresses: [peerAddress],
+    election_addresses: [peerAddress],
+    client_address: addresses.zookeeper ?? '',
+    learner_type: learner ? 'observer' : 'participant',
+  };
+}
+
+function addressesOf({ state }: Door, member: MemberId): Answer {
+  const own = state.members().find(({ id }) => id === member);
+  const addresses = { all_addresses: own === undefined ? [] : [own.peerAddress] };
+  return {
+    quorum_address: addresses,
+    election_address: addresses,
+    client_address: own?.addresses.zookeeper ?? '',
+  };
+}
+
+/** The one command that takes an argument; as `stmk` it is kept and traces nothing. */
+function setTraceMask(door: Door, query: URLSearchParams): Answer {
+  const mask = query.get('traceMask') ?? '';
+  if (!/^-?\d{1,18}$/.test(mask)) {
+    return { error: 'setTraceMask requires long traceMask argument' };
+  }
+  door.traceMask = BigInt(mask);
+  return { tracemask: door.traceMask };
+}
+
+function zabState(door: Door): Answer {
+  const { replica } = door.settings;
+  const { role, term, configuration: now } = replica.status();
+  return {
+    myid: replica.member,
+    is_leader: role === 'leader',
+    ...addressesOf(door, replica.member),
+    voting: now.voters.includes(replica.member),
+    last_zxid: `0x${door.zxid.toString(16)}`,
+    zab_epoch: term,
+    zab_counter: door.zxid,
+    zabstate: replica.inContact ? 'broadcast' : 'election',
+  };
+}
+
+/** By the names that AdminServer gives them; its index page lists them in this order. */
+export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
+  ['configuration', configuration],
+  [
+    'connection_stat_reset',
+    (door) => {
+      for (const session of door.connections) session.statistics.reset();
+      return {};
+    },
+  ],
+  ['connections', (door) => connectionsBy(door, connectionRow)],
+  [
+    'dirs',
+    ({ settings }) => {
+      const { imageBytes, logBytes } = settings.replica.status();
+      return { datadir_size: imageBytes, logdir_size: logBytes };
+    },
+  ],
+  ['dump', dump],
+  ['environment', environmentOf],
+  ['get_trace_mask', (door) => ({ tracemask: door.traceMask })],
+  ['hash', (door) => ({ digests: [{ zxid: door.zxid, digest: digestOf(door) }] })],
+  [
+    'initial_configuration',
+    (door) => ({ initial_configuration: door.settings.initialConfiguration }),
+  ],
+  ['is_read_only', (door) => ({ read_only: door.isReadOnly })],
+  ['last_snapshot', lastSnapshot],
+  ['leader', leader],
+  ['monitor', (door) => Object.fromEntries(flatMeasures(door))],
+  ['observer_connection_stat_reset', resetObservers],
+  ['observers', observers],
+  ['ruok', () => ({})],
+  ['server_stats', serverStats],
+  ['set_trace_mask', setTraceMask],
+  [
+    'stat_reset',
+    (door) => {
+      door.statistics.reset();
+      return {};
+    },
+  ],
+  ['stats', (door) => ({ ...serverStats(door), ...connectionsBy(door, connectionHead) })],
+  ['system_properties', systemProperties],
+  [
+    'voting_view',
+    (door) => ({
+      current_config: Object.fromEntries(
+        door.state.members().map((member) => [member.id, votingRow(member)]),
+      ),
+    }),
+  ],
+  [
+    'watch_summary',
+    (door) => {
+      const { connections, paths, watches: total } = door.watches.summary();
+      return { num_connections: connections, num_paths: paths, num_total_watches: total };
+    },
+  ],
+  ['watches', watches],
+  ['watches_by_path', watchesByPath],
+  ['zabstate', zabState],
+]);

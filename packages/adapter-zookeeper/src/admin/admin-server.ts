@@ -1,0 +1,84 @@
+import { createServer, type Server } from 'node:http';
+import { LockstepError } from '@lockstep/model';
+import type { HostPort } from '../local/settings.ts';
+import type { Door } from '../session/door.ts';
+import { ADMIN_COMMANDS, answerCommand } from './admin-commands.ts';
+import { prometheusText } from './measures.ts';
+import { runtimeText } from './runtime-measures.ts';
+
+const PREFIX = '/commands';
+const METRICS = '/metrics';
+
+/**
+ * What ZooKeeper answers over HTTP, the same on each port: AdminServer's commands below
+ * `/commands`, and `/metrics` for Prometheus. GET only; nothing here changes data. On an error
+ * none stays open.
+ */
+export function startAdminServers(
+  door: Door,
+  addresses: readonly HostPort[],
+  done: (error: LockstepError | undefined, servers: readonly Server[]) => void,
+): void {
+  const servers: Server[] = [];
+  const next = (): void => {
+    const address = addresses[servers.length];
+    if (address === undefined) {
+      done(undefined, servers);
+      return;
+    }
+    const server = createServer({ requestTimeout: 10_000 }, (request, response) => {
+      const [path = '/', query] = (request.url ?? '/').split('?');
+      const { status, type, text } = answer(door, request.method, path, query);
+      response.writeHead(status, { 'content-type': type });
+      const more = path === METRICS && status === 200 ? door.settings.memberMetrics : undefined;
+      if (more === undefined) response.end(text);
+      else {
+        void more().then(
+          (behind) => response.end(text + runtimeText(behind) + behind),
+          () => response.end(text),
+        );
+      }
+    });
+    server.once('error', (error: NodeJS.ErrnoException) => {
+      for (const open of servers) open.close();
+      done(listenError(error, address), []);
+    });
+    server.listen(address.port, address.host, () => {
+      servers.push(server);
+      next();
+    });
+  };
+  next();
+}
+
+function listenError(error: NodeJS.ErrnoException, { host, port }: HostPort): LockstepError {
+  const place = `${host}:${port}`;
+  const flag = 'admin.serverPort';
+  if (error.code === 'EADDRINUSE') return new LockstepError('ADDRESS_IN_USE', place, flag);
+  return new LockstepError('INVALID_OPTION', flag, place, error.message);
+}
+
+interface Page {
+  readonly status: number;
+  readonly type: string;
+  readonly text: string;
+}
+
+function answer(door: Door, method: string | undefined, path: string, query?: string): Page {
+  const plain = 'text/plain; version=0.0.4; charset=utf-8';
+  if (method !== 'GET') return { status: 405, type: plain, text: 'only GET is answered here\n' };
+  if (path === METRICS) return { status: 200, type: plain, text: prometheusText(door) };
+  if (path === PREFIX || path === `${PREFIX}/`) {
+    return { status: 200, type: 'text/html;charset=utf-8', text: INDEX };
+  }
+  if (!path.startsWith(`${PREFIX}/`)) {
+    return { status: 404, type: plain, text: `there are ${PREFIX} and ${METRICS}\n` };
+  }
+  const name = path.slice(PREFIX.length + 1);
+  const text = `${answerCommand(name, door, new URLSearchParams(query))}\n`;
+  return { status: 200, type: 'application/json', text };
+}
+
+const INDEX = [...ADMIN_COMMANDS.keys()]
+  .map((name) => `<a href="${PREFIX}/${name}">${name}</a>\n<br/>\n`)
+  .join('');

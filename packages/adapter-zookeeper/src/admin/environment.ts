@@ -1,0 +1,41 @@
+import { arch, freemem, homedir, hostname, release, totalmem, type, userInfo } from 'node:os';
+import type { Door } from '../session/door.ts';
+
+const MEBIBYTE = 1024 * 1024;
+
+/** Where Java has another name for a processor. */
+const PROCESSORS: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'aarch64' };
+
+/** What `envi` tells of the process, under ZooKeeper's keys where there is something to tell. */
+export function environmentOf({ settings }: Door): Record<string, string> {
+  return {
+    'zookeeper.version': settings.version,
+    'host.name': hostname(),
+    ...systemProperties(),
+    'os.memory.free': `${Math.floor(freemem() / MEBIBYTE)}MB`,
+    'os.memory.max': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
+    'os.memory.total': `${Math.floor(totalmem() / MEBIBYTE)}MB`,
+  };
+}
+
+/** Those of Java's system properties that any process has. */
+export function systemProperties(): Record<string, string> {
+  return {
+    'node.version': process.version,
+    'os.name': type(),
+    'os.arch': PROCESSORS[arch()] ?? arch(),
+    'os.version': release(),
+    'user.name': userNameOrId(),
+    'user.home': homedir(),
+    'user.dir': process.cwd(),
+  };
+}
+
+/** In a container the user may have no name. */
+function userNameOrId(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return String(process.getuid?.() ?? '');
+  }
+}

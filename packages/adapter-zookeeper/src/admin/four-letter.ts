@@ -1,0 +1,298 @@
+import { LeaseKind } from '@lockstep/model';
+import type { Watcher } from '../local/watches.ts';
+import type { Door } from '../session/door.ts';
+import { Session } from '../session/session.ts';
+import { configVersion, memberLines } from '../state/cluster-config.ts';
+import { groupsOf } from '../state/groups.ts';
+import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
+import { operationName } from '../wire/opcodes.ts';
+import { environmentOf } from './environment.ts';
+import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
+import { serverMode } from './server-mode.ts';
+
+type Word = (door: Door, argument: Buffer) => string;
+
+/** Answered whatever the state of the member. */
+const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'dirs']);
+
+/**
+ * The answer to a four-letter word on a fresh connection; undefined when it is none, so that its
+ * bytes count as a frame length.
+ */
+export function answerWord(word: string, door: Door, argument: Buffer): string | undefined {
+  const answer = WORDS.get(word);
+  if (answer === undefined) return undefined;
+  const { words } = door.settings;
+  if (!words.has(word)) return `${word} is not executed because it is not in the whitelist.\n`;
+  if (!ALWAYS.has(word) && access(door) === undefined) {
+    return 'This ZooKeeper instance is not currently serving requests\n';
+  }
+  return answer(door, argument);
+}
+
+/** What clients may do here; undefined: nothing. Who only reads looks for `rw` elsewhere. */
+function access({ isReadOnly, settings }: Door): 'ro' | 'rw' | undefined {
+  if (isReadOnly) return 'ro';
+  const { serving, inContact } = settings.replica;
+  return serving && inContact ? 'rw' : undefined;
+}
+
+const lines = (list: readonly string[]): string => `${list.join('\n')}\n`;
+const hex = (value: number | bigint): string => `0x${value.toString(16)}`;
+
+function srvr(door: Door): string {
+  return lines([`Zookeeper version: ${door.settings.version}`, ...serverLines(door)]);
+}
+
+function serverLines(door: Door): string[] {
+  const { latency, proposalSizes, received, sent, outstanding } = door.statistics;
+  const mode = serverMode(door);
+  const { last, min, max } = proposalSizes;
+  const sizes = mode === 'leader' ? [`Proposal sizes last/min/max: ${last}/${min}/${max}`] : [];
+  return [
+    ...(door.isReadOnly ? ['READ-ONLY mode; serving only read-only clients'] : []),
+    `Latency min/avg/max: ${latency.min}/${decimal(latency.average)}/${latency.max}`,
+    `Received: ${received}`,
+    `Sent: ${sent}`,
+    `Connections: ${door.connections.size}`,
+    `Outstanding: ${outstanding}`,
+    `Zxid: ${hex(door.zxid)}`,
+    `Mode: ${mode}`,
+    `Node count: ${nodeCount(door.state)}`,
+    ...sizes,
+  ];
+}
+
+/** Up to four places, at least one, as Java prints it. */
+function decimal(value: number): string {
+  const text = String(fourPlaces(value));
+  return text.includes('.') ? text : `${text}.0`;
+}
+
+const addressOf = ({ wire }: Session): string => `/${wire.address}:${wire.port}`;
+
+/** Address and packets; whether it is being read stands in the brackets. */
+function connectionHead(session: Session): string {
+  const { received, sent } = session.statistics;
+  const reading = session.isOpen ? 1 : 0;
+  const counts = `queued=${session.queue.count},recved=${received},sent=${sent}`;
+  return ` ${addressOf(session)}[${reading}](${counts}`;
+}
+
+function stat(door: Door): string {
+  const clients = [...door.connections].map((session) => `${connectionHead(session)})`);
+  const head = [`Zookeeper version: ${door.settings.version}`, 'Clients:'];
+  return lines([...head, ...clients, '', ...serverLines(door)]);
+}
+
+function cons(door: Door): string {
+  const rows = [...door.connections].map((session) => {
+    const head = connectionHead(session);
+    if (!session.isOpen) return `${head})`;
+    const { statistics: counts, sessionId, timeoutMs, openedMs } = session;
+    const last = [
+      `sid=${hex(sessionId)}`,
+      `lop=${operationName(counts.lastType)}`,
+      `est=${openedMs}`,
+      `to=${timeoutMs}`,
+    ];
+    if (counts.lastXid >= 0) last.push(`lcxid=${hex(counts.lastXid)}`);
+    last.push(
+      `lzxid=${hexOrNone(counts.lastZxid)}`,
+      `lresp=${Math.floor(counts.lastAnswerMs)}`,
+      `llat=${counts.lastLatencyMs}`,
+      `minlat=${counts.minLatencyMs}`,
+      `avglat=${counts.averageLatencyMs}`,
+      `maxlat=${counts.maxLatencyMs}`,
+    );
+    return `${head},${last.join(',')})`;
+  });
+  return lines([...rows, '']);
+}
+
+/** As Java prints a long of -1. */
+const hexOrNone = (zxid: number): string => (zxid < 0 ? `0x${'f'.repeat(16)}` : hex(zxid));
+
+function conf(door: Door): string {
+  const { settings, state } = door;
+  const { replica, dataDirectory } = settings;
+  const { imageBytes, logBytes } = replica.status();
+  const pairs = [
+    `clientPort=${settings.clientPort}`,
+    `secureClientPort=${settings.secureClientPort}`,
+    `dataDir=${dataDirectory}`,
+    `dataDirSize=${imageBytes}`,
+    `dataLogDir=${dataDirectory}`,
+    `dataLogSize=${logBytes}`,
+    `tickTime=${settings.tickMs}`,
+    `maxClientCnxns=${settings.connectionsPerAddressMax}`,
+    `minSessionTimeout=${settings.sessionTimeoutMinMs}`,
+    `maxSessionTimeout=${settings.sessionTimeoutMaxMs}`,
+    'clientPortListenBacklog=-1',
+    `serverId=${replica.member}`,
+  ];
+  const members = memberLines(state);
+  if (members.length === 0) return lines(pairs);
+  const version = `version=${configVersion(state).toString(16)}`;
+  // What follows is the text of a node, which no line end closes.
+  return lines([...pairs, ...peerPairs(door), 'membership: ', ...members]) + version;
+}
+
+/** One port serves what ZooKeeper spreads over two; there is one kind of election. */
+function peerPairs(door: Door): string[] {
+  const { state, settings } = door;
+  const { replica, electionTimeoutMs, tickMs } = settings;
+  const own = state.members().find(({ id }) => id === replica.member)?.peerAddress ?? '';
+  const port = own.slice(own.lastIndexOf(':') + 1);
+  const patience = Math.ceil(electionTimeoutMs / tickMs);
+  return [
+    ...[`initLimit=${patience}`, `syncLimit=${patience}`, 'electionAlg=3'],
+    ...[`electionPort=${port}`, `quorumPort=${port}`],
+    `peerType=${serverMode(door) === 'observer' ? 1 : 0}`,
+  ];
+}
+
+function envi(door: Door): string {
+  const rows = Object.entries(environmentOf(door)).map(([key, value]) => `${key}=${value}`);
+  return lines(['Environment:', ...rows]);
+}
+
+function mntr(door: Door): string {
+  return lines(flatMeasures(door).map(([key, value]) => `zk_${key}\t${value}`));
+}
+
+function wchs(door: Door): string {
+  const { connections, paths, watches } = door.watches.summary();
+  return lines([`${connections} connections watching ${paths} paths`, `Total watches:${watches}`]);
+}
+
+function sessionName(watcher: Watcher): string {
+  return watcher instanceof Session ? hex(watcher.sessionId) : '0x0';
+}
+
+/** Sessions with the paths they watch; costs as much as there are watches, so off by default. */
+function wchc(door: Door): string {
+  const rows: string[] = [];
+  for (const [watcher, paths] of door.watches.byWatcher()) {
+    rows.push(sessionName(watcher), ...paths.map((path) => `\t${path}`));
+  }
+  return lines([...rows, '']);
+}
+
+/** The same by path. */
+function wchp(door: Door): string {
+  const pairs = [...door.watches.byWatcher()].flatMap(([watcher, paths]) =>
+    paths.map((path) => [path, `\t${sessionName(watcher)}`] as const),
+  );
+  const sessions = [...groupsOf(pairs)].sort(([a], [b]) => (a < b ? -1 : 1));
+  return lines([...sessions.flat(2), '']);
+}
+
+function dump(door: Door): string {
+  const { state } = door;
+  const sessions = state.leases(LeaseKind.ZooKeeper);
+  const rows = [
+    'SessionTracker dump:',
+    ...expiries('Session', door, sessions, ({ id, deadline }) => [
+      deadline - state.time,
+      `\t${hex(id)}`,
+    ]),
+  ];
+  const owners = sessions.filter(({ keyCount }) => keyCount > 0);
+  rows.push('ephemeral nodes dump:', `Sessions with Ephemerals (${owners.length}):`);
+  for (const { id, handle } of owners) {
+    rows.push(`${hex(id)}:`);
+    for (const { key } of state.leaseKeys(handle)) rows.push(`\t${pathOfNodeKey(key) ?? ''}`);
+  }
+  const connections = expiries('Connections', door, [...door.connections], (session) => [
+    connectionLeftMs(session),
+    `\tip: ${addressOf(session)} sessionId: ${hex(session.sessionId)}`,
+  ]);
+  return lines([...rows, 'Connections dump:', ...connections]);
+}
+
+/** How long a connection may stay silent, or take for its handshake. */
+function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Session): number {
+  const { clock, handshakeTimeoutMs } = door.settings;
+  return isOpen
+    ? renewedAtMs + timeoutMs - clock.monotonicMs()
+    : openedMs + handshakeTimeoutMs - clock.wallMs();
+}
+
+/** What ends by itself, by the second in which it does; `of` gives the time left and a line. */
+function expiries<T>(
+  what: string,
+  { settings }: Door,
+  all: readonly T[],
+  of: (one: T) => [leftMs: number, line: string],
+): string[] {
+  const nowMs = settings.clock.wallMs();
+  const bySecond = groupsOf(
+    all.map((one) => {
+      const [leftMs, line] = of(one);
+      return [Math.floor((nowMs + Math.max(0, leftMs)) / 1000), line] as const;
+    }),
+  );
+  const sets = [...bySecond].flatMap(([second, ends]) => [
+    `${ends.length} expire at ${javaDate(second * 1000)}:`,
+    ...ends,
+  ]);
+  return [`${what} Sets (${bySecond.size})/(${all.length}):`, ...sets];
+}
+
+/** `Thu Dec 17 05:59:15 UTC 2026` */
+function javaDate(ms: number): string {
+  const [day = '', date = '', month = '', year = '', time = ''] = new Date(ms)
+    .toUTCString()
+    .replace(',', '')
+    .split(' ');
+  return `${day} ${month} ${date} ${time} UTC ${year}`;
+}
+
+function dirs(door: Door): string {
+  const { imageBytes, logBytes } = door.settings.replica.status();
+  return lines([`datadir_size: ${imageBytes}`, `logdir_size: ${logBytes}`]);
+}
+
+const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
+  ['ruok', () => 'imok'],
+  ['isro', (door) => access(door) ?? 'null'],
+  ['srvr', srvr],
+  ['stat', stat],
+  ['cons', cons],
+  ['conf', conf],
+  ['envi', envi],
+  ['mntr', mntr],
+  ['wchs', wchs],
+  ['wchc', wchc],
+  ['wchp', wchp],
+  ['dump', dump],
+  ['dirs', dirs],
+  ['hash', (door) => lines([`${door.zxid.toString(16)}: ${digestOf(door)}`])],
+  // Kept for scripts that set it and look whether it was set: nothing here is traced by a mask.
+  ['gtmk', (door) => String(door.traceMask)],
+  [
+    'stmk',
+    (door, argument) => {
+      door.traceMask = argument.readBigInt64BE();
+      return String(door.traceMask);
+    },
+  ],
+  [
+    'crst',
+    (door) => {
+      for (const session of door.connections) session.statistics.reset();
+      return 'Connection stats reset.\n';
+    },
+  ],
+  [
+    'srst',
+    (door) => {
+      door.statistics.reset();
+      return 'Server stats reset.\n';
+    },
+  ],
+]);
+
+/** All that are answered where they are allowed. */
+export const FOUR_LETTER_WORDS: readonly string[] = [...WORDS.keys()];

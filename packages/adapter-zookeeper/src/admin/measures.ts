@@ -1,0 +1,219 @@
+import { openFiles, openFilesMax } from '@lockstep/listener';
+import { LeaseKind } from '@lockstep/model';
+import type { Distribution } from '../local/distribution.ts';
+import type { Door } from '../session/door.ts';
+import { childrenIndex, nodeCount } from '../state/tree.ts';
+import { EventType } from '../wire/opcodes.ts';
+import { peerState, serverMode } from './server-mode.ts';
+
+/** One thing that is measured, under ZooKeeper's own name; `mntr` puts `zk_` before it. */
+export type Measure =
+  | { readonly name: string; readonly kind: 'text'; readonly value: string }
+  | { readonly name: string; readonly kind: 'gauge' | 'counter'; readonly value: number }
+  | {
+      readonly name: string;
+      readonly kind: 'summary';
+      readonly values: Distribution;
+      /** With quantiles beyond the median. */
+      readonly isLatency: boolean;
+    };
+
+/** Whatever ZooKeeper measures and this door has too. */
+function measuresOf(door: Door): Measure[] {
+  const text = { kind: 'text' } as const;
+  const mode = serverMode(door);
+  const peer = peerState(mode);
+  return [
+    { name: 'version', ...text, value: door.settings.version },
+    { name: 'server_state', ...text, value: mode },
+    ...(peer === undefined ? [] : [{ name: 'peer_state', ...text, value: peer }]),
+    ...named('gauge', gauges(door)),
+    ...named('gauge', leaderGauges(door)),
+    ...named('counter', counters(door)),
+    ...summaries(door),
+  ];
+}
+
+const named = (kind: 'gauge' | 'counter', values: Readonly<Record<string, number>>): Measure[] =>
+  Object.entries(values).map(([name, value]) => ({ name, kind, value }));
+
+function gauges(door: Door): Record<string, number> {
+  const { statistics, state, settings, watches } = door;
+  const { latency, responseSizes } = statistics;
+  const { begun, done, failed } = statistics.tlsHandshakes;
+  const sessions = state.leases(LeaseKind.ZooKeeper);
+  const local = [...door.connections].filter(({ readOnly }) => readOnly).length;
+  return {
+    uptime: Math.floor(settings.clock.monotonicMs() - door.startedMs),
+    avg_latency: fourPlaces(latency.average),
+    min_latency: latency.min,
+    max_latency: latency.max,
+    packets_received: statistics.received,
+    packets_sent: statistics.sent,
+    num_alive_connections: door.connections.size,
+    outstanding_requests: statistics.outstanding,
+    znode_count: nodeCount(state),
+    watch_count: watches.size,
+    ephemerals_count: sessions.reduce((sum, { keyCount }) => sum + keyCount, 0),
+    approximate_data_size: childrenIndex(state).dataBytes,
+    global_sessions: sessions.length,
+    local_sessions: local,
+    auth_failed_count: statistics.authFailures,
+    connection_drop_probability: door.isThrottling ? 1 : 0,
+    outstanding_tls_handshake: begun - done - failed,
+    non_mtls_local_conn_count: statistics.clearLocal,
+    non_mtls_remote_conn_count: statistics.clearRemote,
+    last_client_response_size: responseSizes.last,
+    min_client_response_size: responseSizes.min,
+    max_client_response_size: responseSizes.max,
+    ...fileDescriptors(),
+  };
+}
+
+/** The state of all doors in one number, which fits a long of Java's without its sign. */
+export const digestOf = ({ state }: Door): bigint =>
+  BigInt.asUintN(63, BigInt(`0x${state.stateHash()}`));
+
+export const fourPlaces = (value: number): number => Math.round(value * 10_000) / 10_000;
+
+/** Where the operating system tells: open files of this process, and how many it may open. */
+function fileDescriptors(): Record<string, number> {
+  const open = openFiles();
+  if (open === undefined) return {};
+  return { open_file_descriptor_count: open, max_file_descriptor_count: openFilesMax() };
+}
+
+function leaderGauges(door: Door): Record<string, number> {
+  const { role, peers, configuration } = door.settings.replica.status();
+  if (role !== 'leader' || peers.length === 0) return {};
+  const { statistics, availability, settings } = door;
+  const { proposalSizes } = statistics;
+  const { voters } = configuration;
+  const nowMs = settings.clock.monotonicMs();
+  const synced = peers.filter(({ state }) => state === 'replicate');
+  const votes = synced.filter(({ id }) => voters.includes(id)).length;
+  const followers = peers.filter(({ id }) => voters.includes(id)).length;
+  return {
+    learners: peers.length,
+    // The name of 3.4 and 3.5, which many scripts still look for.
+    followers,
+    synced_followers: votes,
+    synced_non_voting_followers: 0,
+    synced_observers: synced.length - votes,
+    pending_syncs: peers.filter(({ state }) => state === 'snapshot').length,
+    quorum_size: voters.length,
+    leader_uptime: Math.floor(nowMs - (availability.leadsSinceMs ?? nowMs)),
+    last_proposal_size: proposalSizes.last,
+    min_proposal_size: proposalSizes.min,
+    max_proposal_size: proposalSizes.max,
+  };
+}
+
+function counters({ statistics, settings, availability }: Door): Record<string, number> {
+  const { commitIndex, scrub } = settings.replica.status();
+  const answered = statistics.readLatency.count + statistics.updateLatency.count;
+  return {
+    connection_request_count: statistics.connectionRequests,
+    connection_revalidate_count: statistics.revalidations,
+    connection_rejected: statistics.connectionsRejected,
+    connection_drop_count: statistics.connectionsDropped,
+    sessionless_connections_expired: statistics.handshakesExpired,
+    stale_sessions_expired: statistics.sessionsExpired,
+    stale_requests: statistics.requestsOrphaned,
+    stale_requests_dropped: statistics.requestsOrphaned - statistics.repliesOrphaned,
+    stale_replies: statistics.repliesOrphaned,
+    unsuccessful_handshake: statistics.tlsHandshakes.failed,
+    bytes_received_count: statistics.bytesReceived,
+    response_bytes: statistics.responseBytes,
+    watch_bytes: statistics.watchBytes,
+    large_requests_rejected: statistics.requestsTooLarge,
+    throttled_ops: statistics.requestsThrottled,
+    looking_count: availability.lookingCount,
+    proposal_count: statistics.proposalSizes.count,
+    commit_count: commitIndex,
+    revalidate_count: statistics.revalidationsLed,
+    // Their watches go at once.
+    dead_watchers_queued: statistics.deadWatchers,
+    dead_watchers_cleared: statistics.deadWatchers,
+    request_throttle_wait_count: statistics.throttleWaits,
+    prep_processor_request_queued: answered + statistics.outstanding + statistics.requestsOrphaned,
+    ...(scrub !== undefined && { digest_mismatches_count: scrub.damages }),
+    ...settings.replication?.counters,
+  };
+}
+
+function summaries({ statistics, availability, settings }: Door): Measure[] {
+  const { readLatency, updateLatency, watchCounts } = statistics;
+  const summary = (name: string, values: Distribution, isLatency = false): Measure => ({
+    name,
+    kind: 'summary',
+    values,
+    isLatency,
+  });
+  const { logSyncs, imageWrites, loads, replication } = settings;
+  return [
+    ...Object.entries(replication?.latencies ?? {}).map((row) => summary(...row, true)),
+    ...Object.entries(replication?.summaries ?? {}).map((row) => summary(...row)),
+    ...(logSyncs === undefined ? [] : [summary('fsynctime', logSyncs)]),
+    ...(imageWrites === undefined ? [] : [summary('snapshottime', imageWrites)]),
+    ...(loads === undefined ? [] : [summary('dbinittime', loads)]),
+    summary('election_time', availability.elections),
+    summary('unavailable_time', availability.outages),
+    summary('leader_unavailable_time', availability.leaderOutages),
+    summary('readlatency', readLatency, true),
+    summary('updatelatency', updateLatency, true),
+    summary('node_created_watch_count', watchCounts[EventType.Created]),
+    summary('node_deleted_watch_count', watchCounts[EventType.Deleted]),
+    summary('node_changed_watch_count', watchCounts[EventType.DataChanged]),
+    summary('node_children_watch_count', watchCounts[EventType.ChildrenChanged]),
+  ];
+}
+
+// ---- how they are written ------------------------------------------------------------------
+
+/** Names and values as `mntr` and the command `monitor` list them, summaries in their parts. */
+export function flatMeasures(door: Door): [string, string | number][] {
+  return measuresOf(door).flatMap((measure): [string, string | number][] => {
+    const { name } = measure;
+    if (measure.kind !== 'summary') return [[name, measure.value]];
+    const { values, isLatency } = measure;
+    const rows: [string, number][] = [
+      [`avg_${name}`, fourPlaces(values.average)],
+      [`min_${name}`, values.min],
+      [`max_${name}`, values.max],
+      [`cnt_${name}`, values.count],
+      [`sum_${name}`, values.sum],
+    ];
+    if (!isLatency) return rows;
+    const shares = [0.5, 0.95, 0.99, 0.999];
+    return [
+      ...rows,
+      ...shares.map((q): [string, number] => [quantileName(q, name), values.quantile(q)]),
+    ];
+  });
+}
+
+/** p50_readlatency, p999_readlatency. */
+const quantileName = (share: number, name: string): string =>
+  `p${String(share * 100).replace('.', '')}_${name}`;
+
+/** The text that Prometheus scrapes, under the names of ZooKeeper's own exporter. */
+export function prometheusText(door: Door): string {
+  const lines: string[] = [];
+  for (const measure of measuresOf(door)) {
+    if (measure.kind === 'text') continue;
+    const { name, kind } = measure;
+    lines.push(`# HELP ${name} ${name}`, `# TYPE ${name} ${kind}`);
+    if (measure.kind !== 'summary') {
+      lines.push(`${name} ${measure.value}`);
+      continue;
+    }
+    const { values, isLatency } = measure;
+    for (const share of isLatency ? [0.5, 0.9, 0.99] : [0.5]) {
+      const value = values.count === 0 ? 'NaN' : values.quantile(share);
+      lines.push(`${name}{quantile="${share}"} ${value}`);
+    }
+    lines.push(`${name}_count ${values.count}`, `${name}_sum ${values.sum}`);
+  }
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,53 @@
+import type { Clock, ClusterTimeMs, Timer } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { reapCommand } from '../procedures/changes.ts';
+import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
+
+/** Nodes removed in one round at most. */
+const ROUND_MAX = 10_000;
+
+/**
+ * Looks for containers without children and TTL nodes past their time, on the leader only. It
+ * proposes; whether a node goes is decided again at its place in the log.
+ */
+export class Reaper {
+  readonly #replica: Replica;
+  readonly #clock: Clock;
+  readonly #intervalMs: number;
+  #timer: Timer;
+
+  constructor(replica: Replica, clock: Clock, intervalMs: number) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#intervalMs = intervalMs;
+    this.#timer = this.#arm();
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  #arm(): Timer {
+    return this.#clock.setTimer(this.#intervalMs, () => {
+      this.#timer = this.#arm();
+      if (this.#replica.status().role !== 'leader') return;
+      // The state knows only the time of its last entry, which may be long ago.
+      const reached = ({ clusterMs }: { clusterMs: ClusterTimeMs }) => this.#round(clusterMs);
+      this.#replica.barrier({ reached, failed: () => undefined });
+    });
+  }
+
+  #round(now: ClusterTimeMs): void {
+    const { state } = this.#replica;
+    let found = 0;
+    for (const path of childrenIndex(state).reapable()) {
+      const node = findNode(state, path);
+      if (node === undefined || node.children > 0) continue;
+      const isOver =
+        node.mode === NodeMode.Container ? node.creates !== 0 : now - node.modifiedAt > node.ttlMs;
+      if (!isOver) continue;
+      this.#replica.submit(reapCommand(path));
+      if (++found >= ROUND_MAX) return;
+    }
+  }
+}

@@ -1,0 +1,15 @@
+import { LeaseKind } from '@lockstep/model';
+import type { Extension } from '@lockstep/state-machine';
+import { enforceQuota } from '../state/quotas.ts';
+import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
+import { ZOOKEEPER_PROCEDURES } from './procedures.ts';
+import { endSession } from './sessions.ts';
+
+/** What the ZooKeeper door adds to the state machine: its tree, its procedures, session end. */
+export const zookeeperExtension: Extension = {
+  name: 'zookeeper',
+  keyspaces: [ZOOKEEPER_KEYSPACE],
+  procedures: ZOOKEEPER_PROCEDURES,
+  options: [enforceQuota],
+  leaseEnded: new Map([[LeaseKind.ZooKeeper, endSession]]),
+};

@@ -1,0 +1,22 @@
+import type { CommandSession } from '@lockstep/model';
+import { changeCommand, multiCommand } from '../procedures/changes.ts';
+import { closeSessionCommand } from '../procedures/sessions.ts';
+import type { Request } from './codec.ts';
+
+/** The command of a request that goes through the log, owned by the caller; others have none. */
+export function commandOf(
+  request: Request,
+  session: CommandSession,
+  identities: Uint8Array,
+): Uint8Array | undefined {
+  switch (request.kind) {
+    case 'closeSession':
+      return closeSessionCommand(session);
+    case 'multi':
+      return multiCommand(session, identities, request.operations);
+    case 'change':
+      return changeCommand(session, identities, request.operation);
+    default:
+      return undefined;
+  }
+}

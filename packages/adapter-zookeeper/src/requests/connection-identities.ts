@@ -1,0 +1,104 @@
+import type { ByteString, Random } from '@lockstep/model';
+import {
+  type AuthenticationOptions,
+  authenticate,
+  identitiesOfSasl,
+  identitiesOfWire,
+} from '../local/authentication.ts';
+import { DigestMd5Exchange } from '../local/sasl.ts';
+import { encodeIdentities, type Identity } from '../state/acl.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import type { FrameWriter } from '../wire/jute.ts';
+import { OpCode } from '../wire/opcodes.ts';
+import type { Request } from './codec.ts';
+
+/** Identities travel with each command of a connection, so they must stay small. */
+const IDENTITY_BYTES_MAX = 16 * 1024;
+
+type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
+
+/** Who a connection is: its address first, then its certificate; identities are only ever added. */
+export class ConnectionIdentities {
+  readonly #options: AuthenticationOptions;
+  readonly #random: Random;
+  #list: readonly Identity[];
+  #encoded: Uint8Array;
+  #sasl: DigestMd5Exchange | undefined;
+
+  constructor(
+    address: string,
+    certificateName: string | undefined,
+    options: AuthenticationOptions,
+    random: Random,
+  ) {
+    this.#options = options;
+    this.#random = random;
+    this.#list = identitiesOfWire(address, certificateName, options);
+    this.#encoded = encodeIdentities(this.#list);
+  }
+
+  get list(): readonly Identity[] {
+    return this.#list;
+  }
+
+  /** As commands carry them. */
+  get encoded(): Uint8Array {
+    return this.#encoded;
+  }
+
+  /** Whether a request of that type is served to who the connection is by now. */
+  allows(type: number): boolean {
+    const { requiredSchemes } = this.#options;
+    if (requiredSchemes === undefined || type === OpCode.Auth || type === OpCode.Sasl) return true;
+    return this.#list.some(({ scheme }) => requiredSchemes.includes(scheme));
+  }
+
+  /**
+   * Adds what a request proves and writes its reply; on an error the connection is closed behind
+   * it. The reply may overtake those of earlier writes.
+   */
+  answer(frames: FrameWriter, xid: number, request: Proof): number {
+    frames.begin().int(xid).long(0);
+    if (request.kind === 'auth') {
+      const isProven = this.#authenticate(request.scheme, request.credentials);
+      const error = isProven ? ErrorCode.Ok : ErrorCode.AuthFailed;
+      frames.int(error).end();
+      return error;
+    }
+    const { error, token } = this.#exchange(request.token);
+    frames.int(error).buffer(token).end();
+    return error;
+  }
+
+  #authenticate(scheme: ByteString, credentials: Uint8Array): boolean {
+    if (this.#encoded.length + credentials.length > IDENTITY_BYTES_MAX) return false;
+    const added = authenticate(scheme, credentials, this.#options);
+    if (added === undefined) return false;
+    this.#add(added);
+    return true;
+  }
+
+  /** The next token of the SASL exchange. Without SASL here it changes nothing and is welcome. */
+  #exchange(token: Uint8Array): { error: number; token: Uint8Array | null } {
+    const { saslUsers } = this.#options;
+    if (saslUsers === undefined) return { error: ErrorCode.Ok, token: null };
+    this.#sasl ??= new DigestMd5Exchange(saslUsers, this.#random);
+    const step = this.#sasl.take(token);
+    if (step === undefined) return { error: this.#saslFailure(), token: null };
+    if (step.user !== undefined) this.#add(identitiesOfSasl(step.user, this.#options));
+    return { error: ErrorCode.Ok, token: step.reply };
+  }
+
+  #saslFailure(): number {
+    const { requiredSchemes, allowsFailedSasl } = this.#options;
+    if (requiredSchemes?.includes('sasl')) return ErrorCode.SessionClosedRequiresAuth;
+    return allowsFailedSasl ? ErrorCode.Ok : ErrorCode.AuthFailed;
+  }
+
+  #add(identities: readonly Identity[]): void {
+    const isNew = ({ scheme: s, id }: Identity) =>
+      !this.#list.some((known) => known.scheme === s && known.id === id);
+    this.#list = [...this.#list, ...identities.filter(isNew)];
+    this.#encoded = encodeIdentities(this.#list);
+  }
+}

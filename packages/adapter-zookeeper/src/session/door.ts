@@ -1,0 +1,286 @@
+import { Turns } from '@lockstep/listener';
+import { type LeaseHandle, LeaseKind, type Revision, type Timer } from '@lockstep/model';
+import type { EventSink } from '@lockstep/replica';
+import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
+import { answerWord } from '../admin/four-letter.ts';
+import { Availability } from '../local/availability.ts';
+import { ConnectionTokens } from '../local/connection-tokens.ts';
+import { Reaper } from '../local/reaper.ts';
+import type { DoorSettings } from '../local/settings.ts';
+import { Statistics } from '../local/statistics.ts';
+import { Watches } from '../local/watches.ts';
+import { READ_ACL } from '../state/acl.ts';
+import { CONFIG_PATH, configVersion } from '../state/cluster-config.ts';
+import { DOOR, type DoorPayload } from '../state/events.ts';
+import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
+import { EventType } from '../wire/opcodes.ts';
+import type { Wire } from '../wire/wire.ts';
+import { Outage } from './outage.ts';
+import { Renewals } from './renewals.ts';
+import { Session } from './session.ts';
+
+interface CatchingUp {
+  readonly zxid: Revision;
+  readonly timer: Timer;
+  readonly reached: () => void;
+}
+
+/** Connections are written for so long in a row; the clock is asked once per so many. */
+const FLUSH_MS = 10;
+const FLUSHES_PER_LOOK = 32;
+
+/** All connections of one member: who is attached, who watches what, whose frames to write. */
+export class Door implements EventSink {
+  readonly settings: DoorSettings;
+  readonly statistics = new Statistics();
+  readonly watches = new Watches((type, watchers) =>
+    this.statistics.watchCounts[type].add(watchers),
+  );
+  readonly renewals: Renewals;
+  readonly availability = new Availability();
+  readonly outage = new Outage(this);
+  readonly startedMs: number;
+  /** What `stmk` set; 306 is what ZooKeeper begins with. */
+  traceMask = 306n;
+
+  readonly #connections = new Set<Session>();
+  readonly #byLease = new Map<LeaseHandle, Session>();
+  readonly #tokens: ConnectionTokens;
+  readonly #perAddress = new Map<string, number>();
+  readonly #catchingUp = new Map<Session, CatchingUp>();
+  readonly #reaper: Reaper;
+  readonly #hangUps: Turns;
+  readonly #unsubscribe: () => void;
+  #configVersion: number;
+  #dirty: Session[] = [];
+
+  constructor(settings: DoorSettings) {
+    this.settings = settings;
+    const { replica, clock, tickMs } = settings;
+    this.startedMs = clock.monotonicMs();
+    this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
+    this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
+    this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
+    this.#hangUps = new Turns(settings);
+    this.#configVersion = configVersion(replica.state);
+    this.#unsubscribe = replica.subscribe(this);
+    this.#lookAround();
+  }
+
+  get state(): StateView {
+    return this.settings.replica.state;
+  }
+
+  /** What replies carry: the last revision that changed the tree or a session. */
+  get zxid(): Revision {
+    return this.state.lastRevision(ZOOKEEPER_KEYSPACE, LeaseKind.ZooKeeper);
+  }
+
+  /** So many requests wait that only connections without one are read. */
+  get isCrowded(): boolean {
+    return this.statistics.outstanding >= this.settings.outstandingMax;
+  }
+
+  /** The throttle would turn away a connection that came now. */
+  get isThrottling(): boolean {
+    return this.#tokens.isEmpty();
+  }
+
+  get connections(): ReadonlySet<Session> {
+    return this.#connections;
+  }
+
+  /** A new connection; undefined: one too many, close it without a byte. */
+  accept(wire: Wire): Session | undefined {
+    const { connectionsPerAddressMax, connectionsMax } = this.settings;
+    const present = this.#perAddress.get(wire.address) ?? 0;
+    const isFull =
+      (connectionsPerAddressMax > 0 && present >= connectionsPerAddressMax) ||
+      (connectionsMax > 0 && this.#connections.size >= connectionsMax);
+    if (isFull || !this.#tokens.take()) {
+      this.statistics.connectionsRejected++;
+      return undefined;
+    }
+    this.#perAddress.set(wire.address, present + 1);
+    if (wire.isSecure !== true) this.statistics.connectedInClear(wire.address);
+    const session = new Session(this, wire);
+    this.#connections.add(session);
+    return session;
+  }
+
+  /** The session is attached; an older connection of it was closed by the event before. */
+  register(session: Session): void {
+    this.#byLease.set(session.lease, session);
+  }
+
+  /** The connection is over. */
+  forget(session: Session): void {
+    if (!this.#connections.delete(session)) return;
+    this.statistics.connectionsDropped++;
+    this.statistics.requestsOrphaned += session.queue.count;
+    this.statistics.repliesOrphaned += session.queue.startedCount();
+    const { address } = session.wire;
+    const left = (this.#perAddress.get(address) ?? 1) - 1;
+    if (left === 0) this.#perAddress.delete(address);
+    else this.#perAddress.set(address, left);
+    if (this.#byLease.get(session.lease) === session) this.#byLease.delete(session.lease);
+    this.#catchingUp.get(session)?.timer.cancel();
+    this.#catchingUp.delete(session);
+    if (this.watches.bytesOf(session) > 0) this.statistics.deadWatchers++;
+    this.watches.dropWatcher(session);
+    this.renewals.forget(session);
+  }
+
+  /**
+   * Ends a connection that is neither read nor written any more. When the majority is lost all of
+   * them go at once, which takes a second for some ten thousand.
+   */
+  hangUp(wire: Wire): void {
+    this.#hangUps.run(() => wire.destroy());
+  }
+
+  drain(): void {
+    for (const session of [...this.#connections]) session.drain();
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    this.#reaper.stop();
+    this.outage.stop();
+    this.#closeAll();
+    this.renewals.stop();
+  }
+
+  #closeAll(): void {
+    for (const session of this.#connections) session.close();
+  }
+
+  /** Closes a connection once the present call-back is done. */
+  closeSoon(session: Session): void {
+    this.settings.scheduler.post(() => session.close());
+  }
+
+  /** Has the connection's frames written at the end of this turn. */
+  markDirty(session: Session): void {
+    if (session.dirty) return;
+    session.dirty = true;
+    this.#dirty.push(session);
+    if (this.#dirty.length === 1) this.settings.scheduler.post(() => this.#flush());
+  }
+
+  /** Thousands are answered at once after an outage: heartbeats must pass in between. */
+  #flush(): void {
+    const { clock, scheduler } = this.settings;
+    const dirty = this.#dirty;
+    this.#dirty = [];
+    const endMs = clock.monotonicMs() + FLUSH_MS;
+    let written = 0;
+    for (const one of dirty) {
+      one.dirty = false;
+      one.flush();
+      if (++written % FLUSHES_PER_LOOK === 0 && clock.monotonicMs() >= endMs) break;
+    }
+    if (written === dirty.length) return;
+    const isPosted = this.#dirty.length > 0;
+    this.#dirty = [...dirty.slice(written), ...this.#dirty];
+    if (!isPosted) scheduler.post(() => this.#flush());
+  }
+
+  /**
+   * Calls back once this member is in contact with the majority and has applied what the client
+   * has seen elsewhere; at once as a rule. After an election timeout the connection is closed, and
+   * the client tries another member.
+   */
+  whenCaughtUp(zxid: Revision, session: Session, reached: () => void): void {
+    if (this.inService && zxid <= this.zxid) {
+      reached();
+      return;
+    }
+    const { clock, electionTimeoutMs } = this.settings;
+    const timer = clock.setTimer(electionTimeoutMs, () => session.close());
+    this.#catchingUp.set(session, { zxid, timer, reached });
+  }
+
+  /** In contact with the majority, and with a state that may be shown. */
+  get inService(): boolean {
+    const { replica } = this.settings;
+    return replica.inContact && replica.serving;
+  }
+
+  /** Out of contact, but open to clients that are content with reading what is here. */
+  get isReadOnly(): boolean {
+    const { readOnlyMode, replica } = this.settings;
+    return readOnlyMode && replica.serving && !replica.inContact;
+  }
+
+  answerWord(word: string, argument: Buffer = Buffer.alloc(0)): string | undefined {
+    return answerWord(word, this, argument);
+  }
+
+  // ---- what the replica tells ----------------------------------------------------------------
+
+  transaction({ events }: AppliedTransaction): void {
+    for (const event of events) {
+      if (event.kind === 'door' && event.door === DOOR) this.#told(event.payload as DoorPayload);
+      else if (event.kind === 'lease-ended' && event.lease.kind === LeaseKind.ZooKeeper) {
+        if (event.cause === 'expired') this.statistics.sessionsExpired++;
+        this.#byLease.get(event.lease.handle)?.ended();
+      }
+    }
+    if (this.#catchingUp.size > 0) this.settings.scheduler.post(() => this.#wakeCaughtUp());
+  }
+
+  #told(payload: DoorPayload): void {
+    if (payload.kind === 'node') {
+      this.watches.fire(payload);
+      return;
+    }
+    if (this.availability.leadsSinceMs !== undefined) this.statistics.revalidationsLed++;
+    const stale = this.#byLease.get(payload.lease);
+    if (stale !== undefined && stale.epoch < payload.epoch) stale.close();
+  }
+
+  #wakeCaughtUp(): void {
+    if (!this.inService) return;
+    for (const [session, { zxid, timer, reached }] of this.#catchingUp) {
+      if (zxid > this.zxid) continue;
+      timer.cancel();
+      this.#catchingUp.delete(session);
+      reached();
+    }
+  }
+
+  /** Events were skipped: clients reconnect and set their watches again, which catches them up. */
+  skipped(): void {
+    this.#closeAll();
+  }
+
+  /** Back in contact, who was only let read comes again for a real session. */
+  changed(): void {
+    this.#lookAround();
+    if (this.outage.isOn) return;
+    for (const session of this.#connections) {
+      if (session.isOpen && session.readOnly) session.close();
+    }
+    this.#wakeCaughtUp();
+    this.#tellOfMembers();
+  }
+
+  #lookAround(): void {
+    const { replica, clock } = this.settings;
+    const { leader, role } = replica.status();
+    const standing = { hasLeader: leader !== 0, leads: role === 'leader' };
+    this.availability.look({ ...standing, inService: this.inService }, clock.monotonicMs());
+  }
+
+  /** Whoever watches the configuration learns that the members have changed. */
+  #tellOfMembers(): void {
+    const version = configVersion(this.state);
+    if (version === this.#configVersion) return;
+    this.#configVersion = version;
+    const [type, acl] = [EventType.DataChanged, READ_ACL];
+    // Of no transaction, so it has no place among the zxids that clients have seen.
+    const event = { kind: 'node', type, path: CONFIG_PATH, zxid: -1, acl, parentAcl: acl } as const;
+    this.watches.fire(event);
+  }
+}

@@ -1,0 +1,200 @@
+import {
+  type CommandSession,
+  copyBytes,
+  equalBytes,
+  LeaseKind,
+  type LockstepError,
+  type Timer,
+} from '@lockstep/model';
+import type { CommandWaiter } from '@lockstep/replica';
+import type { CommandOutcome, Lease, VoidReason } from '@lockstep/state-machine';
+import type { DoorSettings } from '../local/settings.ts';
+import {
+  attachSessionCommand,
+  closeSessionCommand,
+  openSessionCommand,
+  type SessionArguments,
+  type SessionResult,
+} from '../procedures/sessions.ts';
+import {
+  type ConnectRequest,
+  readConnectRequest,
+  writeConnectResponse,
+} from '../requests/records.ts';
+import { JuteError, JuteReader } from '../wire/jute.ts';
+import type { Session } from './session.ts';
+
+const PASSWORD_BYTES = 16;
+const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES);
+
+const clampTimeout = (askedMs: number, settings: DoorSettings): number =>
+  Math.min(Math.max(askedMs, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs);
+
+/**
+ * From the first frame to the session: waits for the state the client has seen, opens or attaches
+ * the session through the log, and answers.
+ */
+export class Handshake implements CommandWaiter {
+  readonly #session: Session;
+  readonly #timeout: Timer;
+  #request: ConnectRequest | undefined;
+  #arguments: SessionArguments | undefined;
+  /** Monotonic time of the command: the session's time counts from no earlier than that. */
+  #submittedMs = 0;
+  #cancelled = false;
+
+  constructor(session: Session) {
+    this.#session = session;
+    const { clock, handshakeTimeoutMs } = session.door.settings;
+    this.#timeout = clock.setTimer(handshakeTimeoutMs, () => {
+      session.door.statistics.handshakesExpired++;
+      session.close();
+    });
+  }
+
+  /** The handshake is over, one way or the other. */
+  cancel(): void {
+    this.#cancelled = true;
+    this.#timeout.cancel();
+  }
+
+  begin(frame: Buffer): void {
+    let request: ConnectRequest;
+    try {
+      request = readConnectRequest(new JuteReader(frame));
+    } catch (error) {
+      if (!(error instanceof JuteError)) throw error;
+      this.#session.close();
+      return;
+    }
+    // The password is a view on the frame and is needed later.
+    this.#request = { ...request, password: copyBytes(request.password) };
+    const { door } = this.#session;
+    if (door.isReadOnly) this.#openReadOnly(this.#request);
+    else door.whenCaughtUp(request.lastZxidSeen, this.#session, () => this.#submit());
+  }
+
+  /**
+   * Without a majority nothing is opened or attached: a new client gets an id that holds as long as
+   * its connection, and who has a session may read under it. Others try another member.
+   */
+  #openReadOnly({ readOnly, lastZxidSeen, sessionId, password, timeoutMs }: ConnectRequest): void {
+    const session = this.#session;
+    const { state, zxid, settings } = session.door;
+    const lease = state.leaseById(LeaseKind.ZooKeeper, sessionId);
+    const own = lease !== undefined && equalBytes(lease.payload, password);
+    if (readOnly !== true || lastZxidSeen > zxid || (sessionId !== 0n && !own)) {
+      session.close();
+      return;
+    }
+    this.cancel();
+    const id = lease?.id ?? this.#drawId();
+    const ttlMs = clampTimeout(timeoutMs, settings);
+    session.openedReadOnly({ id, handle: lease?.handle ?? 0, ttlMs });
+    this.#write(ttlMs, id, password);
+    session.door.markDirty(session);
+  }
+
+  #submit(): void {
+    const request = this.#request;
+    if (this.#cancelled || request === undefined) return;
+    const { settings, statistics } = this.#session.door;
+    const { replica } = settings;
+    const timeoutMs = clampTimeout(request.timeoutMs, settings);
+    this.#submittedMs = settings.clock.monotonicMs();
+    if (request.sessionId === 0n) {
+      const password = new Uint8Array(PASSWORD_BYTES);
+      settings.random.fill(password);
+      this.#arguments = { id: this.#drawId(), timeoutMs, password };
+      statistics.connectionRequests++;
+      replica.submit(openSessionCommand(this.#arguments), this);
+    } else {
+      this.#arguments = { id: request.sessionId, timeoutMs, password: request.password };
+      statistics.revalidations++;
+      replica.submit(attachSessionCommand(this.#arguments, this.#seen(request.sessionId)), this);
+    }
+  }
+
+  /** The session as this member knows it, if it does. */
+  #seen(id: bigint): CommandSession | undefined {
+    const lease = this.#session.door.state.leaseById(LeaseKind.ZooKeeper, id);
+    return lease && { lease: lease.handle, epoch: lease.epoch };
+  }
+
+  /** Positive, with the member in the top byte as in ZooKeeper; the log refuses a taken one. */
+  #drawId(): bigint {
+    const { replica, random } = this.#session.door.settings;
+    const member = BigInt(replica.member & 0x7f);
+    const high = BigInt(random.u32() & 0xffffff);
+    const low = BigInt(random.u32() || 1);
+    return (member << 56n) | (high << 32n) | low;
+  }
+
+  applied(outcome: CommandOutcome): void {
+    const lease = outcome.kind === 'done' ? (outcome.result as SessionResult) : undefined;
+    if (this.#cancelled) {
+      this.#abandon(lease);
+      return;
+    }
+    if (outcome.kind === 'void') this.#voided(outcome.reason);
+    else if (lease !== undefined && this.#isLate(lease)) this.#giveUp(lease);
+    else if (lease !== undefined) this.#succeed(lease);
+    else if (this.#request?.sessionId === 0n) this.#submit();
+    else this.#refuse();
+  }
+
+  #voided(reason: VoidReason): void {
+    const session = this.#session;
+    if (reason === 'session-expired') this.#refuse();
+    else if (reason === 'session-moved') {
+      // Often its client has given up here and found another member: then we hear of it first.
+      session.door.settings.scheduler.post(() => this.#submit());
+    } else session.close();
+  }
+
+  failed(_error: LockstepError): void {
+    this.#session.close();
+  }
+
+  /** A member far behind learns so late of the session that it may be over already. */
+  #isLate(lease: Lease): boolean {
+    return this.#session.door.renewals.isUncertain(this.#submittedMs, lease.ttlMs);
+  }
+
+  #giveUp(lease: Lease): void {
+    this.#abandon(lease);
+    this.#session.close();
+  }
+
+  #succeed(lease: Lease): void {
+    const session = this.#session;
+    this.cancel();
+    const { password = NO_PASSWORD } = this.#arguments ?? {};
+    this.#write(lease.ttlMs, lease.id, password);
+    session.door.markDirty(session);
+    session.opened(lease, this.#submittedMs);
+  }
+
+  /** A timeout of zero says that the session has expired. Never a fresh one in its place. */
+  #refuse(): void {
+    this.cancel();
+    const session = this.#session;
+    this.#write(0, 0n, NO_PASSWORD);
+    session.finish();
+  }
+
+  #write(timeoutMs: number, id: bigint, password: Uint8Array): void {
+    const { frames, readOnly } = this.#session;
+    // Clients that predate the field do not expect it.
+    const known = this.#request?.readOnly !== undefined;
+    writeConnectResponse(frames, timeoutMs, id, password, known ? readOnly : undefined);
+    this.#session.countSent();
+  }
+
+  /** The client left before it learned of its new session: nobody can ever use it. */
+  #abandon(lease: Lease | undefined): void {
+    if (lease === undefined || this.#request?.sessionId !== 0n) return;
+    const { replica } = this.#session.door.settings;
+    replica.submit(closeSessionCommand({ lease: lease.handle, epoch: lease.epoch }));
+  }
+}

@@ -1,0 +1,206 @@
+import type { Revision } from '@lockstep/model';
+import { visibleIdentities } from '../local/authentication.ts';
+import {
+  type ChangeRequest,
+  type MultiRequest,
+  needsOf,
+  type ReadRequest,
+  type Request,
+} from '../requests/codec.ts';
+import { evaluateRead, writeMultiRead } from '../requests/reads.ts';
+import { writeClientInfo, writeMultiHeader, writeStat } from '../requests/records.ts';
+import { CONFIG_PATH } from '../state/cluster-config.ts';
+import type { OperationResult } from '../state/operations.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import type { FrameWriter } from '../wire/jute.ts';
+import { AddWatchMode, OpCode } from '../wire/opcodes.ts';
+import type { Pending } from './request-queue.ts';
+import type { Session } from './session.ts';
+import { catchUp } from './watch-restoration.ts';
+
+/** What happens to the connection after the reply. */
+export type Then = 'go-on' | 'finish' | 'close';
+
+/** Evaluates what is evaluated here and writes the reply. */
+export function writeReply(session: Session, pending: Pending): Then {
+  const { request } = pending;
+  const { xid } = pending.head;
+  const { frames, door } = session;
+  if (session.readOnly && needsOf(request, false) !== undefined && !isClose(request)) {
+    head(frames, xid, door.zxid, ErrorCode.NotReadOnly).end();
+    return 'go-on';
+  }
+  if (isThrottled(session, pending)) {
+    door.statistics.requestsThrottled++;
+    head(frames, xid, door.zxid, ErrorCode.Throttled).end();
+    return 'go-on';
+  }
+  switch (request.kind) {
+    case 'change':
+      writeChange(frames, xid, pending.zxid, request, pending.result as OperationResult);
+      return 'go-on';
+    case 'multi':
+      writeMulti(frames, xid, pending.zxid, request, pending.result as MultiResult);
+      return 'go-on';
+    case 'sync':
+      head(frames, xid, door.zxid, ErrorCode.Ok).string(request.path).end();
+      return 'go-on';
+    case 'closeSession':
+      head(frames, xid, session.readOnly ? door.zxid : pending.zxid, ErrorCode.Ok).end();
+      return 'finish';
+    case 'unknown':
+      head(frames, xid, -1, ErrorCode.Unimplemented).end();
+      return 'finish';
+    case 'ping':
+      if (!session.readOnly && door.renewals.isInDoubt(session)) return 'close';
+      head(frames, xid, door.zxid, ErrorCode.Ok).end();
+      return 'go-on';
+    case 'read':
+      writeRead(session, xid, request);
+      return 'go-on';
+    case 'multiRead': {
+      head(frames, xid, door.zxid, ErrorCode.Ok);
+      const complete = writeMultiRead(frames, door.state, request.reads, session);
+      frames.end();
+      return complete ? 'go-on' : 'close';
+    }
+    default:
+      writeConnectionReply(session, pending);
+      return 'go-on';
+  }
+}
+
+/**
+ * A read that waited too long behind what came before it, where a limit is set. Writes have gone
+ * to the log by then: what became of them must be said.
+ */
+function isThrottled({ door }: Session, { head: asked, request }: Pending): boolean {
+  const { throttledWaitMs, clock } = door.settings;
+  if (throttledWaitMs === 0 || (request.kind !== 'read' && request.kind !== 'multiRead')) {
+    return false;
+  }
+  return clock.monotonicMs() - asked.arrivedMs > throttledWaitMs;
+}
+
+const isClose = ({ kind }: Request): boolean => kind === 'closeSession';
+
+const head = (frames: FrameWriter, xid: number, zxid: Revision, error: number): FrameWriter =>
+  frames.begin().int(xid).long(zxid).int(error);
+
+function writeChange(
+  frames: FrameWriter,
+  xid: number,
+  zxid: Revision,
+  { type, operation }: ChangeRequest,
+  { error, path, stat }: OperationResult,
+): void {
+  head(frames, xid, zxid, error);
+  if (error === ErrorCode.Ok) {
+    if (operation.kind === 'create') frames.string(path ?? '');
+    if (stat !== undefined && type !== OpCode.Create) writeStat(frames, stat);
+  }
+  frames.end();
+}
+
+/** One result for each operation, or one error for the whole. */
+type MultiResult = readonly OperationResult[] | OperationResult;
+
+/** The header says 0 even when the multi failed; each entry tells for itself. */
+function writeMulti(
+  frames: FrameWriter,
+  xid: number,
+  zxid: Revision,
+  { types }: MultiRequest,
+  result: MultiResult,
+): void {
+  if (!isList(result)) {
+    head(frames, xid, zxid, result.error).end();
+    return;
+  }
+  head(frames, xid, zxid, ErrorCode.Ok);
+  const failed = result.some((entry) => entry.error !== ErrorCode.Ok);
+  for (const [at, entry] of result.entries()) {
+    if (failed) {
+      writeMultiHeader(frames, OpCode.Error, false, entry.error);
+      frames.int(entry.error);
+    } else writeMultiEntry(frames, types[at]!, entry);
+  }
+  writeMultiHeader(frames, OpCode.Error, true, -1);
+  frames.end();
+}
+
+const isList = (result: MultiResult): result is readonly OperationResult[] => Array.isArray(result);
+
+/** Whoever asked by a newer operation than create gets the node's stat, as a create2. */
+function writeMultiEntry(frames: FrameWriter, type: number, { path, stat }: OperationResult): void {
+  const isCreation = path !== undefined;
+  const shown = isCreation && type !== OpCode.Create ? OpCode.Create2 : type;
+  writeMultiHeader(frames, shown, false, ErrorCode.Ok);
+  if (isCreation) frames.string(path);
+  if (stat !== undefined && shown !== OpCode.Create) writeStat(frames, stat);
+}
+
+function writeRead(session: Session, xid: number, request: ReadRequest): void {
+  const { frames, door } = session;
+  const { error, watch, writeBody } = evaluateRead(door.state, request, session);
+  head(frames, xid, door.zxid, error);
+  writeBody?.(frames);
+  frames.end();
+  if (request.watch && watch !== undefined) door.watches.add(watch, request.path, session);
+}
+
+/** A reconfig answers with the new configuration as a read of it does. */
+const CONFIG_READ = {
+  kind: 'read',
+  type: OpCode.GetData,
+  path: CONFIG_PATH,
+  watch: false,
+} as const;
+
+/** Replies about the connection and its watches. */
+function writeConnectionReply(session: Session, { head: asked, request, result }: Pending): void {
+  const { frames, door } = session;
+  const { watches } = door;
+  const reply = (error: number) => head(frames, asked.xid, door.zxid, error);
+  switch (request.kind) {
+    case 'refused':
+      reply(request.error).end();
+      return;
+    case 'reconfig': {
+      const { error } = result as OperationResult;
+      const config = evaluateRead(door.state, CONFIG_READ, session);
+      reply(error);
+      if (error === ErrorCode.Ok) config.writeBody?.(frames);
+      frames.end();
+      return;
+    }
+    case 'whoAmI':
+      writeClientInfo(reply(ErrorCode.Ok), visibleIdentities(session.identities));
+      frames.end();
+      return;
+    case 'setWatches':
+      catchUp(session, request);
+      reply(ErrorCode.Ok).end();
+      return;
+    case 'addWatch': {
+      const persistent = request.mode === AddWatchMode.Persistent;
+      if (!persistent && request.mode !== AddWatchMode.PersistentRecursive) {
+        reply(ErrorCode.Marshalling).end();
+        return;
+      }
+      watches.add(persistent ? 'persistent' : 'recursive', request.path, session);
+      reply(ErrorCode.Ok).int(0).end();
+      return;
+    }
+    case 'checkWatches':
+    case 'removeWatches': {
+      const found = watches.has(request.type, request.path, session);
+      if (request.kind === 'removeWatches') watches.remove(request.type, request.path, session);
+      const missing = found === undefined ? ErrorCode.Marshalling : ErrorCode.NoWatcher;
+      reply(found === true ? ErrorCode.Ok : missing).end();
+      return;
+    }
+    default:
+      return;
+  }
+}

@@ -1,0 +1,178 @@
+import { BinaryReader, BinaryWriter, type ByteString } from '@lockstep/model';
+import { isInSubnet, parseSubnet } from '../wire/addresses.ts';
+import { Permission } from '../wire/opcodes.ts';
+
+/** Who a connection is: `ip` from the start, others by auth packets (scheme and id). */
+export interface Identity {
+  readonly scheme: ByteString;
+  readonly id: ByteString;
+}
+
+export interface AclEntry extends Identity {
+  /** Bits of `Permission`; unknown bits are kept. */
+  readonly perms: number;
+}
+
+export type Acl = readonly AclEntry[];
+
+/** world:anyone with everything: what nearly every node has, so it is one shared object. */
+export const OPEN_ACL: Acl = [{ perms: Permission.All, scheme: 'world', id: 'anyone' }];
+/** world:anyone may read; of /zookeeper/config. */
+export const READ_ACL: Acl = [{ perms: Permission.Read, scheme: 'world', id: 'anyone' }];
+
+/** Who writes an ACL, and which schemes may stand in it here. */
+export interface AclAuthor {
+  readonly identities: readonly Identity[];
+  readonly schemes: ReadonlySet<string>;
+}
+
+/** Schemes whose identity is proven, so that `auth` may stand for it. */
+const AUTHENTICATED: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509', 'super']);
+
+/** More than anybody keeps. Unknown permissions make entries differ, and `auth` multiplies them. */
+const ENTRIES_MAX = 1000;
+/** What `auth` may stand for in one ACL: a few bytes of it bring in all identities. */
+const AUTH_BYTES_MAX = 64 * 1024;
+
+/** Bytes of the schemes and ids in an ACL or among identities. */
+export function identityBytes(list: readonly Identity[]): number {
+  return list.reduce((bytes, { scheme, id }) => bytes + scheme.length + id.length, 0);
+}
+
+/** The shared object when the entries are those of an open ACL, the given list otherwise. */
+function internAcl(acl: Acl): Acl {
+  const first = acl[0];
+  const open =
+    acl.length === 1 &&
+    first?.perms === Permission.All &&
+    first.scheme === 'world' &&
+    first.id === 'anyone';
+  return open ? OPEN_ACL : acl;
+}
+
+/**
+ * An ACL as it will be stored: duplicates dropped, then `auth` replaced by the connection's proven
+ * identities, order kept. Undefined when it is not acceptable (InvalidAcl).
+ */
+export function resolveAcl(
+  acl: readonly AclEntry[] | null,
+  { identities, schemes }: AclAuthor,
+): Acl | undefined {
+  if (acl === null || acl.length === 0 || acl.length > ENTRIES_MAX) return undefined;
+  const resolved: AclEntry[] = [];
+  let authBytes = 0;
+  for (const entry of withoutDuplicates(acl)) {
+    if (resolved.length > ENTRIES_MAX) return undefined;
+    if (entry.scheme === 'auth') {
+      const proven = identities.filter((identity) => AUTHENTICATED.has(identity.scheme));
+      authBytes += identityBytes(proven);
+      if (proven.length === 0 || authBytes > AUTH_BYTES_MAX) return undefined;
+      for (const identity of proven) resolved.push({ perms: entry.perms, ...identity });
+    } else if (schemes.has(entry.scheme) && isAcceptable(entry)) resolved.push(entry);
+    else return undefined;
+  }
+  return internAcl(resolved);
+}
+
+/** Only what the client sent twice collapses; `auth` may well expand to an entry beside it. */
+function withoutDuplicates(acl: readonly AclEntry[]): AclEntry[] {
+  const kept: AclEntry[] = [];
+  for (const { perms, scheme, id } of acl) {
+    if (kept.some((k) => k.perms === perms && k.scheme === scheme && k.id === id)) continue;
+    kept.push({ perms, scheme, id });
+  }
+  return kept;
+}
+
+function isAcceptable({ scheme, id }: AclEntry): boolean {
+  if (scheme === 'world') return id === 'anyone';
+  if (scheme === 'digest') return id.split(':').length === 2;
+  if (scheme === 'ip') return parseSubnet(id) !== undefined;
+  // A distinguished name; compared with a certificate's as text.
+  if (scheme === 'x509') return /^[\w.]+=/.test(id);
+  // A Kerberos principal has one place for a realm.
+  return scheme === 'sasl' && id.split('@').length <= 2;
+}
+
+/** Up to so many entries are gone through anew each time. */
+const SHORT_ACL_ENTRIES = 4;
+/** By permission. One multi may ask fifty thousand times; neither kind of list ever changes. */
+const verdicts = new WeakMap<readonly Identity[], WeakMap<Acl, boolean[]>>();
+
+/** Whether one of the identities has the permission; `super` has all. */
+export function permits(
+  acl: Acl,
+  permission: number,
+  identities: () => readonly Identity[],
+): boolean {
+  if (acl === OPEN_ACL) return true;
+  if (acl.length <= SHORT_ACL_ENTRIES) return grants(acl, permission, identities);
+  const byAcl = verdicts.get(identities()) ?? new WeakMap<Acl, boolean[]>();
+  const known = byAcl.get(acl) ?? [];
+  if (known[permission] === undefined) {
+    known[permission] = grants(acl, permission, identities);
+    verdicts.set(identities(), byAcl.set(acl, known));
+  }
+  return known[permission];
+}
+
+function grants(acl: Acl, permission: number, identities: () => readonly Identity[]): boolean {
+  const granting = acl.filter((entry) => (entry.perms & permission) !== 0);
+  if (granting.some((entry) => entry.scheme === 'world' && entry.id === 'anyone')) return true;
+  const known = identities();
+  if (known.some((identity) => identity.scheme === 'super')) return true;
+  return granting.some((entry) => known.some((identity) => matches(entry, identity)));
+}
+
+function matches(entry: AclEntry, identity: Identity): boolean {
+  if (entry.scheme !== identity.scheme) return false;
+  if (entry.scheme === 'ip') return isInSubnet(identity.id, entry.id);
+  return entry.id === identity.id;
+}
+
+/** The hash of each digest id replaced by `x`, for readers without ADMIN. */
+export function maskDigests(acl: Acl): Acl {
+  return acl.map((entry) =>
+    entry.scheme === 'digest' ? { ...entry, id: entry.id.replace(/:.*$/s, ':x') } : entry,
+  );
+}
+
+/** Image form; 0 stands for the open ACL. */
+export function writeAcl(writer: BinaryWriter, acl: Acl): void {
+  if (acl === OPEN_ACL) {
+    writer.varint(0);
+    return;
+  }
+  writer.varint(acl.length);
+  for (const { perms, scheme, id } of acl) {
+    writer
+      .u32(perms >>> 0)
+      .byteString(scheme)
+      .byteString(id);
+  }
+}
+
+export function readAcl(reader: BinaryReader): Acl {
+  const acl: AclEntry[] = [];
+  for (let left = reader.varint(); left > 0; left--) {
+    acl.push({ perms: reader.u32() | 0, scheme: reader.byteString(), id: reader.byteString() });
+  }
+  return acl.length === 0 ? OPEN_ACL : acl;
+}
+
+/** What a command carries of its connection, encoded once per change of the identities. */
+export function encodeIdentities(identities: readonly Identity[]): Uint8Array {
+  const writer = new BinaryWriter(64);
+  writer.varint(identities.length);
+  for (const { scheme, id } of identities) writer.byteString(scheme).byteString(id);
+  return writer.copy();
+}
+
+export function decodeIdentities(bytes: Uint8Array): readonly Identity[] {
+  const reader = new BinaryReader(bytes);
+  const identities: Identity[] = [];
+  for (let left = reader.varint(); left > 0; left--) {
+    identities.push({ scheme: reader.byteString(), id: reader.byteString() });
+  }
+  return identities;
+}

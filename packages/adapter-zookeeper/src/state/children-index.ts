@@ -1,0 +1,117 @@
+import type { ByteString } from '@lockstep/model';
+import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import { parentPath } from '../wire/paths.ts';
+import { SortedNames } from './sorted-names.ts';
+import type { TreeValue } from './tree.ts';
+
+const NONE: readonly ByteString[] = [];
+const NODE_LETTER = 110;
+const CONTAINER = 2;
+const TTL = 3;
+
+/**
+ * Derived, member-local: the children of each node, and the nodes that clean-up must look at.
+ * Procedures never see it; listings are sorted, since the order of a set depends on history.
+ */
+export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
+  readonly #families = new Map<ByteString, SortedNames>();
+  readonly #reapable = new Set<ByteString>();
+  readonly #permanent: readonly ByteString[];
+  #nodes = 0;
+  #dataBytes = 0;
+
+  /** `permanent`: keys of nodes that are listed even while they have no record. */
+  constructor(permanent: readonly ByteString[]) {
+    this.#permanent = permanent;
+    this.#addPermanent();
+  }
+
+  #addPermanent(): void {
+    for (const key of this.#permanent) this.#add(key);
+  }
+
+  changed(
+    key: ByteString,
+    before: LiveRecord<TreeValue> | undefined,
+    after: LiveRecord<TreeValue> | undefined,
+  ): void {
+    if (key.charCodeAt(0) !== NODE_LETTER) return;
+    this.#dataBytes += dataBytes(after) - dataBytes(before);
+    if (before !== undefined && after !== undefined) return;
+    if (after === undefined) {
+      this.#remove(key);
+      return;
+    }
+    this.#add(key);
+    const { value } = after;
+    if (value.kind !== 'node') return;
+    if (value.mode === CONTAINER || value.mode === TTL) this.#reapable.add(key.slice(1));
+  }
+
+  /** Keeps the record's own key: names of their own would cost a million nodes 32 MB. */
+  #add(key: ByteString): void {
+    const path = key.slice(1);
+    if (path === '/') {
+      if (this.#nodes === 0) this.#nodes = 1;
+      return;
+    }
+    const parent = parentPath(path);
+    let family = this.#families.get(parent);
+    if (family === undefined) {
+      family = new SortedNames();
+      this.#families.set(parent, family);
+    }
+    if (family.add(key)) this.#nodes++;
+  }
+
+  #remove(key: ByteString): void {
+    const path = key.slice(1);
+    const parent = parentPath(path);
+    const family = this.#families.get(parent);
+    this.#reapable.delete(path);
+    if (family?.delete(key) !== true) return;
+    this.#nodes--;
+    if (family.size === 0) this.#families.delete(parent);
+  }
+
+  /** Names of the children in byte order. */
+  list(path: ByteString): readonly ByteString[] {
+    const { keys, nameAt } = this.family(path);
+    return keys.map((key) => key.slice(nameAt));
+  }
+
+  /** The same as their keys, and where the name begins in each: no string is made for a child. */
+  family(path: ByteString): { keys: readonly ByteString[]; nameAt: number } {
+    // Behind the letter, the path and a slash.
+    const nameAt = path === '/' ? 2 : path.length + 2;
+    return { keys: this.#families.get(path)?.list() ?? NONE, nameAt };
+  }
+
+  /** Number of nodes below a path at any depth. */
+  descendants(path: ByteString): number {
+    const below = path === '/' ? path : `${path}/`;
+    let count = 0;
+    for (const [parent, names] of this.#families) {
+      if (parent === path || parent.startsWith(below)) count += names.size;
+    }
+    return count;
+  }
+
+  /** Container and TTL nodes, which end without a client's doing. */
+  reapable(): Iterable<ByteString> {
+    return this.#reapable;
+  }
+
+  get nodes(): number {
+    return this.#nodes;
+  }
+
+  /** Bytes of all nodes' data. */
+  get dataBytes(): number {
+    return this.#dataBytes;
+  }
+}
+
+function dataBytes(record: LiveRecord<TreeValue> | undefined): number {
+  return record?.value.kind === 'node' ? record.value.dataBytes : 0;
+}

@@ -1,0 +1,295 @@
+import {
+  type ByteString,
+  copyBytes,
+  invariant,
+  type LeaseHandle,
+  type Revision,
+} from '@lockstep/model';
+import type { Transaction } from '@lockstep/state-machine';
+import { ErrorCode } from '../wire/errors.ts';
+import { EventType, Permission } from '../wire/opcodes.ts';
+import { parentPath, sequenceSuffix } from '../wire/paths.ts';
+import { type Acl, type Identity, OPEN_ACL, permits } from './acl.ts';
+import { DOOR, type NodeChanged } from './events.ts';
+import { smallest } from './fresh-node.ts';
+import { withAcl, withChildren, withData, withFields } from './node-changes.ts';
+import type {
+  CheckOperation,
+  CreateOperation,
+  DeleteOperation,
+  OperationResult,
+  SetAclOperation,
+  SetDataOperation,
+  TreeOperation,
+} from './operations.ts';
+import { type Drafts, Quotas } from './quotas.ts';
+import {
+  type DataValue,
+  dataKey,
+  dataWithin,
+  findRecord,
+  NodeMode,
+  type NodeValue,
+  nodeAt,
+  nodeKey,
+  readData,
+  statOf,
+  ZOOKEEPER_KEYSPACE,
+} from './tree.ts';
+
+interface Draft {
+  /** Undefined when deleted. */
+  node: NodeValue | undefined;
+  /** The node that was there began a new life, or was there before and is no more. */
+  reborn: boolean;
+  /** The data record to write; null when there shall be none, undefined when it stays. */
+  data: DataValue | null | undefined;
+}
+
+const OK: OperationResult = { error: ErrorCode.Ok };
+const fails = (error: number): OperationResult => ({ error });
+
+/** Who asks and for whom. The identities are decoded only when an ACL is not open to all. */
+export interface Requester {
+  readonly identities: () => readonly Identity[];
+  readonly lease: LeaseHandle;
+  readonly sessionId: () => bigint;
+}
+
+/**
+ * Changes of the tree, decided on drafts and written only when all are decided: a failing multi
+ * leaves no trace, not even a sequence number, and all changes share one revision.
+ */
+export class TreeChange implements Drafts {
+  readonly tx: Transaction;
+  readonly #requester: Requester;
+  readonly #zxid: Revision;
+  /** By `nodeKey`. */
+  readonly #drafts = new Map<ByteString, Draft>();
+  readonly #events: NodeChanged[] = [];
+  readonly #quotas: Quotas;
+
+  constructor(tx: Transaction, requester: Requester) {
+    this.tx = tx;
+    this.#requester = requester;
+    this.#zxid = tx.nextRevision;
+    this.#quotas = new Quotas(this);
+  }
+
+  /** Decides one operation on top of those before it. On an error nothing may be written. */
+  apply(operation: TreeOperation): OperationResult {
+    this.tx.spend(1);
+    if (operation.refusal !== ErrorCode.Ok) return fails(operation.refusal);
+    switch (operation.kind) {
+      case 'create':
+        return this.#create(operation);
+      case 'delete':
+        return this.#delete(operation);
+      case 'setData':
+        return this.#setData(operation);
+      case 'setAcl':
+        return this.#setAcl(operation);
+      case 'check':
+        return this.#check(operation);
+    }
+  }
+
+  /** Removes a childless node without asking anybody (session end, clean-up). */
+  remove(path: ByteString): void {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    invariant(node !== undefined && node.children === 0, () => `${path} cannot be removed`);
+    this.#dropNode(path, key, nodeKey(parentPath(path)), node);
+  }
+
+  /** Writes what was decided, then tells the door. */
+  commit(): void {
+    for (const [key, draft] of this.#drafts) this.#write(key, draft);
+    for (const event of this.#events) this.tx.emit(DOOR, event);
+  }
+
+  find(key: ByteString): NodeValue | undefined {
+    const draft = this.#drafts.get(key);
+    return draft === undefined ? nodeAt(this.tx, key) : draft.node;
+  }
+
+  dataOf(path: ByteString): Uint8Array | null {
+    const key = nodeKey(path);
+    const drafted = this.#drafts.get(key)?.data;
+    return drafted ? drafted.bytes : readData(this.tx, path, this.find(key));
+  }
+
+  rewriteData(path: ByteString, bytes: Uint8Array): void {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    invariant(node !== undefined, () => `${path} has no data to rewrite`);
+    const data = dataWithin(this.tx, bytes);
+    this.#change(
+      key,
+      withFields(node, { dataBytes: bytes.length, data }),
+      recordOf(bytes, data, node),
+    );
+  }
+
+  *all(): Iterable<readonly [ByteString, NodeValue | undefined]> {
+    for (const [key, { node }] of this.#drafts) yield [key.slice(1), node];
+  }
+
+  #allowed(acl: Acl, permission: Permission): boolean {
+    return permits(acl, permission, this.#requester.identities);
+  }
+
+  /** `data` left out: its record stays as it is. */
+  #change(key: ByteString, node: NodeValue, data?: DataValue | null): void {
+    const draft = this.#drafts.get(key);
+    if (draft === undefined) {
+      this.#drafts.set(key, { node, reborn: false, data });
+      return;
+    }
+    draft.node = node;
+    if (data !== undefined) draft.data = data;
+  }
+
+  /** Built only where a client waits for it. */
+  #result(node: NodeValue, path?: ByteString): OperationResult {
+    if (!this.tx.wanted) return OK;
+    const stat = statOf(node);
+    return path === undefined ? { error: ErrorCode.Ok, stat } : { error: ErrorCode.Ok, stat, path };
+  }
+
+  #event(type: NodeChanged['type'], path: ByteString, acl: Acl, parentAcl: Acl): void {
+    this.#events.push({ kind: 'node', type, path, zxid: this.#zxid, acl, parentAcl });
+  }
+
+  #create(operation: CreateOperation): OperationResult {
+    const parentKey = nodeKey(parentPath(operation.path));
+    const parent = this.find(parentKey);
+    if (parent === undefined) return fails(ErrorCode.NoNode);
+    if (!this.#allowed(parent.acl, Permission.Create)) return fails(ErrorCode.NoAuth);
+    const suffix = operation.sequential ? sequenceSuffix(parent.creates) : '';
+    const path = operation.path + suffix;
+    if (!operation.nameable) return fails(ErrorCode.BadArguments);
+    const key = nodeKey(path);
+    if (this.find(key) !== undefined) return fails(ErrorCode.NodeExists);
+    if (parent.mode === NodeMode.Ephemeral) return fails(ErrorCode.NoChildrenForEphemerals);
+    const more = { count: 1, bytes: operation.data?.length ?? 0 };
+    if (!this.#quotas.allows(path, more)) return fails(ErrorCode.QuotaExceeded);
+    const node = this.#newNode(operation);
+    const data = recordOf(operation.data, node.data);
+    this.#drafts.set(key, { node, reborn: true, data });
+    this.#change(parentKey, withChildren(parent, this.#zxid, 1, parent.children + 1));
+    this.#event(EventType.Created, path, node.acl, parent.acl);
+    this.#quotas.count(path, more);
+    this.#quotas.created(path);
+    return this.#result(node, path);
+  }
+
+  #newNode({ mode, data, acl, ttlMs }: CreateOperation): NodeValue {
+    const tx = this.tx;
+    return {
+      kind: 'node',
+      mode,
+      czxid: this.#zxid,
+      mzxid: this.#zxid,
+      pzxid: this.#zxid,
+      ctime: tx.wall,
+      mtime: tx.wall,
+      version: 0,
+      aversion: 0,
+      creates: 0,
+      children: 0,
+      dataBytes: data?.length ?? 0,
+      owner: mode === NodeMode.Ephemeral ? this.#requester.sessionId() : 0n,
+      acl,
+      ttlMs,
+      modifiedAt: mode === NodeMode.Ttl ? tx.time : 0,
+      data: dataWithin(tx, data),
+    };
+  }
+
+  #delete({ path, version }: DeleteOperation): OperationResult {
+    const parentKey = nodeKey(parentPath(path));
+    const parent = this.find(parentKey);
+    if (parent === undefined) return fails(ErrorCode.NoNode);
+    if (!this.#allowed(parent.acl, Permission.Delete)) return fails(ErrorCode.NoAuth);
+    const key = nodeKey(path);
+    const node = this.find(key);
+    if (node === undefined) return fails(ErrorCode.NoNode);
+    if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
+    if (node.children > 0) return fails(ErrorCode.NotEmpty);
+    this.#dropNode(path, key, parentKey, node);
+    return OK;
+  }
+
+  #dropNode(path: ByteString, key: ByteString, parentKey: ByteString, node: NodeValue): void {
+    const parent = this.find(parentKey);
+    invariant(parent !== undefined, () => `${path} has no parent`);
+    this.#drafts.set(key, { node: undefined, reborn: true, data: undefined });
+    this.#change(parentKey, withChildren(parent, this.#zxid, 0, parent.children - 1));
+    this.#event(EventType.Deleted, path, node.acl, parent.acl);
+    this.#quotas.count(path, { count: -1, bytes: -node.dataBytes });
+  }
+
+  #setData({ path, version, data }: SetDataOperation): OperationResult {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    if (node === undefined) return fails(ErrorCode.NoNode);
+    if (!this.#allowed(node.acl, Permission.Write)) return fails(ErrorCode.NoAuth);
+    const more = { count: 0, bytes: (data?.length ?? 0) - node.dataBytes };
+    if (!this.#quotas.allows(path, more)) return fails(ErrorCode.QuotaExceeded);
+    if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
+    const { wall, time } = this.tx;
+    const within = dataWithin(this.tx, data);
+    const changed = withData(node, this.#zxid, within, data?.length ?? 0, wall, time);
+    this.#change(key, changed, recordOf(data, within, node));
+    this.#event(EventType.DataChanged, path, node.acl, OPEN_ACL);
+    this.#quotas.count(path, more);
+    return this.#result(changed);
+  }
+
+  #setAcl({ path, version, acl }: SetAclOperation): OperationResult {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    if (node === undefined) return fails(ErrorCode.NoNode);
+    if (!this.#allowed(node.acl, Permission.Admin)) return fails(ErrorCode.NoAuth);
+    if (version !== -1 && version !== node.aversion) return fails(ErrorCode.BadVersion);
+    const changed = withAcl(node, acl);
+    this.#change(key, changed);
+    return this.#result(changed);
+  }
+
+  #check({ path, version }: CheckOperation): OperationResult {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    if (node === undefined) return fails(ErrorCode.NoNode);
+    if (!this.#allowed(node.acl, Permission.Read)) return fails(ErrorCode.NoAuth);
+    if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
+    return OK;
+  }
+
+  #write(key: ByteString, { node, reborn, data }: Draft): void {
+    const tx = this.tx;
+    const path = key.slice(1);
+    const former = reborn ? findRecord(tx, key) : undefined;
+    if (former !== undefined) {
+      tx.delete(ZOOKEEPER_KEYSPACE, key);
+      if (former.data === undefined) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));
+    }
+    if (node === undefined) return;
+    const hangs = reborn && node.mode === NodeMode.Ephemeral;
+    const options = hangs ? { lease: this.#requester.lease } : undefined;
+    if (data === null) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));
+    tx.put(ZOOKEEPER_KEYSPACE, key, smallest(node), options);
+    if (data) tx.put(ZOOKEEPER_KEYSPACE, dataKey(path), data);
+  }
+}
+
+/** What becomes of a node's data record when its data changes; `within` as `dataWithin` has it. */
+function recordOf(
+  data: Uint8Array | null,
+  within: ByteString | null | undefined,
+  before?: NodeValue,
+): DataValue | null | undefined {
+  if (within === undefined) return { kind: 'data', bytes: data && copyBytes(data) };
+  return before !== undefined && before.data === undefined ? null : undefined;
+}

@@ -1,0 +1,77 @@
+import { createHash } from 'node:crypto';
+import { type FileError, type ImageSnapshot, utf8Bytes } from '@lockstep/model';
+import { decodeChunk, encodeChunk } from '../snapshot/snapshot-chunk.ts';
+
+/** How a backup of all doors begins; then chunks, each behind its length, an empty one, a hash. */
+export const BACKUP_HEAD: Uint8Array = utf8Bytes('lockstep snapshot 1\n');
+const HASH_BYTES = 32;
+const CHUNK_BYTES = 256 * 1024;
+
+type Records = readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
+
+/** The bytes of a backup: a view of the image, read while they are taken. */
+export async function* backupBytes(view: ImageSnapshot): AsyncGenerator<Uint8Array, void> {
+  const hash = createHash('sha256');
+  const hashed = (bytes: Uint8Array): Uint8Array => {
+    hash.update(bytes);
+    return bytes;
+  };
+  yield hashed(BACKUP_HEAD);
+  for (;;) {
+    const records = await new Promise<Records>((resolve, reject) => {
+      view.next(CHUNK_BYTES, (error: FileError | undefined, page) => {
+        if (error === undefined) resolve(page);
+        else reject(new Error(error.message));
+      });
+    });
+    const chunk = encodeChunk(records);
+    const length = Buffer.alloc(4);
+    length.writeUInt32LE(chunk.length);
+    yield hashed(Buffer.concat([length, chunk]));
+    if (records.length === 0) break;
+  }
+  yield hash.digest();
+}
+
+/**
+ * The records of a backup, as a view of an image. `read` gives bytes of the file, fewer at its end.
+ * Throws when the file is no backup, is cut, or does not fit its hash.
+ */
+export function readBackup(read: (offset: number, length: number) => Buffer): ImageSnapshot {
+  verify(read);
+  const first = BACKUP_HEAD.length;
+  let at = first;
+  return {
+    next(_bytes, done) {
+      const chunk = chunkAt(read, at);
+      if (chunk.length > 0) at += 4 + chunk.length;
+      done(undefined, decodeChunk(chunk) as { key: Uint8Array; value: Uint8Array }[]);
+    },
+    seek() {
+      at = first;
+    },
+    close() {},
+  };
+}
+
+function chunkAt(read: (offset: number, length: number) => Buffer, at: number): Buffer {
+  const head = read(at, 4);
+  const length = head.length < 4 ? 0 : head.readUInt32LE();
+  const chunk = read(at + 4, length);
+  if (head.length < 4 || chunk.length < length) throw new Error('the snapshot is cut');
+  return chunk;
+}
+
+function verify(read: (offset: number, length: number) => Buffer): void {
+  const head = read(0, BACKUP_HEAD.length);
+  if (!head.equals(BACKUP_HEAD)) throw new Error('it is no snapshot of lockstep');
+  const hash = createHash('sha256').update(head);
+  for (let at = head.length; ; ) {
+    const chunk = chunkAt(read, at);
+    hash.update(read(at, 4)).update(chunk);
+    at += 4 + chunk.length;
+    if (chunk.length > 0) continue;
+    if (read(at, HASH_BYTES).equals(hash.digest())) return;
+    throw new Error('the snapshot is damaged: it does not fit its hash');
+  }
+}

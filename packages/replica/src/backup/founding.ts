@@ -1,0 +1,138 @@
+import {
+  EntryKind,
+  type FileError,
+  type ImageDirectory,
+  type ImageSnapshot,
+  type ImageStore,
+  type Index,
+  type LogEntry,
+  type MemberId,
+  type Term,
+} from '@lockstep/model';
+import type { Configuration } from '@lockstep/raft';
+import type { ApplySink, CommandOutcome, ImageSink, StateMachine } from '@lockstep/state-machine';
+import { loadImage } from '../image/image-load.ts';
+import { type ImagePosition, ImageWriter, type ImageWriterOptions } from '../image/image-writer.ts';
+import { result, settled } from '../log/opened-log.ts';
+
+export interface FoundingOptions {
+  readonly images: ImageDirectory;
+  /** What is left of an earlier attempt under this name is removed. */
+  readonly image: string;
+  readonly createStateMachine: (image: ImageSink) => StateMachine;
+  readonly clock: ImageWriterOptions['clock'];
+}
+
+/** Applied beyond this without writing, the image writer is waited for. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+export const PAGE_BYTES = 1024 * 1024;
+
+export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
+  ...{ voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
+});
+
+/** The first image of a cluster that is made out of something older, outside of any log. */
+export class Founding {
+  readonly machine: StateMachine;
+  readonly #store: ImageStore;
+  readonly #writer: ImageWriter;
+  readonly #broken: () => FileError | undefined;
+  #outcome: CommandOutcome | undefined;
+
+  private constructor(store: ImageStore, options: FoundingOptions) {
+    let broken: FileError | undefined;
+    this.#store = store;
+    this.#broken = () => broken;
+    this.#writer = new ImageWriter(store, {
+      clock: options.clock,
+      ...{ flushMs: 100, flushBytes: 4 * PAGE_BYTES },
+      ...{ syncMs: 0, syncBytes: 0 },
+      written: () => {},
+      failed: (error) => {
+        broken = error;
+        // Whoever waits for what was to be written hears of it.
+        this.#writer.close();
+      },
+    });
+    this.machine = options.createStateMachine(this.#writer);
+  }
+
+  static async begin(options: FoundingOptions): Promise<Founding> {
+    const { images, image } = options;
+    await settled((done) => images.remove(image, () => done(undefined)));
+    const store = await result<ImageStore>((done) => images.open(image, true, done));
+    return new Founding(store, options);
+  }
+
+  /** Begins with the records of another image, `name` in errors, and closes it. */
+  async copy(source: ImageSnapshot, name: string): Promise<ImagePosition | undefined> {
+    const store = this.#store;
+    for (;;) {
+      const records = await result<readonly { key: Uint8Array; value: Uint8Array }[]>((done) =>
+        source.next(PAGE_BYTES, done),
+      );
+      if (records.length === 0) break;
+      // Synced each: a sync covers what was written since the store last changed its own log.
+      await settled((done) => store.write([...records], true, done));
+    }
+    source.close();
+    const outcome = await new Promise<Parameters<Parameters<typeof loadImage>[2]>[0]>((resolve) =>
+      loadImage(store, this.machine, resolve),
+    );
+    if (outcome.kind === 'empty') return undefined;
+    if (outcome.kind === 'failed') throw new Error(outcome.error.message);
+    if (outcome.kind === 'damaged') throw new Error(`${name} is damaged: ${outcome.reason}`);
+    this.#writer.restart(outcome.position);
+    return outcome.position;
+  }
+
+  /** Applies an entry; gives the outcome of its last command. */
+  apply(position: ImagePosition, entry: LogEntry): CommandOutcome | undefined {
+    const sink: ApplySink = {
+      wanted: () => false,
+      transaction: () => {},
+      result: (_member, _incarnation, _sequence, outcome) => {
+        this.#outcome = outcome;
+      },
+      renewed: () => {},
+    };
+    this.#outcome = undefined;
+    this.#writer.entryBegun();
+    this.machine.begin(position.index, position.term, entry, sink);
+    while (this.machine.next());
+    this.#writer.entryDone(position);
+    return this.#outcome;
+  }
+
+  /**
+   * Applies a command of nobody in an entry of its own, at the time that the state stands at. Who
+   * votes counts with the last of them.
+   */
+  command(
+    command: Uint8Array,
+    term: Term = Math.max(1, this.machine.appliedTerm),
+    configuration: Configuration = onlyVoters([]),
+  ): CommandOutcome | undefined {
+    const { time, wall, appliedIndex } = this.machine;
+    const runs = [{ origin: 0, incarnation: 0, first: 0, commands: [command] }];
+    const entry: LogEntry = { kind: EntryKind.Commands, time, wall, renewals: [], runs };
+    return this.apply({ index: appliedIndex + 1, term, configuration }, entry);
+  }
+
+  /** Waits while much is applied that is not written. */
+  async room(): Promise<void> {
+    if (this.#writer.backlogBytes > BACKLOG_BYTES_MAX) await this.#drain();
+  }
+
+  /** Writes everything and closes the image. Returns the index at which it stands. */
+  async end(): Promise<Index> {
+    await this.#drain();
+    this.#writer.close();
+    await settled((done) => this.#store.close(done));
+    return this.machine.appliedIndex;
+  }
+
+  #drain(): Promise<void> {
+    return settled((done) => this.#writer.drain(() => done(this.#broken())));
+  }
+}

@@ -1,0 +1,51 @@
+import type { Index, MemberId, Revision } from '@lockstep/model';
+import type { StateMachine } from '@lockstep/state-machine';
+import type { OpenLog } from '@lockstep/storage';
+import { beginLog } from '../log/opened-log.ts';
+import { Founding, type FoundingOptions, onlyVoters } from './founding.ts';
+
+/** Who is to form the cluster, once it is known what the backup holds. */
+export interface Founders {
+  readonly member: MemberId;
+  readonly voters: readonly MemberId[];
+  /** Encoded command that makes the state that of the new cluster. */
+  readonly command: Uint8Array;
+}
+
+export interface RestoreOptions extends FoundingOptions {
+  /** Cluster id as 16 hex digits. */
+  readonly cluster: string;
+  readonly openLog: OpenLog;
+  /** Brings the contents of the backup: an image copied, or commands applied. */
+  fill(founding: Founding): Promise<void>;
+  founders(state: StateMachine): Founders;
+}
+
+export interface Restored {
+  readonly member: MemberId;
+  readonly index: Index;
+  readonly revisionBefore: Revision;
+  readonly revision: Revision;
+}
+
+/** Above every term that the backup's records name. */
+const TERMS_AHEAD = 1;
+
+/**
+ * Makes image and log of a new cluster out of a backup. Every founding member does it for itself,
+ * from the same backup, and comes to the same state.
+ */
+export async function restore(options: RestoreOptions): Promise<Restored> {
+  const { openLog, cluster } = options;
+  const founding = await Founding.begin(options);
+  const { machine } = founding;
+  await options.fill(founding);
+  const revisionBefore = machine.revision;
+  const { member, voters, command } = options.founders(machine);
+  const configuration = onlyVoters(voters);
+  const term = machine.appliedTerm + TERMS_AHEAD;
+  founding.command(command, term, configuration);
+  const index = await founding.end();
+  await beginLog(openLog, { cluster, member }, configuration, { index, term });
+  return { member, index, revisionBefore, revision: machine.revision };
+}

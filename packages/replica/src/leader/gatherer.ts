@@ -1,0 +1,113 @@
+import { mark, NO_MEMBER, type RenewalGroup, type Timer } from '@lockstep/model';
+import type { Loop } from '../loop/loop.ts';
+import type { Proposer } from '../requests/proposer.ts';
+import { tickDue } from './leadership.ts';
+
+/** Bytes of one forwarded run at most, well inside a frame. */
+const FORWARD_RUN_BYTES_MAX = 2 * 1024 * 1024;
+const FORWARD_RUN_COMMANDS_MAX = 10_000;
+
+/** An entry of so many commands shows that many clients write at once. */
+const LARGE_ENTRY_COMMANDS = 16;
+/** The next one waits so long at most: a majority may be far away. */
+const ENTRY_WAIT_MS_MAX = 5;
+
+/** Hands what the turn gathered to the leader: by proposing here, or by a frame to it. */
+export class Gatherer {
+  readonly #loop: Loop;
+  readonly #proposer: Proposer;
+  /** Leadership began or ended here. */
+  readonly #turned: () => void;
+  #renewalTimer: Timer | undefined;
+  #entryTimer: Timer | undefined;
+  #wasLeader = false;
+
+  constructor(loop: Loop, proposer: Proposer, turned: () => void) {
+    this.#loop = loop;
+    this.#proposer = proposer;
+    this.#turned = turned;
+  }
+
+  /** Own commands and renewals go to the leadership now in force. */
+  followLeader(nowMs: number): void {
+    const { raft, forwarder, leads } = this.#loop;
+    const { leader, term } = raft;
+    if (leads) this.#proposer.enterTerm(term);
+    if (leads !== this.#wasLeader) {
+      this.#wasLeader = leads;
+      if (!leads) this.#proposer.clear();
+      this.#turned();
+      this.#loop.renewals.resend();
+      if (leads) mark('became leader');
+      else mark('lost leadership');
+    }
+    forwarder.retarget(leader, this.#loop.linkOf(leader), term, nowMs);
+  }
+
+  gather(nowMs: number): void {
+    if (this.#loop.leads) this.#propose(nowMs);
+    else this.#forward(nowMs);
+    const delayMs = this.#loop.renewals.delayMs(nowMs);
+    // Without delay they wait for a leader, whose news wakes the loop.
+    if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
+    this.#renewalTimer = this.#loop.options.clock.setTimer(delayMs, () => {
+      this.#renewalTimer = undefined;
+      this.#loop.wake();
+    });
+  }
+
+  stop(): void {
+    this.#renewalTimer?.cancel();
+    this.#entryTimer?.cancel();
+  }
+
+  #takeRenewals(nowMs: number): RenewalGroup | undefined {
+    const { renewals } = this.#loop;
+    const group = renewals.take(nowMs);
+    // Enough are there, but more came in this turn: the next one tells whether that goes on.
+    if (group === undefined && renewals.delayMs(nowMs) === 0) this.#loop.wake();
+    return group;
+  }
+
+  #propose(nowMs: number): void {
+    const { raft, machine, settings, clusterClock, writer } = this.#loop;
+    const group = this.#takeRenewals(nowMs);
+    if (group !== undefined) this.#proposer.takeRenewals(group);
+    if (tickDue(raft, machine, clusterClock.now)) this.#proposer.takeTick();
+    const held = writer.backlogBytes > settings.imageBacklogBytesMax;
+    if (held) mark('proposals held');
+    const waits = held || this.#entryGrows(nowMs);
+    this.#proposer.propose(raft, () => this.#loop.leaderTimes, waits, nowMs);
+  }
+
+  /**
+   * Under load the next entry gathers until the large one before it is committed: every entry costs
+   * each member a log record and frames, and this one leaves with the news of that commit.
+   */
+  #entryGrows(nowMs: number): boolean {
+    const { raft, options } = this.#loop;
+    const { lastEntry } = this.#proposer;
+    if (lastEntry.commands < LARGE_ENTRY_COMMANDS || raft.commit === raft.lastIndex) return false;
+    const leftMs = lastEntry.madeMs + ENTRY_WAIT_MS_MAX - nowMs;
+    if (leftMs <= 0) return false;
+    mark('entry grows while another is on its way');
+    this.#entryTimer ??= options.clock.setTimer(leftMs, () => {
+      this.#entryTimer = undefined;
+      this.#loop.wake();
+    });
+    return true;
+  }
+
+  #forward(nowMs: number): void {
+    const { raft, outbox, forwarder } = this.#loop;
+    const { leader } = raft;
+    if (leader === NO_MEMBER || !this.#loop.isLinked(leader)) return;
+    const group = this.#takeRenewals(nowMs);
+    if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
+    const run = forwarder.peek(leader, FORWARD_RUN_BYTES_MAX, FORWARD_RUN_COMMANDS_MAX);
+    if (run === undefined) return;
+    outbox.add(leader, { kind: 'forward', run });
+    forwarder.handed(run, nowMs);
+    if (forwarder.hasMore) this.#loop.wake();
+  }
+}

@@ -1,0 +1,172 @@
+import { entryStamps, type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
+import type { AppendTask, Ready } from '@lockstep/raft';
+import type { StateView } from '@lockstep/state-machine';
+import type { Replica } from '../contract.ts';
+import type { Loop } from './loop.ts';
+
+/**
+ * Is told how replication goes, for monitoring: once per batch of entries, never per command. Times
+ * are in ms; an age is this member's wall clock less the stamp of the batch's oldest entry.
+ */
+export interface ReplicaObserver {
+  /** Leading, this member made entries, so long after its turn began. */
+  proposed(entries: number, ms: number): void;
+  /** A majority has them, so long after they were made; undefined: leadership ended before. */
+  settled(entries: number, ms: number | undefined): void;
+  /** Entries came from the leader. */
+  received(entries: number, ageMs: number): void;
+  /** Entries are durable in the log here, so long after they were made or came. */
+  logged(entries: number, ms: number): void;
+  committed(entries: number, leads: boolean): void;
+  /** A batch is applied, so long after it was committed here. */
+  applied(ms: number, ageMs: number): void;
+  /** This member sends another its state, or found its log enough for one that began to follow. */
+  fed(by: 'state' | 'log'): void;
+  /** From finding a leader until all that it had committed was applied here. */
+  caughtUp(ms: number, votes: boolean): void;
+  /** The process stood still. */
+  paused(ms: number): void;
+  /** The image is being synced with the state as it is now; then that is done. */
+  imageCut(state: StateView): void;
+  imageDurable(wallMs: number): void;
+}
+
+/** Followers are looked at so often, and a turn so much behind its tick was held up by a pause. */
+const LOOK_MS = 100;
+
+interface Batch {
+  /** Its last index, or the sequence of its append task. */
+  readonly end: Index;
+  readonly entries: number;
+  readonly atMs: number;
+}
+
+/** Follows batches through the loop and tells an observer; a member without one has no meter. */
+export class Meter {
+  readonly #loop: Loop;
+  readonly #replica: Replica;
+  readonly #observer: ReplicaObserver;
+  readonly #proposed: Batch[] = [];
+  readonly #logging: Batch[] = [];
+  readonly #applying: (Batch & { readonly wallMs: number })[] = [];
+  /** The link on which each follower last began to replicate in this term. */
+  readonly #fed = new Map<MemberId, number>();
+  #term = 0;
+  #following: { readonly link: number; readonly sinceMs: number; asked: boolean } | undefined;
+  #turnMs = Number.POSITIVE_INFINITY;
+  #lookMs = 0;
+
+  constructor(loop: Loop, replica: Replica, observer: ReplicaObserver) {
+    this.#loop = loop;
+    this.#replica = replica;
+    this.#observer = observer;
+  }
+
+  /** Raft's work, of the turn that began at `turnMs`. */
+  work({ append, committed }: Ready, turnMs: number): void {
+    this.#enterTerm();
+    if (append !== undefined && append.entries.length > 0) this.#appending(append, turnMs);
+    // What is replayed from the own log tells nothing of replication.
+    if (committed.length === 0 || !this.#replica.serving) return;
+    const wallMs = entryStamps(committed[0]!.data).wall;
+    const entries = committed.length;
+    this.#applying.push({ end: committed.at(-1)!.index, entries, atMs: turnMs, wallMs });
+    this.#observer.committed(entries, this.#loop.leads);
+  }
+
+  #appending({ entries: all, sequence }: AppendTask, turnMs: number): void {
+    const { nowMs: atMs, leads } = this.#loop;
+    const entries = all.length;
+    this.#logging.push({ end: sequence, entries, atMs });
+    if (leads) {
+      this.#proposed.push({ end: all.at(-1)!.index, entries, atMs });
+      this.#observer.proposed(entries, atMs - turnMs);
+    } else this.#observer.received(entries, this.#ageOf(entryStamps(all[0]!.data).wall));
+  }
+
+  /** That append task is durable. */
+  logged(sequence: number): void {
+    while (isDue(this.#logging, sequence)) {
+      const { entries, atMs } = this.#logging.shift()!;
+      this.#observer.logged(entries, this.#loop.nowMs - atMs);
+    }
+  }
+
+  /** A stream of the state begins. */
+  streaming(to: MemberId): void {
+    this.#fed.set(to, this.#loop.linkOf(to));
+    this.#observer.fed('state');
+  }
+
+  afterTurn(): void {
+    const { raft, machine, nowMs, settings } = this.#loop;
+    this.#enterTerm();
+    while (isDue(this.#proposed, raft.commit)) {
+      const { entries, atMs } = this.#proposed.shift()!;
+      this.#observer.settled(entries, nowMs - atMs);
+    }
+    while (isDue(this.#applying, machine.appliedIndex)) {
+      const { atMs, wallMs } = this.#applying.shift()!;
+      this.#observer.applied(nowMs - atMs, this.#ageOf(wallMs));
+    }
+    const lateMs = nowMs - this.#turnMs - settings.tickMs;
+    if (lateMs >= LOOK_MS) this.#observer.paused(lateMs);
+    this.#turnMs = nowMs;
+    this.#follow(nowMs);
+    if (nowMs < this.#lookMs) return;
+    this.#lookMs = nowMs + LOOK_MS;
+    if (this.#loop.leads) this.#lookAtFollowers();
+    else this.#askLeader();
+  }
+
+  #enterTerm(): void {
+    const { term } = this.#loop.raft;
+    if (term === this.#term) return;
+    this.#term = term;
+    for (const { entries } of this.#proposed.splice(0)) this.#observer.settled(entries, undefined);
+    this.#fed.clear();
+    this.#following = undefined;
+  }
+
+  #lookAtFollowers(): void {
+    for (const { id, state } of this.#loop.raft.status().peers) {
+      const link = this.#loop.linkOf(id);
+      if (state !== 'replicate' || link === 0 || this.#fed.get(id) === link) continue;
+      this.#fed.set(id, link);
+      this.#observer.fed('log');
+    }
+  }
+
+  #follow(nowMs: number): void {
+    const { leader } = this.#loop.raft;
+    const link = leader === NO_MEMBER ? 0 : this.#loop.linkOf(leader);
+    if (link === (this.#following?.link ?? 0)) return;
+    this.#following = link === 0 ? undefined : { link, sinceMs: nowMs, asked: false };
+    this.#askLeader();
+  }
+
+  /** Only the leader knows how much there is to catch up with. */
+  #askLeader(): void {
+    const following = this.#following;
+    if (following === undefined || following.asked) return;
+    following.asked = true;
+    this.#replica.barrier({
+      reached: () => {
+        if (this.#following !== following) return;
+        const { nowMs, configuration, settings } = this.#loop;
+        const votes = configuration.voters.includes(settings.member);
+        this.#observer.caughtUp(nowMs - following.sinceMs, votes);
+      },
+      failed: () => {
+        following.asked = false;
+      },
+    });
+  }
+
+  #ageOf(wallMs: number): number {
+    return Math.max(0, this.#loop.options.clock.wallMs() - wallMs);
+  }
+}
+
+const isDue = (batches: readonly Batch[], reached: number): boolean =>
+  batches.length > 0 && batches[0]!.end <= reached;

@@ -1,0 +1,160 @@
+import {
+  type Incarnation,
+  type Index,
+  LIMITS,
+  LockstepError,
+  type MemberId,
+} from '@lockstep/model';
+import type { Raft, ReadContext, ReadState } from '@lockstep/raft';
+import type { BarrierWaiter } from '../contract.ts';
+
+interface Barrier {
+  readonly waiter: BarrierWaiter;
+  readonly deadlineMs: number;
+}
+
+interface Times {
+  readonly clusterMs: number;
+  readonly wallMs: number;
+}
+
+/** Barriers whose index is known; they wait for apply to reach it. */
+interface Reached {
+  readonly index: Index;
+  readonly times: Times;
+  readonly barriers: readonly Barrier[];
+}
+
+const CONTEXTS_IN_FLIGHT_MAX = 8;
+
+/**
+ * Linearizable barriers (thesis §6.4), let through in the order in which they were given. Those of
+ * one turn share one read index; a context is never used twice, not even on retry. A dropped
+ * read is served by the next question in flight; without one it is asked again at the next tick or
+ * with the next leader, until its time is over.
+ */
+export class Reader {
+  readonly #member: MemberId;
+  readonly #incarnation: Incarnation;
+  #gathered: Barrier[] = [];
+  /** Questions in flight by their counters, the oldest first. */
+  readonly #asked = new Map<number, readonly Barrier[]>();
+  /** In the order of their indexes. */
+  #reached: Reached[] = [];
+  /** The newest question was dropped: the next one waits for a tick or a leader. */
+  #paused = false;
+  #counter = 0;
+
+  /** `incarnation` of the process: contexts of a former life must not come true in this one. */
+  constructor(member: MemberId, incarnation: Incarnation) {
+    this.#member = member;
+    this.#incarnation = incarnation;
+  }
+
+  get count(): number {
+    let count = this.#gathered.length;
+    for (const barriers of this.#asked.values()) count += barriers.length;
+    for (const { barriers } of this.#reached) count += barriers.length;
+    return count;
+  }
+
+  /** False when too many wait. */
+  add(waiter: BarrierWaiter, deadlineMs: number): boolean {
+    if (this.#gathered.length >= LIMITS.memberCommandsPendingMax) return false;
+    this.#gathered.push({ waiter, deadlineMs });
+    return true;
+  }
+
+  /** Once per turn: asks for what was gathered, as long as not too many questions are open. */
+  ask(raft: Raft): void {
+    if (this.#paused || this.#gathered.length === 0) return;
+    if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
+    const barriers = this.#gathered;
+    this.#gathered = [];
+    const counter = ++this.#counter;
+    this.#asked.set(counter, barriers);
+    raft.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
+  }
+
+  /** The index is known; `times` are the leader's. */
+  state({ context, index }: ReadState, times: Times): void {
+    if (!this.#isOpen(context)) return;
+    const last = this.#reached.at(-1)?.index ?? 0;
+    // What was asked before it is served as well: its index is no older than they want.
+    for (const [counter, barriers] of this.#asked) {
+      if (counter > context.counter) return;
+      this.#asked.delete(counter);
+      this.#reached.push({ index: Math.max(index, last), times, barriers });
+    }
+  }
+
+  /** The leader was lost. */
+  drop(context: ReadContext): void {
+    if (!this.#isOpen(context)) return;
+    const barriers = this.#asked.get(context.counter)!;
+    this.#asked.delete(context.counter);
+    const next = [...this.#asked].find(([counter]) => counter > context.counter);
+    // Not spread into one call: there may be more of them than a call takes arguments.
+    if (next !== undefined) this.#asked.set(next[0], barriers.concat(next[1]));
+    else {
+      this.#gathered = barriers.concat(this.#gathered);
+      this.#paused = true;
+    }
+  }
+
+  #isOpen({ member, incarnation, counter }: ReadContext): boolean {
+    return member === this.#member && incarnation === this.#incarnation && this.#asked.has(counter);
+  }
+
+  /** Lets through what apply has reached. */
+  applied(index: Index): void {
+    for (let next = this.#reached[0]; next !== undefined; next = this.#reached[0]) {
+      if (next.index > index) return;
+      this.#reached.shift();
+      for (const { waiter } of next.barriers) waiter.reached(next.times);
+    }
+  }
+
+  /** Dropped reads may be asked again. */
+  retry(): void {
+    this.#paused = false;
+  }
+
+  tick(nowMs: number): void {
+    this.#gathered = this.#expire(this.#gathered, nowMs);
+    for (const [counter, barriers] of this.#asked) {
+      const left = this.#expire(barriers, nowMs);
+      if (left.length === barriers.length) continue;
+      if (left.length === 0) this.#asked.delete(counter);
+      else this.#asked.set(counter, left);
+    }
+    this.#reached = this.#reached.map((reached) => ({
+      ...reached,
+      barriers: this.#expire(reached.barriers, nowMs),
+    }));
+    this.retry();
+  }
+
+  #expire<T extends readonly Barrier[]>(barriers: T, nowMs: number): T | Barrier[] {
+    // Deadlines are given in order: the first tells whether any is over.
+    if (barriers.every((barrier) => barrier.deadlineMs > nowMs)) return barriers;
+    // One error for all: each takes a stack trace to make, and there may be very many.
+    const error = new LockstepError('NO_LEADER');
+    const left: Barrier[] = [];
+    for (const barrier of barriers) {
+      if (barrier.deadlineMs > nowMs) left.push(barrier);
+      else barrier.waiter.failed(error);
+    }
+    return left;
+  }
+
+  abandon(): void {
+    const reached = this.#reached.map(({ barriers }) => barriers);
+    const all = [...reached, ...this.#asked.values(), this.#gathered];
+    this.#gathered = [];
+    this.#asked.clear();
+    this.#reached = [];
+    const error = new LockstepError('STOPPING');
+    for (const barriers of all) for (const { waiter } of barriers) waiter.failed(error);
+  }
+}

@@ -1,0 +1,81 @@
+import {
+  type ByteString,
+  fromByteString,
+  type ImageSnapshot,
+  LockstepError,
+  type Scheduler,
+  toByteString,
+} from '@lockstep/model';
+import type {
+  HistoryReference,
+  ImageSink,
+  LiveRecord,
+  StateMachine,
+} from '@lockstep/state-machine';
+import type { HistoryDone } from '../image/history-reader.ts';
+
+/** A state image that is a map: image sink and history source of a local replica. */
+export class LocalImage implements ImageSink {
+  readonly #records = new Map<ByteString, Uint8Array>();
+
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    if (value === undefined) this.#records.delete(prefix + key);
+    else this.#records.set(prefix + key, value);
+  }
+
+  get(key: ByteString): Uint8Array | undefined {
+    return this.#records.get(key);
+  }
+
+  /** All records in key order, as a fresh state machine wants them for `load`. */
+  records(): { readonly key: ByteString; readonly value: Uint8Array }[] {
+    return [...this.#records]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([key, value]) => ({ key, value }));
+  }
+
+  /** The records as they are now, in pages. */
+  view(scheduler: Scheduler): ImageSnapshot {
+    const records = this.records();
+    let at = 0;
+    return {
+      next(bytes, done) {
+        const page: { key: Uint8Array; value: Uint8Array }[] = [];
+        for (let left = bytes; at < records.length && left > 0; at++) {
+          const { key, value } = records[at]!;
+          page.push({ key: fromByteString(key), value });
+          left -= key.length + value.length;
+        }
+        scheduler.post(() => done(undefined, page));
+      },
+      seek(key) {
+        const from = toByteString(key);
+        const found = records.findIndex((record) => record.key >= from);
+        at = found === -1 ? records.length : found;
+      },
+      close() {},
+    };
+  }
+}
+
+/** Takes the values at once: as in a member, what compaction removes later is still answered. */
+export function readLocalHistory(
+  image: LocalImage,
+  state: StateMachine,
+  references: readonly HistoryReference[],
+): (done: HistoryDone) => void {
+  const values = references.map((reference) => image.get(state.historyKey(reference)));
+  return (done) => {
+    const records: LiveRecord[] = [];
+    for (const [i, reference] of references.entries()) {
+      const value = values[i];
+      if (value === undefined) {
+        const oldest = state.compactedRevision(reference.keyspace);
+        done(new LockstepError('COMPACTED', reference.revision, oldest), []);
+        return;
+      }
+      records.push(state.decodeHistory(reference, value));
+    }
+    done(undefined, records);
+  };
+}
