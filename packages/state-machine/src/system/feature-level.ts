@@ -6,12 +6,13 @@
  * 1. The first release.
  * 2. Adding members, tombstones of removed ones, joint configurations; and what names it as its
  *    own: users and quotas among the procedures and options, collections among Redis' commands.
+ * 3. Not released yet: every change to stored data or to apply after version 0.2.0.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, image rows) asks
  * `StateView.featureLevel` first.
  */
-export const FEATURE_LEVEL = 2;
+export const FEATURE_LEVEL = 3;
 
 /** Oldest level at which this software can take part. */
 export const FEATURE_LEVEL_OLDEST = 1;
