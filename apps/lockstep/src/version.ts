@@ -1,7 +1,18 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 const manifest = new URL('../package.json', import.meta.url);
+const changesets = new URL('../../../.changeset', import.meta.url);
 
-/** Version of the product, from the package that people install. */
-export const VERSION: string = (JSON.parse(readFileSync(manifest, 'utf8')) as { version: string })
-  .version;
+const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: string };
+const unreleased = existsSync(changesets) && readdirSync(changesets).some((f) => f.endsWith('.md'));
+
+/**
+ * The last release, followed by `+dev` while changesets are pending. The installed server has no
+ * changesets: packing writes this value into its manifest.
+ */
+export const VERSION: string = unreleased ? `${version}+dev` : version;
+
+/** The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2. */
+export function releaseOf(member: { version: string; featureLevel: number }): string {
+  return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
+}

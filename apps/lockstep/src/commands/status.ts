@@ -2,10 +2,12 @@ import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import Table from 'cli-table3';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../client/admin-client.ts';
+import { releaseOf } from '../version.ts';
 
 /** Prints one row per member of the cluster, asking each for its own view. */
 export async function printStatus(addresses: readonly string[], json: boolean): Promise<void> {
-  const { self, members } = await askStatus(addresses);
+  const { self, members: reported } = await askStatus(addresses);
+  const members = reported.map((member) => ({ ...member, version: releaseOf(member) }));
   const rows = await Promise.all(
     members.map(async (member) => {
       if (member.id === self.id) return self;

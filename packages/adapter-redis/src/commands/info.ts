@@ -5,7 +5,7 @@ import type { Door, DoorSession } from '../local/door-session.ts';
 import { type Face, isReplica, publishedMembers } from '../local/face.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
-import { LOCKSTEP_VERSION, reportedVersion } from '../state/version.ts';
+import { reportedVersion } from '../state/version.ts';
 import type { Reply } from '../wire/reply.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
@@ -13,10 +13,11 @@ type Section = (session: DoorSession) => Fields;
 
 const server: Section = ({ door, face }) => {
   const uptime = Math.floor((door.clock.monotonicMs() - door.startedMs) / 1000);
+  const own = door.replica.state.members().find(({ id }) => id === door.replica.member);
   return [
     ['redis_version', door.replica.state.option(reportedVersion)],
     ['server_name', 'lockstep'],
-    ['lockstep_version', LOCKSTEP_VERSION],
+    ['lockstep_version', own?.version ?? ''],
     ['redis_mode', face],
     ['os', 'any'],
     ['arch_bits', 64],

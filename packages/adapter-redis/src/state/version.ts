@@ -10,5 +10,3 @@ export const reportedVersion: ClusterOption<string> = {
   since: 2,
   form: { fits: (text) => /^\d{1,3}(\.\d{1,3}){2}$/.test(text), words: 'three numbers: 8.4.0' },
 };
-/** Our own, in INFO as `lockstep_version`. */
-export const LOCKSTEP_VERSION = '0.1.0';
