@@ -6,7 +6,6 @@ export { AutoCompaction, type AutoCompactionOptions } from './local/auto-compact
 export {
   DEFAULT_SETTINGS,
   Door as EtcdDoorCore,
-  type DoorPorts,
   type EtcdDoorSettings,
 } from './local/door.ts';
 export { WatchHub } from './local/hub.ts';
@@ -15,7 +14,7 @@ export { writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
 export { ProcedureId } from './procedures/outcome.ts';
 export { etcdExtension } from './procedures/procedures.ts';
-export { type Route, routes } from './services/routes.ts';
+export { routes } from './services/routes.ts';
 export { refusal } from './session/admission.ts';
 export type { MetricsSource } from './session/http.ts';
 export { isEtcdAuthEnabled } from './state/auth/keyspaces.ts';
@@ -30,5 +29,6 @@ export { listEtcdLocks } from './state/locks.ts';
 export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';
-export type { RpcError, StreamCall } from './wire/call.ts';
+export type { DoorPorts, RpcError, StreamCall } from './wire/call.ts';
+export type { Route } from './wire/route.ts';
 export { encodeMessage, type Rpc } from './wire/rpc.ts';

@@ -5,7 +5,7 @@ import type { LockstepError } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
 import { timed } from './local/call-times.ts';
-import { DEFAULT_SETTINGS, Door, type DoorPorts, type EtcdDoorSettings } from './local/door.ts';
+import { DEFAULT_SETTINGS, Door, type EtcdDoorSettings } from './local/door.ts';
 import { WatchHub } from './local/hub.ts';
 import { LeaderMonitor } from './local/leader-monitor.ts';
 import { routes } from './services/routes.ts';
@@ -13,7 +13,7 @@ import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';
 import { GrpcServer } from './session/grpc-server.ts';
 import { createHttpServer, type MetricsSource } from './session/http.ts';
-import { rpcError } from './wire/call.ts';
+import { type DoorPorts, rpcError } from './wire/call.ts';
 
 export interface EtcdAddress {
   readonly address: string;
@@ -138,10 +138,15 @@ class Connections {
       this.#servers.bare.emit('connection', socket);
     };
     const clients = [{ address, credentials }, ...others].map((one) => ({
-      ...{ ...one, flag: '--listen-etcd', protocols: TLS_PROTOCOLS, onSocket: accept },
+      ...one,
+      flag: '--listen-etcd',
+      protocols: TLS_PROTOCOLS,
+      onSocket: accept,
     }));
     const metrics = metricsAddresses.map((one) => ({
-      ...{ ...one, flag: '--listen-metrics', onSocket: acceptBare },
+      ...one,
+      flag: '--listen-metrics',
+      onSocket: acceptBare,
     }));
     listenAll([...clients, ...metrics], (error, listener) => {
       this.#listener = listener;

@@ -14,8 +14,8 @@ import {
   type User,
   userKey,
 } from '../state/auth/records.ts';
+import type { BucketRow } from './bolt-page.ts';
 import type { BoltReader } from './bolt-reader.ts';
-import type { BucketRow } from './etcd-buckets.ts';
 
 /**
  * Users, roles and whether they count, as etcd keeps them: authpb.User is name 1, bcrypt hash 2,

@@ -115,3 +115,5 @@ export function fnv64(bytes: Uint8Array): bigint {
   }
   return hash;
 }
+
+export type BucketRow = readonly [key: Uint8Array, value: Uint8Array];

@@ -1,12 +1,11 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { LeaseKind, utf8Bytes } from '@lockstep/model';
 import type { MemberRecord, StateView } from '@lockstep/state-machine';
-import { memberMessage } from '../services/cluster.ts';
 import { ETCD } from '../state/keyspace.ts';
+import { memberMessage } from '../wire/member-message.ts';
 import { authBuckets } from './auth-buckets.ts';
+import type { BucketRow } from './bolt-page.ts';
 import { revisionKey } from './revision-key.ts';
-
-export type BucketRow = readonly [key: Uint8Array, value: Uint8Array];
 
 /** Every bucket of an etcd file but `key`, as the state has them; rows in no order. */
 export function stateBuckets(state: StateView): Readonly<Record<string, readonly BucketRow[]>> {

@@ -1,5 +1,5 @@
 import type { Clock } from '@lockstep/model';
-import type { Route } from '../services/routes.ts';
+import type { Route } from '../wire/route.ts';
 
 /** Upper ends in seconds, as etcd has them. */
 export const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, Infinity];

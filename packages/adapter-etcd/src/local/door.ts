@@ -1,16 +1,8 @@
-import {
-  ANONYMOUS,
-  BinaryWriter,
-  type Clock,
-  LIMITS,
-  type Random,
-  type Scheduler,
-  writeCommandHead,
-} from '@lockstep/model';
+import { ANONYMOUS, BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
 import type { BarrierWaiter, CommandWaiter, Replica } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { ResponseHeader } from '../gen/rpc.ts';
-import { type Call, type Done, type RpcError, rpcError } from '../wire/call.ts';
+import { type Call, type Done, type DoorPorts, type RpcError, rpcError } from '../wire/call.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
 import { Identity } from './auth/identity.ts';
 import { Passwords } from './auth/passwords.ts';
@@ -62,12 +54,6 @@ export const DEFAULT_SETTINGS: EtcdDoorSettings = {
   corsOrigins: ['*'],
   hosts: ['*'],
 };
-
-export interface DoorPorts {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly scheduler: Scheduler;
-}
 
 /** What the services of one member's etcd door share. */
 export class Door {

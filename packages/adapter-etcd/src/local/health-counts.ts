@@ -21,7 +21,9 @@ export class HealthCounts {
   checked(type: string, name: string, outcome: Outcome): void {
     const key = `${type}/${name}`;
     const check = this.#checks.get(key) ?? {
-      ...{ type, name, last: outcome },
+      type,
+      name,
+      last: outcome,
       times: { success: 0, error: 0 },
     };
     this.#checks.set(key, check);

@@ -1,9 +1,26 @@
+import type { Replica } from '@lockstep/replica';
 import { QUOTA_OPTION } from '@lockstep/state-machine';
 import { ETCD } from '../state/keyspace.ts';
 import * as api from '../wire/api.ts';
 import type { Rpc } from '../wire/rpc.ts';
-import { CALL_SECONDS } from './call-times.ts';
-import type { Door } from './door.ts';
+import { CALL_SECONDS, type CallTimes } from './call-times.ts';
+import type { HealthCounts } from './health-counts.ts';
+import type { WatchHub } from './hub.ts';
+import type { RpcCount } from './rpc-counts.ts';
+
+/** The parts of the adapter that the metrics read. */
+interface Measured {
+  readonly replica: Replica;
+  readonly hub: WatchHub;
+  readonly settings: { readonly version: string };
+  readonly identity: { readonly revision: number };
+  readonly rpcCounts: ReadonlyMap<string, RpcCount>;
+  readonly callTimes: ReadonlyMap<string, CallTimes>;
+  readonly healthCounts: HealthCounts;
+  readonly memberId: bigint;
+  readonly hasLeader: boolean;
+  readonly isLearner: boolean;
+}
 
 type Labels = Readonly<Record<string, string>>;
 /** The suffix tells the parts of a histogram. */
@@ -28,11 +45,11 @@ const WRITES: ReadonlySet<string> = new Set(
 
 /** The state of the door under the names that etcd's dashboards and alerts read. */
 export class EtcdMetrics {
-  readonly #door: Door;
+  readonly #door: Measured;
   #leader = 0;
   #leaderChanges = 0;
 
-  constructor(door: Door) {
+  constructor(door: Measured) {
     this.#door = door;
     this.#lookForLeader();
     door.hub.onChanged(() => this.#lookForLeader());

@@ -20,7 +20,12 @@ export function authChange<A>(
   change: (tx: Transaction, args: A) => EtcdErrorName | undefined,
 ): Procedure<A, AuthChanged | Failure> {
   return {
-    ...{ id, version: 1, name: `etcd.${name}`, readOnly: false, since: 2, decode },
+    id,
+    version: 1,
+    name: `etcd.${name}`,
+    readOnly: false,
+    since: 2,
+    decode,
     run(tx, args) {
       const error = accessOf(tx).root() ?? change(tx, args);
       return error === undefined ? { kind: 'auth' } : failure(error);

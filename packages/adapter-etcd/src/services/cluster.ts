@@ -5,7 +5,6 @@ import {
   type MembershipChange,
   newEtcdId,
 } from '@lockstep/replica';
-import type { MemberRecord } from '@lockstep/state-machine';
 import type {
   Member,
   MemberAddRequest,
@@ -23,6 +22,7 @@ import type {
 import type { Door } from '../local/door.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
+import { memberMessage } from '../wire/member-message.ts';
 
 const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
   'unknown-member': 'MEMBER_NOT_FOUND',
@@ -34,20 +34,6 @@ const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
   'not-in-sync': 'LEARNER_NOT_READY',
   unhealthy: 'UNHEALTHY',
 };
-
-/** A member as etcd shows it. Addresses in its record have a scheme unless that is `http`. */
-export function memberMessage(record: MemberRecord, peerScheme = 'http'): Member {
-  const client = record.addresses.etcd ?? '';
-  const clientScheme = client.includes('://') ? '' : 'http://';
-  return {
-    ID: record.etcdId,
-    // Clients take a member for started when it has a name: it has published itself by then.
-    name: record.version === '' ? '' : record.name,
-    peerURLs: record.peerAddress === '' ? [] : [`${peerScheme}://${record.peerAddress}`],
-    clientURLs: client === '' ? [] : [clientScheme + client],
-    isLearner: record.learner,
-  };
-}
 
 /** One `http://host:port` without a path: members listen in one place, all of them behind TLS
  * (`https`) or none. */

@@ -187,7 +187,10 @@ export class Contest {
     const predecessor = this.#predecessor();
     if (predecessor === undefined) {
       this.#finish(undefined, {
-        ...{ key: this.key, revision: this.#revision, record, entered: this.#entered },
+        key: this.key,
+        revision: this.#revision,
+        record,
+        entered: this.#entered,
       });
       return;
     }

@@ -11,7 +11,7 @@ import {
   type UnaryHandler,
 } from '../wire/call.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
-import type { Route } from './routes.ts';
+import type { Route } from '../wire/route.ts';
 
 /**
  * What a caller needs while authentication is on:

@@ -3,6 +3,7 @@ import type { Door } from '../local/door.ts';
 import * as api from '../wire/api.ts';
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
 import { StatusCode } from '../wire/errors.ts';
+import type { Route } from '../wire/route.ts';
 import type { Rpc } from '../wire/rpc.ts';
 import { answerAlarm } from './alarm.ts';
 import { AuthService } from './auth.ts';
@@ -18,22 +19,6 @@ import { MaintenanceService } from './maintenance.ts';
 import { ReflectionService } from './reflection.ts';
 import { streamSnapshot } from './snapshot.ts';
 import { WatchService } from './watch.ts';
-
-/** An RPC bound to what answers it; the request and response types are hidden. */
-// biome-ignore lint/suspicious/noExplicitAny: the table holds RPCs of mixed message types.
-type Any = any;
-
-export type Route = {
-  readonly rpc: Rpc<Any, Any>;
-  /** Whether a learner may answer that request; others are refused there. */
-  readonly onLearner: (request: unknown) => boolean;
-  /** Answers even while the member still replays its log. */
-  readonly always: boolean;
-} & (
-  | { readonly kind: 'unary'; readonly handler: UnaryHandler<Any, Any> }
-  | { readonly kind: 'server-stream'; readonly handler: ServerStreamHandler<Any, Any> }
-  | { readonly kind: 'bidi'; readonly handler: StreamHandler<Any, Any> }
-);
 
 const never = (): boolean => false;
 const always = (): boolean => true;

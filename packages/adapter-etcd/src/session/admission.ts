@@ -1,6 +1,6 @@
 import type { Door } from '../local/door.ts';
-import type { Route } from '../services/routes.ts';
 import { type RpcError, rpcError } from '../wire/call.ts';
+import type { Route } from '../wire/route.ts';
 
 /**
  * What every request is asked before its handler runs: has this member replayed its log, may a

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import type { ByteString, Clock, Random, Scheduler } from '@lockstep/model';
 import { ETCD_ERRORS, type EtcdErrorName, type StatusCode } from './errors.ts';
 
 /** A refusal as the RPC layer sends it. */
@@ -46,3 +46,9 @@ export interface StreamCall<Q, S> extends Output<S> {
 export type UnaryHandler<Q, S> = (request: Q, call: Call, done: Done<S>) => void;
 export type StreamHandler<Q, S> = (call: StreamCall<Q, S>) => void;
 export type ServerStreamHandler<Q, S> = (request: Q, call: Output<S>) => void;
+
+export interface DoorPorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly scheduler: Scheduler;
+}

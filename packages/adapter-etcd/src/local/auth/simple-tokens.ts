@@ -7,10 +7,9 @@ import {
   type TokenIssued,
 } from '../../procedures/auth-tokens.ts';
 import { authOf, TOKENS } from '../../state/auth/keyspaces.ts';
-import type { Done } from '../../wire/call.ts';
+import type { Done, DoorPorts } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import { CommandReply } from '../command-reply.ts';
-import type { DoorPorts } from '../door.ts';
 import type { Holder, Tokens } from './tokens.ts';
 
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Door } from '../../local/door.ts';
-import type { Route } from '../../services/routes.ts';
 import type { RpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
+import type { Route } from '../../wire/route.ts';
 import { partsMax } from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
 import { refusals } from '../grpc/status.ts';
