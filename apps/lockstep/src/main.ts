@@ -14,6 +14,7 @@ import {
 } from './commands/member.ts';
 import { printStatus } from './commands/status.ts';
 import { exitCodeOf } from './exit-code.ts';
+import { handleSignals } from './member/signals.ts';
 import { ETCD_NAMES } from './settings/etcd-flags.ts';
 import {
   accepted,
@@ -84,6 +85,7 @@ Each is a variable too: --listen-etcd is LOCKSTEP_LISTEN_ETCD. etcd's flags, ETC
 configuration file are understood; what has no effect here is named at the start.`,
 );
 serving.action(async (_: unknown, command: Command) => {
+  handleSignals();
   const { readConfigFile, resolveSettings } = await import('./settings/settings.ts');
   const { readZooCfg } = await import('./settings/zoo-cfg.ts');
   const { serve } = await import('./commands/serve.ts');

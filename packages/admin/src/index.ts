@@ -3,4 +3,5 @@ export * from './listener.ts';
 export type { MemberAction, MemberRow, MemberTable } from './members.ts';
 export * from './metrics.ts';
 export type { OptionRow, OptionTable } from './options.ts';
+export { serveStartupProbes } from './probes.ts';
 export * from './status.ts';

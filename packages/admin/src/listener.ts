@@ -7,6 +7,8 @@ import { isMeant } from './host-name.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
 import type { Metrics } from './metrics.ts';
 import { setOption, showOptions } from './options.ts';
+import { sendLiveness, sendReadiness } from './probes.ts';
+import { send } from './send.ts';
 import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
 
@@ -37,19 +39,22 @@ export interface AdminOptions {
 
 export interface Admin {
   readonly port: number;
+  /** From now on `/readyz` answers 503. */
+  markStopping?(): void;
   close(done: () => void): void;
 }
 
-/** HTTP for people and collectors: `/health`, `/status`, `/locks`, `/members`, `/metrics`,
- * `/options`, `/snapshot`. GET only, save that POST sets a cluster option and changes members. */
+/** HTTP for people and collectors: the routes in `PATHS`. POST sets a cluster option or changes
+ * members; everything else is GET. */
 export function startAdmin(
   options: AdminOptions,
   done: (error: Error | undefined, admin?: Admin) => void,
 ): void {
+  let stopping = false;
   const server = createHttpServer(
     { requestTimeout: 10_000 },
     options.credentials,
-    (request, response) => answer(options, request, response),
+    (request, response) => answer(options, () => stopping, request, response),
   );
   const { host, port } = options;
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
@@ -57,6 +62,9 @@ export function startAdmin(
     if (listener === undefined) return done(error);
     return done(undefined, {
       port: listener.port,
+      markStopping() {
+        stopping = true;
+      },
       close(closed) {
         listener.close(closed);
         server.closeAllConnections();
@@ -65,12 +73,16 @@ export function startAdmin(
   });
 }
 
-function answer(options: AdminOptions, request: IncomingMessage, response: ServerResponse): void {
+function answer(
+  options: AdminOptions,
+  isStopping: () => boolean,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
   // Probes and collectors come by many names, and are told nothing of the data.
-  const isProbe = path === '/health' || path === '/metrics';
-  if (!isProbe && !isMeant(request, options.names ?? [])) {
+  if (!PROBES.includes(path) && !isMeant(request, options.names ?? [])) {
     const { host } = request.headers;
     reply(421, { error: `'${host}' is not known here; use the address, or set --advertise-admin` });
     return;
@@ -94,6 +106,12 @@ function answer(options: AdminOptions, request: IncomingMessage, response: Serve
   switch (path) {
     case '/health':
       sendHealth(options.replica, response);
+      return;
+    case '/livez':
+      sendLiveness(response);
+      return;
+    case '/readyz':
+      sendReadiness(options.replica, isStopping, response);
       return;
     case '/status':
       send(response, 200, clusterStatus(options.replica, options.version));
@@ -121,7 +139,8 @@ function answer(options: AdminOptions, request: IncomingMessage, response: Serve
   }
 }
 
-const PATHS = '/health /status /locks /members /options /metrics /snapshot';
+const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
+const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 
 /** Healthy: a barrier, hence a majority, answers. */
 function sendHealth(replica: Replica, response: ServerResponse): void {
@@ -137,13 +156,4 @@ function sendLocks({ replica, locks }: AdminOptions, response: ServerResponse): 
     reached: ({ clusterMs }) => send(response, 200, { locks: locks(clusterMs) }),
     failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),
   });
-}
-
-function send(response: ServerResponse, status: number, body: object | string): void {
-  if (response.headersSent || response.destroyed) return;
-  const text = typeof body === 'string';
-  response.writeHead(status, {
-    'content-type': text ? 'text/plain; version=0.0.4; charset=utf-8' : 'application/json',
-  });
-  response.end(text ? body : `${JSON.stringify(body)}\n`);
 }

@@ -79,6 +79,8 @@ export async function runDemo(count: number, directory: string | undefined): Pro
     });
   };
   const stop = (code: number): void => {
+    // A closing terminal sends SIGHUP twice, and a second SIGTERM would cut a shutdown short.
+    if (stopping) return;
     stopping = true;
     for (const member of members) member.process?.kill('SIGTERM');
     const alive = members.filter((member) => member.process !== undefined);
@@ -91,6 +93,8 @@ export async function runDemo(count: number, directory: string | undefined): Pro
       process.exit(code);
     });
   };
+  // Writes to a closed terminal fail; the members must still be stopped and the data removed.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => stop(0));
   process.on('SIGINT', () => stop(0));
   process.on('SIGTERM', () => stop(0));
   process.on('SIGHUP', () => stop(0));

@@ -1,6 +1,6 @@
 import { AutoCompaction } from '@lockstep/adapter-etcd';
 import { Distribution, ReplicationMeasures } from '@lockstep/adapter-zookeeper';
-import { Instruments, Metrics } from '@lockstep/admin';
+import { Instruments, Metrics, serveStartupProbes } from '@lockstep/admin';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   isLedByAnother,
@@ -36,7 +36,7 @@ import { stopOnSignal } from '../member/shutdown.ts';
 import { watchStanding } from '../member/standing.ts';
 import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
 import { formatAddress, parseAddress, parseDuration } from '../settings/option-value.ts';
-import { openSecurity } from '../settings/security.ts';
+import { openSecurity, placesOf } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import { VERSION } from '../version.ts';
@@ -55,6 +55,8 @@ export async function serve(
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
   const security = openSecurity(settings, log);
+  const [admin] = placesOf(settings, 'listen-admin', security);
+  const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
   const measures = zookeeperMeasures(instruments);
   const say = (text: string): void => log.info(text);
@@ -87,6 +89,7 @@ export async function serve(
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const metrics = new Metrics(replica, instruments);
   const doorOptions = { ...zoo?.door, ...measures };
+  await closeProbes?.();
   const open = await openDoors(settings, security, replica, metrics, log, doorOptions);
   const compaction = new AutoCompaction({ replica, clock: nodeClock });
   const seeding = new OptionSeeding(replica, nodeClock, seeds);

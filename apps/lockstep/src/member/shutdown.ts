@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { onStop } from './signals.ts';
 
 export interface Closable {
   close(done: () => void): void;
@@ -7,6 +8,8 @@ export interface Closable {
 export interface Door extends Closable {
   /** Takes nothing new and answers what is in flight; a client that waits may put the end off. */
   drain?(done: () => void): void;
+  /** Called first in a shutdown, so that readiness probes fail while requests are still served. */
+  markStopping?(): void;
 }
 
 export interface Stoppable {
@@ -37,18 +40,18 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
     first = signal;
     log.info(`${signal}: stopping`);
     setTimeout(() => {
-      log.warn(`not stopped within ${SHUTDOWN_MS_MAX} ms; leaving the rest to recovery`);
+      log.warn(
+        `Shutdown took more than ${SHUTDOWN_MS_MAX} ms. Exiting; the next start replays the log.`,
+      );
       process.exit(1);
     }, SHUTDOWN_MS_MAX).unref();
     void shutDown(parts).then(() => process.exit(0));
   };
-  process.on('SIGINT', () => stop('SIGINT'));
-  process.on('SIGTERM', () => stop('SIGTERM'));
-  // Only a member that `demo` started has this channel: it must not outlive the demo.
-  process.on('disconnect', () => stop('the demo ended'));
+  onStop(stop);
 }
 
 async function shutDown({ doors, duties, replica, release }: Stoppable): Promise<void> {
+  for (const door of doors) door.markStopping?.();
   await new Promise<void>((done) => replica.handOver(done));
   const late = new Promise<void>((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
   await Promise.race([Promise.all(doors.map(drain)), late]);

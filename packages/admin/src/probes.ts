@@ -1,0 +1,59 @@
+import type { ServerResponse } from 'node:http';
+import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import type { Replica } from '@lockstep/replica';
+import { send } from './send.ts';
+
+/** `/livez`: the process answers. A restart would not bring a quorum back, so none is needed. */
+export function sendLiveness(response: ServerResponse): void {
+  send(response, 200, { live: true });
+}
+
+/** `/readyz`: this member has a quorum, has caught up with it, and is not shutting down. */
+export function sendReadiness(
+  replica: Replica,
+  isStopping: () => boolean,
+  response: ServerResponse,
+): void {
+  const refuse = (reason: string): void => send(response, 503, { ready: false, reason });
+  if (isStopping()) refuse(STOPPING);
+  // A read index would wait for the request timeout, which is longer than a probe's.
+  else if (!replica.inContact) refuse('the member has no contact with a quorum');
+  else {
+    replica.barrier({
+      reached: () => (isStopping() ? refuse(STOPPING) : send(response, 200, { ready: true })),
+      failed: (error) => refuse(error.message),
+    });
+  }
+}
+
+const STOPPING = 'the member is shutting down';
+const STARTING = 'the member is starting: it loads its data or waits to join';
+
+/**
+ * Holds the admin address while a member loads its data or waits to join, so that a liveness probe
+ * does not kill a slow start. Everything but `/livez` answers 503. Resolves to the function that
+ * frees the address. A bind error is left to `startAdmin`, which meets and reports it later.
+ */
+export function serveStartupProbes(
+  address: string,
+  credentials: Credentials | undefined,
+): Promise<() => Promise<void>> {
+  const server = createHttpServer({ requestTimeout: 10_000 }, credentials, (request, response) => {
+    const [path] = (request.url ?? '/').split('?');
+    response.setHeader('connection', 'close');
+    if (path === '/livez') sendLiveness(response);
+    else if (path === '/readyz') send(response, 503, { ready: false, reason: STARTING });
+    else if (path === '/health') send(response, 503, { health: 'false', reason: STARTING });
+    else send(response, 503, { error: STARTING });
+  });
+  return new Promise((resolve) =>
+    bind(server, { address, flag: '--listen-admin' }, (_, listener) =>
+      resolve(async () => {
+        if (listener === undefined) return;
+        const closed = new Promise<void>((done) => listener.close(done));
+        server.closeAllConnections();
+        await closed;
+      }),
+    ),
+  );
+}
