@@ -64,11 +64,13 @@ describe('npm etcd3', () => {
     await client.delete().key('e3/w1');
     expect((await gone).key.toString()).toBe('e3/w1');
     await watcher.cancel();
-    await client.stm().transact(async (tx) => {
-      const count = Number((await tx.get('e3/count').string()) ?? 0);
-      await tx.put('e3/count').value(count + 1);
-    });
-    expect(await client.get('e3/count').string()).toBe('1');
+    const increment = () =>
+      client.stm({ retries: 10 }).transact(async (tx) => {
+        const count = Number((await tx.get('e3/count').string()) ?? 0);
+        await tx.put('e3/count').value(count + 1);
+      });
+    await Promise.all([increment(), increment(), increment()]);
+    expect(await client.get('e3/count').string()).toBe('3');
   });
 
   it('keeps a lease alive and sees its keys go when it is revoked', async () => {
@@ -81,20 +83,32 @@ describe('npm etcd3', () => {
   });
 
   it('locks: one holder, the next after the release', async () => {
-    const holder = client.lock('e3/lock');
-    await holder.acquire();
+    const holder = await client.lock('e3/lock').acquire();
+    await expect(client.lock('e3/lock').acquire()).rejects.toThrow('Failed to acquire a lock');
     await holder.release();
-    const second = client.lock('e3/lock');
-    await second.acquire();
-    await second.release();
+    const attempts = await Promise.allSettled(
+      Array.from({ length: 8 }, () => client.lock('e3/lock').acquire()),
+    );
+    const winners = attempts.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+    expect(winners).toHaveLength(1);
+    await winners[0]!.release();
+    expect(await client.get('e3/lock').string()).toBe(null);
   });
 
   it('elects a leader, until it resigns', async () => {
     const election = client.election('e3/election', 10);
     const campaign = election.campaign('candidate');
     await next(campaign, 'elected');
+    const rival = client.election('e3/election', 10).campaign('rival');
+    const rivalElected = next(rival, 'elected');
+    await expect
+      .poll(() => client.getAll().prefix('election/e3/election/').count(), { timeout: 30_000 })
+      .toBe(2);
     expect(await election.leader()).toBe('candidate');
     await campaign.resign();
+    await rivalElected;
+    expect(await election.leader()).toBe('rival');
+    await rival.resign();
     expect(await election.leader()).toBe(undefined);
   });
 

@@ -182,7 +182,10 @@ describe('requests', () => {
     expect((await request('/v3alpha/kv/range', {})).status).toBe(404);
     expect((await post('/v3beta/kv/range', { key: base64('a') }))[0]).toBe(200);
     const options = await request('/v3/kv/range', {}, 'OPTIONS');
-    expect(options.headers.get('access-control-allow-origin')).toBe('*');
+    expect([options.status, options.headers.get('access-control-allow-origin')]).toEqual([
+      200,
+      null,
+    ]);
   });
 
   it('refuses a body larger than a request may be', async () => {
@@ -393,34 +396,5 @@ describe('WebSockets', () => {
     socket.destroy();
     const refused = new WebSocket(`ws://127.0.0.1:${door.handle.port}/v3/nothing`);
     expect(String((await once(refused, 'error'))[0])).toContain('404');
-  });
-});
-
-describe('a browser', () => {
-  it('is told which pages may ask, and asks by a name that the server has', async () => {
-    const settings = { corsOrigins: ['https://console.example'], hosts: ['etcd.example'] };
-    const strict = await DoorFixture.open({ settings });
-    const ask = (host: string, origin: string, upgrade = '') =>
-      new Promise<string>((resolve) => {
-        const socket = connect(strict.handle.port, '127.0.0.1');
-        socket.once('data', (bytes) => resolve(String(bytes)));
-        const path = upgrade === '' ? '/version' : '/v3/watch';
-        socket.write(
-          `GET ${path} HTTP/1.1\r\nHost: ${host}\r\nOrigin: ${origin}\r\n${upgrade}\r\n`,
-        );
-      });
-    const allowed = 'Access-Control-Allow-Origin: https://console.example';
-    expect(await ask('etcd.example:2379', 'https://console.example')).toContain(allowed);
-    const other = await ask('etcd.example', 'https://other.example');
-    expect(other).toMatch(/^HTTP\/1\.1 200 /);
-    expect(other).not.toContain('Access-Control');
-    expect(await ask('rebound.example', 'x')).toMatch(/^HTTP\/1\.1 421 [\s\S]*--host-whitelist/);
-    const upgrade =
-      'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n' +
-      'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n';
-    const opened = await ask('etcd.example', 'https://console.example', upgrade);
-    expect(opened).toMatch(/^HTTP\/1\.1 101 /);
-    expect(await ask('etcd.example', 'https://other.example', upgrade)).toMatch(/^HTTP\/1\.1 403 /);
-    await strict.close();
   });
 });

@@ -187,9 +187,9 @@ export const OPTIONS = [
   {
     name: 'cors',
     type: { kind: 'list' },
-    default: '*',
+    default: '',
     scope: 'member',
-    doc: 'origins of web pages that may ask the JSON gateway; *: any',
+    doc: 'origins of web pages that may send requests to the etcd port; *: any; default: none',
   },
   {
     name: 'host-whitelist',

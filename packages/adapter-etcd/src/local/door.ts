@@ -34,7 +34,7 @@ export interface EtcdDoorSettings {
   readonly certificatesNameUsers: boolean;
   /** Whether /metrics tells how long calls take. */
   readonly timesCalls: boolean;
-  /** Origins of pages that may ask over HTTP; `*` is any. */
+  /** Origins of web pages that may send HTTP requests; `*` is any. Others are refused. */
   readonly corsOrigins: readonly string[];
   /** What this server may be called in plain HTTP; `*` is anything. */
   readonly hosts: readonly string[];
@@ -51,7 +51,7 @@ export const DEFAULT_SETTINGS: EtcdDoorSettings = {
   bcryptCost: 10,
   certificatesNameUsers: false,
   timesCalls: false,
-  corsOrigins: ['*'],
+  corsOrigins: [],
   hosts: ['*'],
 };
 

@@ -1,29 +1,69 @@
 import type { IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { EtcdDoorSettings } from '../local/door.ts';
 
 const ANY = '*';
 
-/** Which pages may ask over HTTP, and by which names of this machine. */
+export const FOREIGN_ORIGIN = 'The Origin of this request is not allowed. Add it to --cors.\n';
+export const UNKNOWN_HOST =
+  'The Host of this request is not allowed. Add it to --host-whitelist, or use TLS.\n';
+
+/**
+ * Which web pages may send requests, and under which host names. A browser sends a plain POST or
+ * opens a WebSocket without a preflight, so the server itself must refuse before anything runs.
+ */
 export class HttpRules {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string>;
 
   constructor({ corsOrigins, hosts }: EtcdDoorSettings) {
-    this.#origins = new Set(corsOrigins);
-    this.#hosts = new Set(hosts);
+    this.#origins = new Set(corsOrigins.map(canonicalOrigin).filter((origin) => origin !== ''));
+    this.#hosts = new Set(hosts.map((host) => host.trim().toLowerCase()));
   }
 
-  /** What to tell a browser whose page asks; undefined: nothing, so that it keeps the answer. */
-  originFor({ headers }: IncomingMessage): string | undefined {
+  /** Browsers send an Origin with every POST and WebSocket; most other clients send none. */
+  allowsOrigin(request: IncomingMessage): boolean {
+    if (request.headers.origin === undefined) return true;
+    return this.originFor(request) !== undefined || this.#isOwnOrigin(request);
+  }
+
+  /** The value of Access-Control-Allow-Origin; undefined when --cors does not list the origin. */
+  originFor({ headers: { origin } }: IncomingMessage): string | undefined {
     if (this.#origins.has(ANY)) return ANY;
-    return this.#origins.has(headers.origin ?? '') ? headers.origin : undefined;
+    return origin !== undefined && this.#origins.has(canonicalOrigin(origin)) ? origin : undefined;
   }
 
-  /** A page can give its own name this machine's address; no certificate would fit it, though. */
-  knowsHost({ headers, socket }: IncomingMessage): boolean {
-    if (this.#hosts.has(ANY) || (socket as Partial<TLSSocket>).encrypted) return true;
-    const host = (headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-    return this.#hosts.has(host);
+  /** Over TLS the certificate already rules out DNS rebinding. */
+  knowsHost(request: IncomingMessage): boolean {
+    return this.#hosts.has(ANY) || isEncrypted(request) || this.#hosts.has(hostName(request));
   }
+
+  /**
+   * WebSocket libraries send the server's own address as the origin. So does a page after DNS
+   * rebinding, so the host must be one that nobody else can point at this machine.
+   */
+  #isOwnOrigin(request: IncomingMessage): boolean {
+    const { origin = '', host = '' } = request.headers;
+    const own = `${isEncrypted(request) ? 'https' : 'http'}://${host}`;
+    if (canonicalOrigin(origin) !== canonicalOrigin(own)) return false;
+    const name = hostName(request);
+    if (isEncrypted(request) || name === 'localhost' || isIP(name) !== 0) return true;
+    return name !== ANY && this.#hosts.has(name);
+  }
+}
+
+const isEncrypted = ({ socket }: IncomingMessage): boolean =>
+  (socket as Partial<TLSSocket>).encrypted === true;
+
+function hostName({ headers: { host = '' } }: IncomingMessage): string {
+  const withoutPort = host.toLowerCase().replace(/:\d+$/, '');
+  return withoutPort.replace(/^\[(.*)\]$/, '$1');
+}
+
+/** As a browser writes it: lower case, without a default port or a path. */
+function canonicalOrigin(given: string): string {
+  const text = given.trim();
+  const origin = URL.canParse(text) ? new URL(text).origin : 'null';
+  return origin === 'null' ? text : origin;
 }

@@ -3,14 +3,13 @@ import type { Door } from '../local/door.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 import type { Gateway } from './gateway/gateway.ts';
-import { HttpRules } from './http-rules.ts';
+import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 import { answerProbe } from './probes.ts';
 
 /** Supplies the Prometheus text of /metrics. */
 export type MetricsSource = (done: (error: Error | undefined, text: string) => void) => void;
 
 const NOT_FOUND = '404 page not found\n';
-const UNKNOWN_HOST = 'this server is not known by that name: --host-whitelist lists those it has\n';
 
 const CORS = {
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
@@ -36,6 +35,7 @@ export function createHttpServer(
     if (gateway !== undefined && !rules.knowsHost(request)) {
       return text(response, 421, UNKNOWN_HOST);
     }
+    if (!rules.allowsOrigin(request)) return text(response, 403, FOREIGN_ORIGIN);
     const target = request.url ?? '/';
     // Clients send what they like, and `//[` is no URL.
     if (!URL.canParse(target, ORIGIN)) return text(response, 400, '400 bad request\n');

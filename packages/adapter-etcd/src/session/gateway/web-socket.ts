@@ -5,7 +5,7 @@ import type { Door } from '../../local/door.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
 import type { RpcError, StreamCall } from '../../wire/call.ts';
 import { refusal } from '../admission.ts';
-import { HttpRules } from '../http-rules.ts';
+import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '../http-rules.ts';
 import type { Endpoint, Gateway } from './gateway.ts';
 import { metadataOf } from './http-call.ts';
 import { toJson } from './json-codec.ts';
@@ -28,17 +28,17 @@ export function acceptWebSockets(server: Server, door: Door, gateway: Gateway): 
     handleProtocols: (offered) => offered.has(TOKEN_PROTOCOL) && TOKEN_PROTOCOL,
   });
   const rules = new HttpRules(door.settings);
-  /** A browser shows any page what a WebSocket brings: here it is the server that must refuse. */
-  const refuses = (request: IncomingMessage): boolean =>
-    !rules.knowsHost(request) ||
-    (request.headers.origin !== undefined && rules.originFor(request) === undefined);
   server.on('upgrade', (request: IncomingMessage, connection: Duplex, head: Buffer) => {
+    const refuse = (status: string, text: string): void => {
+      // The HTTP server no longer listens for errors on an upgraded connection.
+      connection.on('error', () => undefined);
+      const head = `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain`;
+      connection.end(`${head}\r\n\r\n${text}`, () => connection.destroy());
+    };
+    if (!rules.knowsHost(request)) return refuse('403 Forbidden', UNKNOWN_HOST);
+    if (!rules.allowsOrigin(request)) return refuse('403 Forbidden', FOREIGN_ORIGIN);
     const endpoint = gateway.endpointOf((request.url ?? '').split('?')[0]!);
-    if (endpoint === undefined || refuses(request)) {
-      const status = endpoint === undefined ? '404 Not Found' : '403 Forbidden';
-      connection.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
-      return;
-    }
+    if (endpoint === undefined) return refuse('404 Not Found', '');
     sockets.handleUpgrade(request, connection, head, (socket) => {
       // A frame that breaks the protocol: `ws` closes the connection itself.
       socket.on('error', () => undefined);
