@@ -3,8 +3,11 @@
 // the repository, so it cannot be dist/main.js itself.
 import { existsSync } from 'node:fs';
 
-const main = new URL('../dist/main.js', import.meta.url);
-if (existsSync(main)) {
+const IN_CLONE = '../dist/main.js';
+const IN_TARBALL = '../../../dist/node_modules/lockstep/dist/main.js';
+
+const main = [IN_CLONE, IN_TARBALL].map((path) => new URL(path, import.meta.url)).find(existsSync);
+if (main !== undefined) {
   await import(main.href);
 } else {
   console.error('lockstep: not built yet; run `npm run build` in the repository first');

@@ -2,7 +2,7 @@
 import { LockstepError } from '@lockstep/model';
 import { Command, Option as Flag, InvalidArgumentError } from 'commander';
 import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './client/admin-client.ts';
-import { DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
+import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
 import { runLocked } from './commands/lock.ts';
 import { printLocks } from './commands/locks.ts';
 import {
@@ -116,7 +116,14 @@ program
     3,
   )
   .option('--dir <dir>', 'keep the data here; default: a temporary directory')
-  .action(({ members, dir }: { members: number; dir?: string }) => runDemo(members, dir));
+  .option(
+    '--base-port <port>',
+    'use five ports for each member from this one up; default: the standard ports',
+    wholeNumber(1, DEMO_BASE_PORT_MAX),
+  )
+  .action((flags: { members: number; dir?: string; basePort?: number }) =>
+    runDemo(flags.members, flags.dir, flags.basePort),
+  );
 
 program
   .command('recover')

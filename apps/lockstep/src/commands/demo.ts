@@ -16,6 +16,19 @@ const PORTS = [
 ] as const;
 export const DEMO_MEMBERS_MAX = PORTS.length;
 
+type Ports = Readonly<Record<keyof (typeof PORTS)[number], number>>;
+
+/** The highest `--base-port` that leaves five ports for each member. */
+export const DEMO_BASE_PORT_MAX = 65_536 - 5 * DEMO_MEMBERS_MAX;
+
+function portsOf(count: number, basePort: number | undefined): readonly Ports[] {
+  if (basePort === undefined) return PORTS.slice(0, count);
+  return Array.from({ length: count }, (_, i) => {
+    const peer = basePort + 5 * i;
+    return { peer, etcd: peer + 1, zookeeper: peer + 2, redis: peer + 3, admin: peer + 4 };
+  });
+}
+
 const RESTART_MS = 3000;
 
 interface DemoMember {
@@ -26,12 +39,15 @@ interface DemoMember {
 }
 
 /** Starts the members as processes of their own, prints lines to paste, restarts what dies. */
-export async function runDemo(count: number, directory: string | undefined): Promise<void> {
+export async function runDemo(
+  count: number,
+  directory: string | undefined,
+  basePort?: number,
+): Promise<void> {
+  const allPorts = portsOf(count, basePort);
   const dir = directory ?? mkdtempSync(join(tmpdir(), 'lockstep-demo-'));
-  const cluster = PORTS.slice(0, count)
-    .map((ports, i) => `n${i + 1}=127.0.0.1:${ports.peer}`)
-    .join(',');
-  const members = PORTS.slice(0, count).map((ports, i): DemoMember => {
+  const cluster = allPorts.map((ports, i) => `n${i + 1}=127.0.0.1:${ports.peer}`).join(',');
+  const members = allPorts.map((ports, i): DemoMember => {
     const name = `n${i + 1}`;
     const listeners = Object.entries(ports).flatMap(([door, port]) => [
       `--listen-${door}`,
@@ -55,7 +71,7 @@ export async function runDemo(count: number, directory: string | undefined): Pro
       member.ready = true;
       if (announced || !members.every((each) => each.ready)) return;
       announced = true;
-      announce(members, Date.now() - startedAt);
+      announce(members, allPorts, Date.now() - startedAt);
     });
     child.on('exit', (code, signal) => {
       member.ready = false;
@@ -63,7 +79,8 @@ export async function runDemo(count: number, directory: string | undefined): Pro
       if (stopping) return;
       if (code === 2 || !announced) {
         console.error(`${member.name} could not start (exit code ${code ?? signal})`);
-        if (!stopping) console.error('the lines above say why; a second demo needs the same ports');
+        if (!stopping)
+          console.error('the lines above say why; if a port is in use, try --base-port');
         stop(1);
         return;
       }
@@ -116,9 +133,14 @@ function prefixLines(child: ChildProcess, name: string, ready: () => void): void
   }
 }
 
-function announce(members: readonly DemoMember[], ms: number): void {
+function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: number): void {
   const count = members.length;
-  const ports = PORTS.slice(0, count);
+  // Under npm the command is not on the PATH. A bare `npx lockstep` could download another package.
+  const lockstep = process.env.npm_command === undefined ? 'lockstep' : 'npx --no-install lockstep';
+  const flag = (name: 'admin' | 'redis'): string =>
+    ports[0] === PORTS[0]
+      ? ''
+      : ` --${name} ${ports.map((each) => `127.0.0.1:${each[name]}`).join(',')}`;
   const seconds = (ms / 1000).toFixed(1);
   const pids = members.map(({ name, process: child }) => `${name} is ${child?.pid}`).join(', ');
   const endpoints = ports.map(({ etcd }) => `127.0.0.1:${etcd}`).join(',');
@@ -142,9 +164,9 @@ function announce(members: readonly DemoMember[], ms: number): void {
     `  redis-cli -p ${ports.at(-1)?.redis} LOCK INFO order:7`,
     '',
     colors.dim('  # Lockstep itself: all locks of all doors; run a command under a lock'),
-    '  npx lockstep status',
-    '  npx lockstep locks',
-    "  npx lockstep lock nightly -- sh -c 'echo my token is $LOCKSTEP_TOKEN'",
+    `  ${lockstep} status${flag('admin')}`,
+    `  ${lockstep} locks${flag('admin')}`,
+    `  ${lockstep} lock${flag('redis')} nightly -- sh -c 'echo my token is $LOCKSTEP_TOKEN'`,
     '',
     `Kill the leader (status names it) with kill -9 PID: ${pids}.`,
     'It comes back by itself, nothing is lost. Ctrl-C stops everything.',
