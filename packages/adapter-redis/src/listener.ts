@@ -10,10 +10,9 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import type { Face } from './local/face.ts';
 import { RedisDoorCore } from './session/door.ts';
 import { instanceDatabase } from './state/redlock.ts';
-import type { Wire } from './wire/wire.ts';
+import type { Face, Wire } from './wire/wire.ts';
 
 export interface RedisDoorOptions {
   readonly replica: Replica;

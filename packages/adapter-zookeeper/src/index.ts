@@ -1,4 +1,5 @@
 export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
+export { ZooKeeperDoorCore } from './core.ts';
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
@@ -13,7 +14,6 @@ export {
   openSessionCommand,
   type SessionResult,
 } from './procedures/sessions.ts';
-export { Door as ZooKeeperDoorCore } from './session/door.ts';
 export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
 export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
 export { listZookeeperLocks, type RecipeRow } from './state/locks.ts';

@@ -10,8 +10,9 @@ import {
 } from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
+import { ZooKeeperDoorCore } from './core.ts';
 import { resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
-import { Door } from './session/door.ts';
+import type { Door } from './session/door.ts';
 import type { Session } from './session/session.ts';
 import { plainAddress } from './wire/addresses.ts';
 import type { Wire } from './wire/wire.ts';
@@ -67,7 +68,7 @@ export function startZookeeperDoor(
   ];
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);
-    const opened = new Door(resolveSettings(options, nodeScheduler, listener.port));
+    const opened = new ZooKeeperDoorCore(resolveSettings(options, nodeScheduler, listener.port));
     door = opened;
     return startAdminServers(opened, options.adminAddresses ?? [], (failure, admin) => {
       if (failure === undefined) done(undefined, openDoor(listener, opened, admin));

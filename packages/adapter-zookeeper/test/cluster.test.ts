@@ -2,9 +2,9 @@ import { LeaseKind } from '@lockstep/model';
 import type { Tuning } from '@lockstep/replica';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { seededRandom, type TestMember, World } from '../../replica/test/test-world.ts';
+import { ZooKeeperDoorCore } from '../src/core.ts';
 import { resolveSettings, type ZooKeeperDoorOptions } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
-import { Door } from '../src/session/door.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { Client, type Host, summary } from './door-world.ts';
 import { body, type ConnectOptions, connectFrame } from './frames.ts';
@@ -35,7 +35,7 @@ class Cluster {
     const random = seededRandom(member.id);
     const given = { replica, clock: time, random, address, ...this.#options };
     const settings = resolveSettings(given, time, 2181);
-    const door = new Door(settings);
+    const door = new ZooKeeperDoorCore(settings);
     this.hosts.set(member, { door, settle: () => time.advance(30) });
   }
 

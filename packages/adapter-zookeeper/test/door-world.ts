@@ -2,9 +2,10 @@ import type { Random } from '@lockstep/model';
 import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { VirtualTime } from '../../replica/test/virtual-time.ts';
+import { ZooKeeperDoorCore } from '../src/core.ts';
 import { resolveSettings, type ZooKeeperDoorOptions } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
-import { Door } from '../src/session/door.ts';
+import type { Door } from '../src/session/door.ts';
 import type { Session } from '../src/session/session.ts';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import type { FrameWriter } from '../src/wire/jute.ts';
@@ -66,7 +67,7 @@ export class DoorWorld implements Host {
     const { time, replica } = this;
     const random = new CountingRandom();
     const given = { address: '127.0.0.1:0', replica, clock: time, random, ...options };
-    this.door = new Door(resolveSettings(given, time, 2181));
+    this.door = new ZooKeeperDoorCore(resolveSettings(given, time, 2181));
   }
 
   settle(): void {

@@ -3,10 +3,11 @@ import { beforeEach, expect, test } from 'vitest';
 import { seededRandom, type TestMember, World } from '../../replica/test/test-world.ts';
 import { answerCommand } from '../src/admin/admin-commands.ts';
 import { flatMeasures } from '../src/admin/measures.ts';
+import { ZooKeeperDoorCore } from '../src/core.ts';
 import { ReplicationMeasures } from '../src/local/replication-measures.ts';
 import { resolveSettings } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
-import { Door } from '../src/session/door.ts';
+import type { Door } from '../src/session/door.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { Client } from './door-world.ts';
 import { body } from './frames.ts';
@@ -24,7 +25,10 @@ function doorOf(member: TestMember): Door {
   const { replica, id } = member;
   const given = { replica, clock: world.time, random: seededRandom(id), address: '127.0.0.1:0' };
   const measures = { replication: observers.get(id)!, framesOf: () => frames };
-  doors.set(member, new Door(resolveSettings({ ...given, ...measures }, world.time, 2181)));
+  doors.set(
+    member,
+    new ZooKeeperDoorCore(resolveSettings({ ...given, ...measures }, world.time, 2181)),
+  );
   return doorOf(member);
 }
 const dial = (member: TestMember) =>

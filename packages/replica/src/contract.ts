@@ -141,3 +141,30 @@ export interface ReplicaStatus {
     readonly state: 'probe' | 'replicate' | 'snapshot' | 'unknown';
   }[];
 }
+
+/**
+ * Is told how replication goes, for monitoring: once per batch of entries, never per command. Times
+ * are in ms; an age is this member's wall clock less the stamp of the batch's oldest entry.
+ */
+export interface ReplicaObserver {
+  /** Leading, this member made entries, so long after its turn began. */
+  proposed(entries: number, ms: number): void;
+  /** A majority has them, so long after they were made; undefined: leadership ended before. */
+  settled(entries: number, ms: number | undefined): void;
+  /** Entries came from the leader. */
+  received(entries: number, ageMs: number): void;
+  /** Entries are durable in the log here, so long after they were made or came. */
+  logged(entries: number, ms: number): void;
+  committed(entries: number, leads: boolean): void;
+  /** A batch is applied, so long after it was committed here. */
+  applied(ms: number, ageMs: number): void;
+  /** This member sends another its state, or found its log enough for one that began to follow. */
+  fed(by: 'state' | 'log'): void;
+  /** From finding a leader until all that it had committed was applied here. */
+  caughtUp(ms: number, votes: boolean): void;
+  /** The process stood still. */
+  paused(ms: number): void;
+  /** The image is being synced with the state as it is now; then that is done. */
+  imageCut(state: StateView): void;
+  imageDurable(wallMs: number): void;
+}

@@ -5,7 +5,6 @@ export { type Founders, type Restored, type RestoreOptions, restore } from './ba
 export * from './contract.ts';
 export { readConfiguration } from './image/configuration-format.ts';
 export { ImageChanges } from './image/image-changes.ts';
-export type { ReplicaObserver } from './loop/meter.ts';
 export {
   type ChangeRefusal,
   changeMembership,

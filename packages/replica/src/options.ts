@@ -13,7 +13,7 @@ import type {
 import type { Configuration } from '@lockstep/raft';
 import type { ImageSink, StateMachine } from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
-import type { ReplicaObserver } from './loop/meter.ts';
+import type { ReplicaObserver } from './contract.ts';
 
 /** What a member's data directory remembers beside log and images. */
 export interface MemberDirectory {

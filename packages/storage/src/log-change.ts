@@ -61,3 +61,5 @@ export function checkChange(change: LogChange, base: Index, last: Index): void {
     );
   }
 }
+
+export const EMPTY_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import type { Refusal } from '../state/command.ts';
 import { type CommandSpec, hasFlag } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { raisesFence } from '../state/fence.ts';
@@ -7,14 +8,6 @@ import { Matcher } from '../wire/glob.ts';
 import { isInCategory } from './categories.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
-
-/** Why a command is refused, and what it wanted. `auth`: nobody has logged in. */
-export interface Refusal {
-  readonly reason: 'auth' | 'command' | 'key' | 'channel';
-  readonly object: ByteString;
-  /** Nobody knows: it took too long to find out. */
-  readonly isUndecided?: true;
-}
 
 /** Of two selectors that refuse, Redis tells what the one says that came further. */
 const STEPS: readonly Refusal['reason'][] = ['auth', 'command', 'key', 'channel'];

@@ -20,8 +20,8 @@ import {
   userKeyspace,
   usersOf,
 } from '../acl/user-table.ts';
-import type { DoorSession } from '../local/door-session.ts';
-import type { CommandFlag, CommandSpec, Execution } from '../state/command.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { CommandFlag, Execution } from '../state/command.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
@@ -41,7 +41,7 @@ const USER_STEPS = 20;
 const NAME_BYTES_MAX = 1024;
 const UNKNOWN_COMMAND = 'Unknown command or category name in ACL';
 
-type Table = ReadonlyMap<string, CommandSpec>;
+type Table = ReadonlyMap<string, SessionCommand>;
 
 /** Everybody by name, the default user always among them. */
 function everybody(execution: Execution): [name: ByteString, user: User][] {
@@ -56,7 +56,7 @@ function everybody(execution: Execution): [name: ByteString, user: User][] {
 }
 
 /** ACL commands over the table whose commands they are about. */
-export function aclCommands(table: Table): readonly CommandSpec[] {
+export function aclCommands(table: Table): readonly SessionCommand[] {
   const known = new Set<string>();
   for (const { name, subcommands } of table.values()) {
     known.add(name);
@@ -208,9 +208,9 @@ function data(
   arity: number,
   how: 'write' | 'readonly',
   summary: string,
-  run: NonNullable<CommandSpec['run']>,
-  sealed?: CommandSpec['sealed'],
-): [string, CommandSpec] {
+  run: NonNullable<SessionCommand['run']>,
+  sealed?: SessionCommand['sealed'],
+): [string, SessionCommand] {
   const flags: readonly CommandFlag[] = [how, 'admin', 'noscript', 'loading', 'stale'];
   const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, run, level: LEVEL };
   return [name, sealed === undefined ? spec : { ...spec, sealed }];
@@ -220,8 +220,8 @@ function own(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
-): [string, CommandSpec] {
+  door: NonNullable<SessionCommand['door']>,
+): [string, SessionCommand] {
   const flags = ['noscript', 'loading', 'stale'] as const;
   const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, door, level: LEVEL };
   return [name, { ...spec, exclusive: true }];

@@ -1,6 +1,7 @@
 import { BinaryReader, BinaryWriter, type ByteString, invariant } from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
-import type { CommandSpec, DataCommand, Execution, KeyPositions } from '../state/command.ts';
+import type { SessionCommand } from '../local/door-session.ts';
+import type { DataCommand, Execution, KeyPositions } from '../state/command.ts';
 import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
 import type { Collection, CollectionKind } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
@@ -112,7 +113,7 @@ export function blockingSpec(
   keys: KeyPositions,
   summary: string,
   pop: BlockingPop,
-): CommandSpec {
+): SessionCommand {
   const flags = ['write', 'denyoom', 'blocking'] as const;
   return {
     ...collectionCommand(name, arity, flags, keys, summary, blockingCommand(pop)),

@@ -1,7 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { DoorSession } from '../local/door-session.ts';
-import type { CommandSpec } from '../state/command.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, NO_REPLY, OK, type Reply } from '../wire/reply.ts';
@@ -234,7 +233,7 @@ type Row = readonly [
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
+  door: NonNullable<SessionCommand['door']>,
 ];
 
 const rows: readonly Row[] = [
@@ -262,14 +261,14 @@ const rows: readonly Row[] = [
 ];
 
 const flags = ['noscript', 'loading', 'stale'] as const;
-const subcommands = new Map<string, CommandSpec>(
+const subcommands = new Map<string, SessionCommand>(
   rows.map(([name, arity, summary, door]) => [
     name,
     { name: `client|${name}`, arity, flags, keys: [0, 0, 0], summary, door, exclusive: true },
   ]),
 );
 
-export const clientCommands: readonly CommandSpec[] = [
+export const clientCommands: readonly SessionCommand[] = [
   {
     name: 'client',
     arity: -2,

@@ -1,7 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { Door, DoorSession } from '../local/door-session.ts';
+import type { Door, DoorSession, SessionCommand } from '../local/door-session.ts';
 import { type FacedMember, publishedMembers } from '../local/face.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
@@ -103,7 +102,7 @@ const rows: readonly Row[] = [
 ];
 
 const subcommands = new Map(
-  rows.map(([name, arity, summary, run]): [string, CommandSpec] => [
+  rows.map(([name, arity, summary, run]): [string, SessionCommand] => [
     name,
     {
       name: `cluster|${name}`,
@@ -118,7 +117,7 @@ const subcommands = new Map(
 
 /** Every member serves every key: nobody is sent elsewhere. */
 const connectionModes = ['readonly', 'readwrite', 'asking'].map(
-  (name): CommandSpec => ({
+  (name): SessionCommand => ({
     name,
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
@@ -128,7 +127,7 @@ const connectionModes = ['readonly', 'readwrite', 'asking'].map(
   }),
 );
 
-export const clusterCommands: readonly CommandSpec[] = [
+export const clusterCommands: readonly SessionCommand[] = [
   {
     name: 'cluster',
     arity: -2,

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { arityFits, type CommandSpec } from '../state/command.ts';
+import type { SessionCommand } from '../local/door-session.ts';
+import { arityFits } from '../state/command.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';
 import type { ErrorReply } from '../wire/reply.ts';
 import { aclCommands } from './acl.ts';
@@ -37,7 +38,7 @@ import { stringCommands } from './string.ts';
 import { swapCommand } from './swap.ts';
 import { transactionCommands } from './transaction.ts';
 
-const groups: readonly (readonly CommandSpec[])[] = [
+const groups: readonly (readonly SessionCommand[])[] = [
   connectionCommands,
   clientCommands,
   serverCommands,
@@ -71,18 +72,18 @@ const groups: readonly (readonly CommandSpec[])[] = [
 ];
 
 /** Every command of this door by lower-case name, COMMAND itself included. */
-export const commandTable: ReadonlyMap<string, CommandSpec> = buildTable();
+export const commandTable: ReadonlyMap<string, SessionCommand> = buildTable();
 
 /** Also in upper case: to fold a name costs more than to find it. */
-export const commandsAsTyped: ReadonlyMap<string, CommandSpec> = new Map([
+export const commandsAsTyped: ReadonlyMap<string, SessionCommand> = new Map([
   ...commandTable,
   ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
 ]);
 
 const firstTable = ofFirstRelease(commandTable);
 
-function buildTable(): ReadonlyMap<string, CommandSpec> {
-  const table = new Map<string, CommandSpec>();
+function buildTable(): ReadonlyMap<string, SessionCommand> {
+  const table = new Map<string, SessionCommand>();
   for (const spec of groups.flat()) table.set(spec.name, spec);
   for (const spec of introspectionCommands(table, resolveIn)) table.set(spec.name, spec);
   for (const spec of aclCommands(table)) table.set(spec.name, spec);
@@ -96,7 +97,7 @@ function buildTable(): ReadonlyMap<string, CommandSpec> {
 export function resolveCommand(
   argv: readonly ByteString[],
   featureLevel: number,
-): CommandSpec | ErrorReply {
+): SessionCommand | ErrorReply {
   return resolveIn(commandsAsTyped, argv, featureLevel);
 }
 
@@ -107,15 +108,15 @@ export function resolveCommand(
 export function resolveInLog(
   argv: readonly ByteString[],
   featureLevel: number,
-): CommandSpec | ErrorReply {
+): SessionCommand | ErrorReply {
   return resolveIn(featureLevel > 1 ? commandsAsTyped : firstTable, argv, featureLevel);
 }
 
 function resolveIn(
-  table: ReadonlyMap<string, CommandSpec>,
+  table: ReadonlyMap<string, SessionCommand>,
   argv: readonly ByteString[],
   featureLevel = Number.POSITIVE_INFINITY,
-): CommandSpec | ErrorReply {
+): SessionCommand | ErrorReply {
   // Most clients type names in one case; folding is for the others.
   const spec = table.get(argv[0]!) ?? table.get(argv[0]!.toLowerCase());
   if (spec === undefined || (spec.level ?? 0) > featureLevel) return unknownCommand(argv);
@@ -130,7 +131,7 @@ function resolveIn(
 }
 
 /** What the error of an unknown subcommand points to. */
-function helpOf({ name, subcommands }: CommandSpec): CommandSpec {
+function helpOf({ name, subcommands }: SessionCommand): SessionCommand {
   const lines = [`${name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
   for (const [subcommand, { summary }] of subcommands ?? []) {
     lines.push(subcommand.toUpperCase(), `    ${summary}`);
@@ -146,6 +147,6 @@ function helpOf({ name, subcommands }: CommandSpec): CommandSpec {
   };
 }
 
-function withArity(spec: CommandSpec, count: number): CommandSpec | ErrorReply {
+function withArity(spec: SessionCommand, count: number): SessionCommand | ErrorReply {
   return arityFits(spec, count) ? spec : wrongArity(spec.name);
 }

@@ -6,9 +6,9 @@ import {
   LOCK_BARGING_OPTION,
   type StateReader,
 } from '@lockstep/state-machine';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
 import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -154,13 +154,13 @@ function atDoor(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
-): [string, CommandSpec] {
+  door: NonNullable<SessionCommand['door']>,
+): [string, SessionCommand] {
   const spec = { name: `config|${name}`, arity, flags: FLAGS, keys: NO_KEYS, summary, door };
   return [name, { ...spec, exclusive: true }];
 }
 
-const subcommands = new Map<string, CommandSpec>([
+const subcommands = new Map<string, SessionCommand>([
   atDoor('get', -3, 'Shows directives.', get),
   atDoor('resetstat', 2, 'Sets counters to zero.', resetStatistics),
   atDoor('rewrite', 2, 'There is no file to rewrite.', () =>
@@ -180,7 +180,7 @@ const subcommands = new Map<string, CommandSpec>([
   ],
 ]);
 
-export const configCommands: readonly CommandSpec[] = [
+export const configCommands: readonly SessionCommand[] = [
   {
     name: 'config',
     arity: -2,

@@ -1,9 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { isReplica } from '../local/face.ts';
 import type { Standing } from '../local/standing.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { databaseFrom } from '../state/keyspaces.ts';
 import { reportedVersion } from '../state/version.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../wire/errors.ts';
@@ -94,7 +93,7 @@ export function hello(session: Standing, argv: readonly ByteString[]): Reply {
 
 const NO_KEYS = [0, 0, 0] as const;
 
-export const connectionCommands: readonly CommandSpec[] = [
+export const connectionCommands: readonly SessionCommand[] = [
   {
     name: 'ping',
     arity: -1,

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
-import type { CommandFlag, CommandSpec, Execution } from '../state/command.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { CommandFlag, Execution } from '../state/command.ts';
 import { sizeOf, valueCodec } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
@@ -117,17 +117,17 @@ function container(
     name: string,
     arity: number,
     summary: string,
-    door: NonNullable<CommandSpec['door']>,
+    door: NonNullable<SessionCommand['door']>,
   ])[],
-): CommandSpec {
-  const specs = subcommands.map(([subcommand, arity, about, door]): [string, CommandSpec] => [
+): SessionCommand {
+  const specs = subcommands.map(([subcommand, arity, about, door]): [string, SessionCommand] => [
     subcommand,
     { name: `${name}|${subcommand}`, arity, flags: ADMIN, keys: NO_KEYS, summary: about, door },
   ]);
   return { name, arity: -2, flags: [], keys: NO_KEYS, summary, subcommands: new Map(specs) };
 }
 
-export const diagnosticsCommands: readonly CommandSpec[] = [
+export const diagnosticsCommands: readonly SessionCommand[] = [
   container('slowlog', 'Commands that took long at this member.', [
     ['get', -2, 'Shows the newest.', slowlogGet],
     ['len', 2, 'Counts them.', ({ door }) => door.log.slow.length],

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
-import type { RedisRecord } from '../state/keyspaces.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { deleteKey, setExpiry, textOf } from '../values/access.ts';
 import {
   absoluteExpiryMs,

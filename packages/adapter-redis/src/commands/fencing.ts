@@ -1,7 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { Standing } from '../local/standing.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { parseToken } from '../state/fence.ts';
 import { SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
@@ -39,7 +38,7 @@ type Row = readonly [
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
+  door: NonNullable<SessionCommand['door']>,
 ];
 
 /** Subcommands of CLIENT about fencing tokens. */

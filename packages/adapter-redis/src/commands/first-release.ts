@@ -1,4 +1,4 @@
-import type { CommandSpec } from '../state/command.ts';
+import type { SessionCommand } from '../local/door-session.ts';
 
 /** Came after the first release, and have no level since they do not enter the log themselves. */
 const LATER: ReadonlySet<string> = new Set([
@@ -9,9 +9,9 @@ const LATER: ReadonlySet<string> = new Set([
 
 /** The commands as members of the first release know them. */
 export function ofFirstRelease(
-  table: ReadonlyMap<string, CommandSpec>,
-): ReadonlyMap<string, CommandSpec> {
-  const known = new Map<string, CommandSpec>();
+  table: ReadonlyMap<string, SessionCommand>,
+): ReadonlyMap<string, SessionCommand> {
+  const known = new Map<string, SessionCommand>();
   for (const [word, { subcommands, ...spec }] of table) {
     if (LATER.has(spec.name) || (spec.level ?? 1) > 1) continue;
     if (spec.name === 'command|list') known.set(word, { ...spec, arity: 2 });

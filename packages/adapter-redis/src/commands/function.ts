@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
+import type { SessionCommand } from '../local/door-session.ts';
 import { callFunction, readLibrary } from '../scripting/function-library.ts';
-import type { CommandFlag, CommandSpec, DataCommand, Execution } from '../state/command.ts';
+import type { CommandFlag, DataCommand, Execution } from '../state/command.ts';
 import { functionId, type KeptLibrary } from '../state/kept-library.ts';
 import { functionKeyspace } from '../state/keyspaces.ts';
 import { writing } from '../values/access.ts';
@@ -197,20 +198,20 @@ function subcommand(
   own: readonly CommandFlag[],
   summary: string,
   run: DataCommand,
-): [string, CommandSpec] {
+): [string, SessionCommand] {
   const flags = [...own, 'noscript'] as const;
   const spec = { name: `function|${name}`, arity, flags, keys: NO_KEYS, summary, run };
   return [name, { ...spec, level: LEVEL }];
 }
 
-function callSpec(name: string, readOnly: boolean, summary: string): CommandSpec {
+function callSpec(name: string, readOnly: boolean, summary: string): SessionCommand {
   const flags = ['noscript', 'stale', readOnly ? 'readonly' : 'write', 'movablekeys'] as const;
   const run = call(readOnly);
   const shared = { arity: -3, keys: NO_KEYS, keysOf: keysOfCall, identified: true, level: LEVEL };
   return { ...shared, name, flags, summary, run };
 }
 
-export const functionCommands: readonly CommandSpec[] = [
+export const functionCommands: readonly SessionCommand[] = [
   callSpec('fcall', false, 'Calls a function.'),
   callSpec('fcall_ro', true, 'Calls a function that only reads.'),
   {

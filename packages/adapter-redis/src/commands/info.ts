@@ -2,11 +2,12 @@ import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { percentile } from '../local/command-log.ts';
 import type { Door, DoorSession } from '../local/door-session.ts';
-import { type Face, isReplica, publishedMembers } from '../local/face.ts';
+import { isReplica, publishedMembers } from '../local/face.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import { reportedVersion } from '../state/version.ts';
 import type { Reply } from '../wire/reply.ts';
+import type { Face } from '../wire/wire.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = (session: DoorSession) => Fields;

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import { keySpecs, keysWithFlags } from '../acl/key-specs.ts';
-import type { CommandSpec } from '../state/command.ts';
+import type { SessionCommand } from '../local/door-session.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
@@ -12,11 +12,11 @@ const NAMES_MAX = 1000;
 /** More than one command may write; the flags make the reply many times the request. */
 const FLAGGED_KEYS_MAX = 20_000;
 
-type Table = ReadonlyMap<string, CommandSpec>;
-type Resolve = (table: Table, argv: readonly ByteString[]) => CommandSpec | ErrorReply;
+type Table = ReadonlyMap<string, SessionCommand>;
+type Resolve = (table: Table, argv: readonly ByteString[]) => SessionCommand | ErrorReply;
 
 /** COMMAND … over the table that it belongs to. */
-export function introspectionCommands(table: Table, resolve: Resolve): readonly CommandSpec[] {
+export function introspectionCommands(table: Table, resolve: Resolve): readonly SessionCommand[] {
   const FLAGS = ['loading', 'stale'] as const;
   const NO_KEYS = [0, 0, 0] as const;
   const all = () => [...table.values()];
@@ -25,7 +25,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     arity: number,
     summary: string,
     door: (argv: readonly ByteString[]) => Reply,
-  ): [string, CommandSpec] => [
+  ): [string, SessionCommand] => [
     name,
     {
       name: `command|${name}`,
@@ -40,7 +40,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     if (argv.length - 2 > NAMES_MAX) throw new CommandError(`ERR more than ${NAMES_MAX} names`);
     return argv.length === 2 ? all() : argv.slice(2).map((name) => find(table, name));
   };
-  const subcommands = new Map<string, CommandSpec>([
+  const subcommands = new Map<string, SessionCommand>([
     subcommand('count', 2, 'Counts commands.', () => table.size),
     subcommand('list', -2, 'Lists commands.', (argv) => list(all(), argv)),
     subcommand('info', -2, 'Describes commands.', (argv) =>
@@ -57,7 +57,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
       getKeysAndFlags(table, resolve, argv.slice(2)),
     ),
   ]);
-  const command: CommandSpec = {
+  const command: SessionCommand = {
     name: 'command',
     arity: -1,
     flags: FLAGS,
@@ -70,10 +70,10 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
 }
 
 /** COMMAND LIST [FILTERBY MODULE m | ACLCAT c | PATTERN p], with subcommands. */
-function list(specs: readonly CommandSpec[], argv: readonly ByteString[]): Reply {
+function list(specs: readonly SessionCommand[], argv: readonly ByteString[]): Reply {
   const [, , word, by, value, ...rest] = argv;
   const every = specs.flatMap((spec) => [spec, ...(spec.subcommands?.values() ?? [])]);
-  const names = (chosen: readonly CommandSpec[]) => chosen.map(({ name }) => name);
+  const names = (chosen: readonly SessionCommand[]) => chosen.map(({ name }) => name);
   if (word === undefined) return names(every);
   if (word.toUpperCase() !== 'FILTERBY' || value === undefined || rest.length > 0) {
     throw new CommandError(SYNTAX_ERROR);
@@ -93,17 +93,17 @@ function list(specs: readonly CommandSpec[], argv: readonly ByteString[]): Reply
 }
 
 /** By name, `container|subcommand` included. */
-function find(table: Table, name: ByteString): CommandSpec | undefined {
+function find(table: Table, name: ByteString): SessionCommand | undefined {
   const [container, subcommand, ...rest] = name.toLowerCase().split('|');
   const spec = rest.length === 0 ? table.get(container!) : undefined;
   return subcommand === undefined ? spec : spec?.subcommands?.get(subcommand);
 }
 
 /** Client libraries ask for all when they connect. */
-const described = new WeakMap<CommandSpec, Reply>();
+const described = new WeakMap<SessionCommand, Reply>();
 
 /** The ten elements of COMMAND INFO. */
-function describe(spec: CommandSpec): Reply {
+function describe(spec: SessionCommand): Reply {
   const known = described.get(spec);
   if (known !== undefined) return known;
   const [first, last, step] = spec.keys;
@@ -126,7 +126,7 @@ function describe(spec: CommandSpec): Reply {
   return reply;
 }
 
-function document(spec: CommandSpec): Reply[] {
+function document(spec: SessionCommand): Reply[] {
   const items: Reply[] = ['summary', spec.summary, 'since', '1.0.0', 'group', 'generic'];
   if (spec.subcommands !== undefined) {
     const nested = [...spec.subcommands.values()].flatMap(document);

@@ -1,9 +1,10 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
-import { databaseFrom, databasesFrom, keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
 import { DOOR, type FlushedEvent, notifyKeyspace } from '../state/notification.ts';
 import type { ScanIndex } from '../state/scan.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
 import { deleteKey, dropFormer, putRecord, writing } from '../values/access.ts';
 import {

@@ -1,9 +1,9 @@
 import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
 import { isClosed, type LockRow, type StateReader } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
-import { keyspaceOf, type RedisRecord, redisKeyspaces } from '../state/keyspaces.ts';
+import { keyspaceOf, redisKeyspaces } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
-import type { Collection } from '../state/value.ts';
+import type { Collection, RedisRecord } from '../state/value.ts';
 import {
   matches,
   pageOf,

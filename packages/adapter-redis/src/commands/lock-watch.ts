@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { noPermission } from '../acl/access.ts';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { lockChannel, lockState } from '../local/lock-channel.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { parseToken } from '../state/fence.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { error, type Reply } from '../wire/reply.ts';
@@ -48,7 +48,7 @@ function watch(session: DoorSession, argv: readonly ByteString[], reply: Reply, 
  * LOCK WATCH key: messages whenever its holder changes, as SUBSCRIBE would bring them, the present
  * one first. LOCK WATCH key token: the next EXEC depends on the lock being held under that token.
  */
-export const lockWatch: CommandSpec = {
+export const lockWatch: SessionCommand = {
   name: 'lock|watch',
   arity: -3,
   flags: ['readonly', 'pubsub', 'noscript', 'no_multi'],

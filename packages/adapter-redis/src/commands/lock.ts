@@ -11,17 +11,18 @@ import {
   releaseLock,
 } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { isNoSentry } from '../state/absent-watch.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { heldLock, parseToken } from '../state/fence.ts';
-import { keyspaceOf, lockQueueMax, type RedisRecord } from '../state/keyspaces.ts';
+import { keyspaceOf, lockQueueMax } from '../state/keyspaces.ts';
 import {
   decodeLockDetails,
   encodeLockDetails,
   openConnectionLease,
 } from '../state/lock-session.ts';
 import { DOOR, type ForcedEvent } from '../state/notification.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { getText, spendOnQueue, writing } from '../values/access.ts';
 import { absoluteExpiryMs, millisecondsLeft } from '../values/expiry.ts';
@@ -276,7 +277,7 @@ type Row = readonly [
   arity: number,
   write: boolean,
   summary: string,
-  run: NonNullable<CommandSpec['run']>,
+  run: NonNullable<SessionCommand['run']>,
 ];
 
 const rows: readonly Row[] = [
@@ -290,7 +291,7 @@ const rows: readonly Row[] = [
   ['force', -3, true, 'Takes a lock away from its holder.', force],
 ];
 
-const subcommands = new Map<string, CommandSpec>(
+const subcommands = new Map<string, SessionCommand>(
   rows.map(([name, arity, write, summary, run]) => [
     name,
     {
@@ -354,7 +355,7 @@ subcommands.set('list', {
   run: listLocks,
 });
 
-export const lockCommands: readonly CommandSpec[] = [
+export const lockCommands: readonly SessionCommand[] = [
   {
     name: 'lock',
     arity: -2,

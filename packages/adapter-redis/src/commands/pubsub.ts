@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { DOOR, type MessageEvent } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
@@ -89,13 +89,13 @@ function listening(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
-): CommandSpec {
+  door: NonNullable<SessionCommand['door']>,
+): SessionCommand {
   const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
   return { name, arity, flags, keys: NO_KEYS, summary, door, exclusive: true };
 }
 
-function publishing(name: string, sharded: boolean, summary: string): CommandSpec {
+function publishing(name: string, sharded: boolean, summary: string): SessionCommand {
   return {
     name,
     arity: 3,
@@ -111,14 +111,14 @@ function asking(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
-): [string, CommandSpec] {
+  door: NonNullable<SessionCommand['door']>,
+): [string, SessionCommand] {
   const flags = ['pubsub', 'loading', 'stale'] as const;
   const spec = { name: `pubsub|${name}`, arity, flags, keys: NO_KEYS, summary, door };
   return [name, { ...spec, exclusive: true }];
 }
 
-const asks = new Map<string, CommandSpec>([
+const asks = new Map<string, SessionCommand>([
   asking('channels', -2, 'Lists channels with subscribers.', channels('channel')),
   asking('numsub', -2, 'Counts subscribers of channels.', numsub('channel')),
   asking('numpat', 2, 'Counts patterns.', ({ door }) => door.pubsub.names('pattern').length),
@@ -126,7 +126,7 @@ const asks = new Map<string, CommandSpec>([
   asking('shardnumsub', -2, 'Counts subscribers of shard channels.', numsub('shard')),
 ]);
 
-export const pubsubCommands: readonly CommandSpec[] = [
+export const pubsubCommands: readonly SessionCommand[] = [
   listening('subscribe', -2, 'Listens to channels.', subscriber('channel', 'subscribe')),
   listening('psubscribe', -2, 'Listens to patterns.', subscriber('pattern', 'psubscribe')),
   listening('ssubscribe', -2, 'Listens to shard channels.', subscriber('shard', 'ssubscribe')),

@@ -1,7 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
+import type { SessionCommand } from '../local/door-session.ts';
 import { runScript, scripts } from '../scripting/lua.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../state/keyspaces.ts';
 import type { ScriptIndex, ScriptUses } from '../state/script-index.ts';
 import { writing } from '../values/access.ts';
@@ -118,8 +119,8 @@ function evalSpec(
   name: string,
   readOnly: boolean,
   summary: string,
-  run: NonNullable<CommandSpec['run']>,
-): CommandSpec {
+  run: NonNullable<SessionCommand['run']>,
+): SessionCommand {
   const flags = ['noscript', 'stale', readOnly ? 'readonly' : 'write', 'movablekeys'] as const;
   return {
     name,
@@ -138,13 +139,13 @@ function scriptSpec(
   arity: number,
   write: boolean,
   summary: string,
-  run: NonNullable<CommandSpec['run']>,
-): [string, CommandSpec] {
+  run: NonNullable<SessionCommand['run']>,
+): [string, SessionCommand] {
   const flags = ['noscript', write ? 'write' : 'readonly'] as const;
   return [name, { name: `script|${name}`, arity, flags, keys: NO_KEYS, summary, run }];
 }
 
-const subcommands = new Map<string, CommandSpec>([
+const subcommands = new Map<string, SessionCommand>([
   scriptSpec('load', 3, true, 'Keeps a script and returns its digest.', load),
   scriptSpec('exists', -3, false, 'Tells which digests are known.', exists),
   scriptSpec('flush', -2, true, 'Forgets all scripts.', flush),
@@ -161,7 +162,7 @@ const subcommands = new Map<string, CommandSpec>([
   ],
 ]);
 
-export const scriptCommands: readonly CommandSpec[] = [
+export const scriptCommands: readonly SessionCommand[] = [
   evalSpec('eval', false, 'Runs a script.', evaluate(false)),
   evalSpec('evalsha', false, 'Runs a script by its digest.', evaluateSha(false)),
   {

@@ -1,8 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import type { Door, DoorSession } from '../local/door-session.ts';
+import type { Door, DoorSession, SessionCommand } from '../local/door-session.ts';
 import { type FacedMember, publishedMembers } from '../local/face.ts';
 import { masterOf } from '../local/sentinel-master.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 
@@ -85,7 +84,7 @@ const rows: readonly Row[] = [
 ];
 
 const subcommands = new Map(
-  rows.map(([name, arity, summary, run]): [string, CommandSpec] => [
+  rows.map(([name, arity, summary, run]): [string, SessionCommand] => [
     name,
     {
       name: `sentinel|${name}`,
@@ -99,7 +98,7 @@ const subcommands = new Map(
   ]),
 );
 
-export const sentinelCommands: readonly CommandSpec[] = [
+export const sentinelCommands: readonly SessionCommand[] = [
   {
     name: 'sentinel',
     arity: -2,

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { isReplica, publishedMembers } from '../local/face.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { Execution } from '../state/command.ts';
 import { NOT_POSITIVE } from '../wire/errors.ts';
 import { parseInteger, requireInteger } from '../wire/integer.ts';
 import { error, type Reply } from '../wire/reply.ts';
@@ -56,14 +56,14 @@ const NO_KEYS = [0, 0, 0] as const;
 function atDoor(
   name: string,
   arity: number,
-  flags: CommandSpec['flags'],
+  flags: SessionCommand['flags'],
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
-): CommandSpec {
+  door: NonNullable<SessionCommand['door']>,
+): SessionCommand {
   return { name, arity, flags, keys: NO_KEYS, summary, door, exclusive: true };
 }
 
-export const serverCommands: readonly CommandSpec[] = [
+export const serverCommands: readonly SessionCommand[] = [
   {
     name: 'time',
     arity: 1,

@@ -1,8 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
-import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
 import { tellRefusedOwner } from '../state/redlock.ts';
+import type { RedisRecord } from '../state/value.ts';
 import {
   deleteKey,
   getText,

@@ -1,8 +1,7 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { Standing } from '../local/standing.ts';
 import type { TrackingMode } from '../local/tracking.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
@@ -192,7 +191,7 @@ type Row = readonly [
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<CommandSpec['door']>,
+  door: NonNullable<SessionCommand['door']>,
 ];
 
 /** Subcommands of CLIENT about client-side caching. */

@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { DoorSession } from '../local/door-session.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { Execution } from '../state/command.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
@@ -54,7 +54,7 @@ const NO_KEYS = [0, 0, 0] as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast'] as const;
 
 /** EXEC has neither `run` nor `door`: the session makes its entry from what MULTI held. */
-export const transactionCommands: readonly CommandSpec[] = [
+export const transactionCommands: readonly SessionCommand[] = [
   {
     name: 'multi',
     arity: 1,

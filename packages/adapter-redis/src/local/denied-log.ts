@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { Refusal } from '../acl/access.ts';
+import type { Refusal } from '../state/command.ts';
 import { excerpt } from './command-log.ts';
 
 /** Where it was refused, in the words of ACL LOG. */

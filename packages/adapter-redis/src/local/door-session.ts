@@ -1,25 +1,48 @@
 import type { ByteString, Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import type { Refusal } from '../acl/access.ts';
-import type { KeyMisses } from '../session/key-miss.ts';
-import type { ClientIdentity, CommandSpec } from '../state/command.ts';
+import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
-import type { PushReply, StatusReply } from '../wire/reply.ts';
+import type { PushReply, Reply, StatusReply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
+import type { Face } from '../wire/wire.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLog } from './command-log.ts';
 import type { DeniedContext, DeniedLog } from './denied-log.ts';
-import type { Face } from './face.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockInterest, LockNews } from './lock-news.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
 import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
 
+/** A command together with the parts that need its connection, which apply never sees. */
+export interface SessionCommand extends CommandSpec {
+  /** Runs at the door, on the connection's own state. */
+  readonly door?: DoorCommand;
+  /** What the door makes of the reply of `run`, at its place in the log; not in scripts. */
+  readonly completed?: Completion;
+  /** Reply of a command that blocked, from the result of its waiter, at its origin. */
+  readonly served?: (
+    session: DoorSession,
+    argv: readonly ByteString[],
+    result: unknown,
+    db: number,
+  ) => Reply;
+  readonly subcommands?: ReadonlyMap<string, SessionCommand>;
+}
+
+/** `db` was selected when the command was sent. */
+export type Completion = (
+  session: DoorSession,
+  argv: readonly ByteString[],
+  reply: Reply,
+  db: number,
+) => Reply;
+export type DoorCommand<S = DoorSession> = (session: S, argv: readonly ByteString[]) => Reply;
+
 /** A command held by MULTI until EXEC. */
 export interface HeldCommand {
-  readonly spec: CommandSpec;
+  readonly spec: SessionCommand;
   readonly argv: readonly ByteString[];
 }
 
@@ -128,6 +151,11 @@ export interface WatchingSession {
 export interface WatchRegistry {
   add(session: WatchingSession, watched: WatchedKey): void;
   clear(session: WatchingSession): void;
+}
+
+/** Publishes the `keymiss` notification for a read that only this member ran. */
+export interface KeyMisses {
+  tell(db: number, key: ByteString): void;
 }
 
 export interface Monitor {

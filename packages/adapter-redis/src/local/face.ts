@@ -1,13 +1,8 @@
 import type { ByteString, MemberId } from '@lockstep/model';
 import type { MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
+import type { Face } from '../wire/wire.ts';
 import type { Door } from './door-session.ts';
-
-/**
- * What the port a client came in by looks like: a plain Redis, or, for clients configured for
- * those, a Sentinel or a node of a Redis Cluster with one shard.
- */
-export type Face = 'standalone' | 'sentinel' | 'cluster';
 
 /** A node of a Redis Cluster that does not lead calls itself a replica, though it takes writes. */
 export function isReplica(door: Door, face: Face): boolean {

@@ -1,5 +1,5 @@
 import { type ByteString, type Clock, NameMap, type Timer, type Token } from '@lockstep/model';
-import type { RedisRecord } from '../state/keyspaces.ts';
+import type { RedisRecord } from '../state/value.ts';
 import type { DoorSession } from './door-session.ts';
 
 interface Alarm {

@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { type ChangeEvent, isClosed, type StateReader } from '@lockstep/state-machine';
-import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { LOCK_CHANNELS, type PubSub } from './pubsub.ts';
 
 export function lockChannel(db: number, key: ByteString): ByteString {

@@ -1,8 +1,9 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
-import type { RedisRecord } from '../state/keyspaces.ts';
 import { decodeLockDetails } from '../state/lock-session.ts';
 import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+import type { RedisRecord } from '../state/value.ts';
+import { ownerOf } from '../state/value.ts';
 import { Recent, RecentTable } from './recent-table.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
@@ -35,17 +36,6 @@ const EVENT_BYTES = 160;
 const LOCK_BYTES = 200;
 /** Longer texts are no lock's name or owner. */
 const NAME_BYTES_MAX = 1024;
-
-/** Owner of a record that ends by itself: a string, or a hash of one field as Redisson has it. An
- * empty one is nobody: the lock is closed. */
-export function ownerOf(record: RedisRecord | undefined): ByteString | undefined {
-  if (record === undefined || (record.deadline === 0 && record.lease === 0)) return undefined;
-  const { value } = record;
-  if (value.kind === 'string') return value.text || undefined;
-  return value.kind === 'hash' && value.elements?.length === 1
-    ? value.elements[0]!.name || undefined
-    : undefined;
-}
 
 /** Written over when it is forgotten. */
 type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };

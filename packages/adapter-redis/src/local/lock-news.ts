@@ -2,11 +2,11 @@ import type { ByteString, Clock, Token } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import type { CommandSpec } from '../state/command.ts';
 import { hasFlag } from '../state/command.ts';
-import type { RedisRecord } from '../state/keyspaces.ts';
 import { decodeLockDetails } from '../state/lock-session.ts';
+import type { RedisRecord } from '../state/value.ts';
+import { ownerOf } from '../state/value.ts';
 import type { DoorSession } from './door-session.ts';
 import { LockAlarms } from './lock-alarms.ts';
-import { ownerOf } from './lock-history.ts';
 
 /** CLIENT FENCE: writes of the connection go through only under that token. */
 export interface Guard {

@@ -1,7 +1,7 @@
 import { BinaryReader, BinaryWriter, type ByteString, type MemberId } from '@lockstep/model';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
-import type { Face } from './face.ts';
+import type { Face } from '../wire/wire.ts';
 import { ListenerMatching } from './listener-matching.ts';
 
 /** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */

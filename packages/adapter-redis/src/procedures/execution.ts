@@ -12,14 +12,15 @@ import {
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
-import { noPermission, type Refusal } from '../acl/access.ts';
+import { noPermission } from '../acl/access.ts';
 import { usersOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
-import type { ClientIdentity, CommandSpec, Execution } from '../state/command.ts';
+import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
-import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
 import { type CalledEvent, DOOR, notifyKeyspace, tellsMisses } from '../state/notification.ts';
 import { scanHash } from '../state/scan.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';

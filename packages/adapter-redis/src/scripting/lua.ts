@@ -15,7 +15,7 @@ import {
 } from '@lockstep/lua';
 import { invariant } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
-import type { Refusal } from '../acl/access.ts';
+import type { Refusal } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { raisesFence } from '../state/fence.ts';
 import { monitorsOfProcess } from '../state/monitored.ts';

@@ -1,10 +1,11 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import { noPermission, type Refusal } from '../acl/access.ts';
+import { noPermission } from '../acl/access.ts';
 import { usersOf } from '../acl/user-table.ts';
 import { commandTable, resolveCommand } from '../commands/command-table.ts';
 import { NOT_GUARDED } from '../commands/guard.ts';
-import type { DoorSession } from '../local/door-session.ts';
-import { arityFits, type CommandSpec, hasFlag } from '../state/command.ts';
+import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { Refusal } from '../state/command.ts';
+import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
 import { INSTANCE_LEVEL } from '../state/redlock.ts';
@@ -44,8 +45,8 @@ export function admit(
   session: DoorSession,
   request: Request,
   sizeBytes: number,
-  simple: ReadonlyMap<string, CommandSpec>,
-): CommandSpec | ErrorReply | 'close' {
+  simple: ReadonlyMap<string, SessionCommand>,
+): SessionCommand | ErrorReply | 'close' {
   if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
   if (request.count > NAMES_MAX) return tooMany('arguments');
   const name = request.argument(0);
@@ -66,7 +67,7 @@ function resolveWords(
   argv: readonly ByteString[],
   level: number,
   wrappers = 0,
-): CommandSpec | ErrorReply {
+): SessionCommand | ErrorReply {
   const spec = resolveCommand(argv, level);
   if (isErrorReply(spec) || spec.wraps === undefined) return spec;
   if (wrappers === WRAPPERS_MAX) return NOT_GUARDED;
@@ -79,7 +80,7 @@ function resolveWords(
 /** Why the connection's user may not run a command now; undefined when he may. */
 export function forbids(
   { door, principal }: Pick<DoorSession, 'door' | 'principal'>,
-  spec: CommandSpec,
+  spec: SessionCommand,
   request: Pick<Request, 'argv'>,
 ): Refusal | undefined {
   const { state } = door.replica;
@@ -89,7 +90,7 @@ export function forbids(
 
 function refusal(
   session: DoorSession,
-  spec: CommandSpec,
+  spec: SessionCommand,
   request: Request,
 ): ErrorReply | undefined {
   if (!session.authenticated && !hasFlag(spec, 'no_auth')) return error(NO_AUTH);
@@ -113,7 +114,7 @@ function refusal(
 }
 
 /** False when it must enter the log as a write. */
-export function onlyReads({ door }: DoorSession, spec: CommandSpec, request: Request): boolean {
+export function onlyReads({ door }: DoorSession, spec: SessionCommand, request: Request): boolean {
   if (!hasFlag(spec, 'readonly') || spec.blocks?.(request.argv()) === true) return false;
   return spec.keeps?.(door.replica.state, request.argv()) !== true;
 }
@@ -144,6 +145,6 @@ export function refuse(session: DoorSession, reply: ErrorReply): ErrorReply {
   return reply;
 }
 
-export function isErrorReply(resolved: CommandSpec | ErrorReply): resolved is ErrorReply {
+export function isErrorReply(resolved: SessionCommand | ErrorReply): resolved is ErrorReply {
   return 'kind' in resolved;
 }

@@ -17,7 +17,7 @@ import { commandsAsTyped } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
 import { CommandLog } from '../local/command-log.ts';
 import { DeniedLog } from '../local/denied-log.ts';
-import type { Door, DoorStatistics } from '../local/door-session.ts';
+import type { Door, DoorStatistics, SessionCommand } from '../local/door-session.ts';
 import { tellFlushed, tellLock } from '../local/lock-channel.ts';
 import { LockHistory } from '../local/lock-history.ts';
 import { LockNews } from '../local/lock-news.ts';
@@ -29,7 +29,6 @@ import { TrackingTable } from '../local/tracking.ts';
 import { WatchTable } from '../local/watch-registry.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
 import { encodeEndConnection } from '../procedures/procedures.ts';
-import type { CommandSpec } from '../state/command.ts';
 import { databaseOf } from '../state/keyspaces.ts';
 import {
   type CalledEvent,
@@ -72,7 +71,7 @@ export class RedisDoorCore implements EventSink {
   readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
   /** Commands found by their name alone, in the two spellings clients use. */
-  readonly simple: ReadonlyMap<string, CommandSpec> = simpleCommands();
+  readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
   readonly #options: DoorCoreOptions;
   readonly #sessions = new Map<number, Session>();
   readonly #watches = new WatchTable();
@@ -377,7 +376,7 @@ function lastClears({ events }: AppliedTransaction): ReadonlyMap<unknown, StateE
   return last;
 }
 
-function simpleCommands(): ReadonlyMap<string, CommandSpec> {
+function simpleCommands(): ReadonlyMap<string, SessionCommand> {
   return new Map(
     [...commandsAsTyped].filter(
       ([, spec]) => spec.subcommands === undefined && spec.wraps === undefined,

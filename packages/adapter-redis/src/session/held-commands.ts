@@ -1,13 +1,13 @@
 import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
-import type { DoorSession, OpenTransaction } from '../local/door-session.ts';
+import type {
+  DoorCommand,
+  DoorSession,
+  OpenTransaction,
+  SessionCommand,
+} from '../local/door-session.ts';
 import { guardedWords } from '../local/lock-news.ts';
 import { encodeRequest, encodeWords } from '../procedures/procedures.ts';
-import {
-  type ClientIdentity,
-  type CommandSpec,
-  type DoorCommand,
-  hasFlag,
-} from '../state/command.ts';
+import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { CommandError, NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
 import { isError, QUEUED, type Reply } from '../wire/reply.ts';
@@ -50,7 +50,7 @@ function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
 export function holdCommand(
   session: DoorSession,
   open: OpenTransaction,
-  spec: CommandSpec,
+  spec: SessionCommand,
   request: Request,
 ): Reply {
   open.sizeBytes += request.sizeBytes + HELD_OVERHEAD_BYTES;
@@ -88,7 +88,7 @@ export function encodeCommand(
   identity: ClientIdentity,
   encoder: BinaryWriter,
   readOnly: boolean,
-  spec: CommandSpec,
+  spec: SessionCommand,
   request: Request,
 ): Uint8Array {
   const origin = { principal, db, client: spec.identified === true ? identity : undefined };

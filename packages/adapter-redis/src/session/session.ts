@@ -1,38 +1,91 @@
-import { type ByteString, LIMITS, type LockstepError } from '@lockstep/model';
+import type { LockstepError } from '@lockstep/model';
+import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { DoorSession, OpenTransaction } from '../local/door-session.ts';
+import { READ } from '../acl/key-access.ts';
+import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from '../acl/user-table.ts';
+import { describeClient } from '../commands/client.ts';
+import { commandTable, resolveCommand } from '../commands/command-table.ts';
+import type { DeniedContext } from '../local/denied-log.ts';
+import type { Door, DoorSession, OpenTransaction, SessionCommand } from '../local/door-session.ts';
+import { type LockInterest, NO_INTEREST } from '../local/lock-news.ts';
+import { logIn } from '../local/login.ts';
 import { showCommand } from '../local/monitor.ts';
+import type { SubscriptionKind } from '../local/pubsub.ts';
+import { remembersReads, type TrackingMode } from '../local/tracking.ts';
+import { catchUp } from '../local/watch-registry.ts';
+import type { ExecutionOptions } from '../procedures/execution.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { encodeTransaction } from '../procedures/procedures.ts';
-import type { CommandSpec } from '../state/command.ts';
+import { declaredReads, TRACKED_LEVEL, TrackedExecution } from '../procedures/tracked-execution.ts';
+import type { ClientIdentity, Refusal } from '../state/command.ts';
+import { monitorsOfProcess } from '../state/monitored.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import { LOGIN_LATER, OVER_BUDGET, replyOf, WRONG_PASSWORD } from '../wire/errors.ts';
-import {
-  error,
-  isQueued,
-  NULL_ARRAY,
-  type PushReply,
-  type Reply,
-  type StatusReply,
-} from '../wire/reply.ts';
-import type { Wire } from '../wire/wire.ts';
+import { Matcher } from '../wire/glob.ts';
+import type { PushReply, StatusReply } from '../wire/reply.ts';
+import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import type { Protocol } from '../wire/reply-writer.ts';
+import type { Face, Wire } from '../wire/wire.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
-import { ConnectionState } from './connection-state.ts';
 import type { RedisDoorCore } from './door.ts';
 import { completedReply, encodeCommand, holdCommand, runAtDoor } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import { Pace } from './pace.ts';
-import { ReadQueue, type ReadQueueOwner, type ReadTimes } from './read-queue.ts';
+import type { ReadTimes } from './read-queue.ts';
+import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
 import { ReplyQueue } from './reply-queue.ts';
+import { SessionLease } from './session-lease.ts';
 import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
+import { recordAnswer } from './slow-commands.ts';
+import { Subscriptions } from './subscriptions.ts';
+
+/** Members of the first release would not find what stands behind a library's name. */
+const LIBRARY_LEVEL = 2;
+/** It goes into the log with every LOCK. */
+const LIBRARY_BYTES_MAX = 64;
 
 /**
  * One connection: requests in, replies out in their order. Reads alone wait for a
  * barrier; behind a write everything rides the log; behind a command that may block, and before
  * a command that changes the connection itself, requests stay where they are, unnumbered.
  */
-export class Session extends ConnectionState implements DoorSession, SlotOwner, ReadQueueOwner {
+export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
+  readonly id: number;
+  readonly address: ByteString;
+  readonly localAddress: ByteString;
+  readonly face: Face;
+  readonly home: number | undefined;
+  readonly door: Door;
+  identity: ClientIdentity;
+  readonly connectedMs: number;
+  protocol: Protocol = 2;
+  db: number;
+  name: ByteString = '';
+  #libraryName: ByteString = '';
+  libraryVersion: ByteString = '';
+  user: ByteString = DEFAULT_NAME;
+  /** Nobody in particular until a login, or until a command shows that none is needed. */
+  principal: Principal = ANONYMOUS;
+  replyMode: DoorSession['replyMode'] = 'on';
+  transaction: OpenTransaction | undefined;
+  watched: WatchedKey[] = [];
+  watchedBytes = 0;
+  dirty = false;
+  tracking: TrackingMode | undefined;
+  caching: boolean | undefined;
+  lockInterest: LockInterest = NO_INTEREST;
+  activeMs: number;
+  lastCommand = 'NULL';
+  closed = false;
+  /** Nothing starts until `resume`. */
+  #postponed = false;
+  /** Its client has closed its half of the connection. */
+  #hasSentAll = false;
+  /** The log tells what its scripts and transactions read. */
+  #isToldReads = false;
+  readonly #subscriptions: Subscriptions;
+  readonly #lease: SessionLease;
   readonly #parser = new RequestParser();
   readonly #replies: ReplyQueue;
   readonly #core: RedisDoorCore;
@@ -51,7 +104,19 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   #paused = false;
 
   constructor(core: RedisDoorCore, wire: Wire, id: number) {
-    super(core.door, wire, id);
+    const { door } = core;
+    this.door = door;
+    this.id = id;
+    this.address = wire.address;
+    this.localAddress = wire.localAddress;
+    this.face = wire.face ?? 'standalone';
+    this.home = wire.home;
+    this.db = wire.home ?? 0;
+    this.identity = { id, address: wire.address };
+    this.connectedMs = door.clock.monotonicMs();
+    this.activeMs = this.connectedMs;
+    this.#subscriptions = new Subscriptions(door.pubsub, this);
+    this.#lease = new SessionLease(door, this);
     this.#core = core;
     this.#wire = wire;
     this.#reads = new ReadQueue(this, core.door.clock, core.scheduler);
@@ -72,7 +137,8 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     return this.#blocking !== undefined;
   }
 
-  protected get waiting(): LoggedSlot | undefined {
+  /** The command that it waits in a queue with. */
+  get #queued(): LoggedSlot | undefined {
     return this.#blocking instanceof LoggedSlot ? this.#blocking : undefined;
   }
 
@@ -101,7 +167,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     }
     this.#sendReads();
     this.#throttle();
-    if (this.hasSentAll) this.#stopWaiting();
+    if (this.#hasSentAll) this.#stopWaiting();
   }
 
   /** Its client may be gone altogether: it keeps no place in a queue, nor in a pause. */
@@ -112,7 +178,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   /** False while enough is in flight, or nothing may overtake what is. */
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom && !this.postponed && !this.#pace.isResting;
+    return this.#replies.hasRoom && !this.#postponed && !this.#pace.isResting;
   }
 
   /** Starts one request; false when there is none, or its turn has not come. */
@@ -120,7 +186,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     let request = this.#waiting;
     if (request === undefined) {
       const parsed = this.#parser.next();
-      if (parsed === undefined && this.hasSentAll) this.end();
+      if (parsed === undefined && this.#hasSentAll) this.end();
       if (parsed === undefined) return false;
       if (isProtocolError(parsed)) {
         // Requests before the error still get their replies first.
@@ -155,7 +221,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       this.#answer(NO_COMMAND, reject(this, request, spec), size);
       return true;
     }
-    if (this.postpones(spec, request)) return false;
+    if (this.#postpones(spec, request)) return false;
     if (this.door.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
@@ -168,7 +234,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
       : this.#write(spec, request, size);
   }
 
-  #atDoor(spec: CommandSpec, request: Request, size: number): boolean {
+  #atDoor(spec: SessionCommand, request: Request, size: number): boolean {
     if (spec.exclusive === true && this.#replies.length > 0) return false;
     this.lastCommand = spec.name;
     const argv = request.argv();
@@ -180,14 +246,14 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   }
 
   /** A user made at another member may not be known here yet: tried once more behind a barrier. */
-  #logInAgain(spec: CommandSpec, argv: readonly ByteString[], size: number): void {
+  #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#blocking = slot;
     this.door.replica.barrier({
       reached: () => {
         const reply = runAtDoor(this, spec, argv);
-        if (reply === WRONG_PASSWORD) this.deniedLogin(argv);
+        if (reply === WRONG_PASSWORD) this.#deniedLogin(argv);
         this.#parser.limited = !this.authenticated;
         this.#settle(slot, reply);
       },
@@ -196,7 +262,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     });
   }
 
-  #read(spec: CommandSpec, request: Request, size: number): boolean {
+  #read(spec: SessionCommand, request: Request, size: number): boolean {
     if (spec.watches) this.#watching++;
     if (this.#logged > 0) {
       this.#submit(spec, request, size, true);
@@ -211,20 +277,20 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     return true;
   }
 
-  #write(spec: CommandSpec, request: Request, size: number): boolean {
+  #write(spec: SessionCommand, request: Request, size: number): boolean {
     if (this.#reading > 0) return false;
     const slot = this.#submit(spec, request, size, false);
     if (spec.blocks?.(slot.argv ?? []) === true) this.#blocking = slot;
     return true;
   }
 
-  #submit(spec: CommandSpec, request: Request, size: number, readOnly: boolean): LoggedSlot {
+  #submit(spec: SessionCommand, request: Request, size: number, readOnly: boolean): LoggedSlot {
     this.lastCommand = spec.name;
     const base = this.#base(spec, size);
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
     const slot = new LoggedSlot(this, base, this.db, argv);
-    const sender = base.tracked ? this.trackedIdentity : this.identity;
+    const sender = base.tracked ? this.#trackedIdentity : this.identity;
     this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
     return slot;
   }
@@ -236,7 +302,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     slot.sequence = this.door.replica.submit(command, slot);
   }
 
-  #exec(spec: CommandSpec, size: number): boolean {
+  #exec(spec: SessionCommand, size: number): boolean {
     // EXEC carries what WATCH saw, and a write waits for the reads before it.
     if (this.#reading > 0 || this.#watching > 0) return false;
     const { transaction, watched, dirty } = this;
@@ -261,7 +327,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   }
 
   #submitTransaction(
-    spec: CommandSpec,
+    spec: SessionCommand,
     { held, posted, sizeBytes: size }: OpenTransaction,
     watched: readonly WatchedKey[],
   ): void {
@@ -274,29 +340,249 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     this.#enter(slot, encodeTransaction(this.#core.encoder, this.principal, args));
   }
 
-  #base(spec: CommandSpec, sizeBytes: number) {
+  #base(spec: SessionCommand, sizeBytes: number) {
     const exempt = spec.name === 'client|reply';
     const silent = !exempt && this.replyMode !== 'on';
     if (!exempt && this.replyMode === 'skip-next') this.replyMode = 'on';
-    const tracked = this.takeCaching(spec);
+    const tracked = this.#takeCaching(spec);
     return { spec, sizeBytes, silent, tracked, startedMs: this.activeMs };
   }
 
   /** A request whose reply is known at once. */
-  #answer(spec: CommandSpec, reply: Reply, size: number): void {
+  #answer(spec: SessionCommand, reply: Reply, size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#replies.complete(slot, reply);
+  }
+
+  get libraryName(): ByteString {
+    return this.#libraryName;
+  }
+
+  set libraryName(name: ByteString) {
+    this.#libraryName = name;
+    const { id, address, door } = this;
+    const isKnown = name !== '' && door.replica.state.featureLevel >= LIBRARY_LEVEL;
+    const library = name.slice(0, LIBRARY_BYTES_MAX);
+    this.identity = { id, address, ...(isKnown && { library }) };
+  }
+
+  // ---- what a command waits for before it starts -------------------------------------------
+
+  /** True when the command must not start yet; it is tried again at `resume`. */
+  #postpones(spec: SessionCommand, request: Request): boolean {
+    const ending = spec.name === 'exec' ? this.transaction : undefined;
+    const { pause, replica } = this.door;
+    if (
+      pause.isOn &&
+      pause.stops(replica.state, ending?.held ?? [{ spec, argv: request.argv() }])
+    ) {
+      this.#postponed = true;
+      pause.waiting.add(this);
+    } else if (ending !== undefined) this.#catchUp(ending);
+    return this.#postponed;
+  }
+
+  #catchUp(transaction: OpenTransaction): void {
+    if (transaction.posted || transaction.failed || this.dirty || this.pending > 0) return;
+    const absent = this.watched.filter((one) => one.revision === 0 && one.token === undefined);
+    if (absent.length === 0) return;
+    this.#postponed = true;
+    catchUp(this.door.replica, this, absent, (posted) => {
+      if (posted === undefined) this.dirty = true;
+      else transaction.posted = posted;
+      this.resume();
+    });
+  }
+
+  /** What has come is still done and answered, then the connection ends. */
+  receivedAll(): void {
+    this.#hasSentAll = true;
+    this.drained();
+  }
+
+  resume(): void {
+    this.#postponed = false;
+    this.drained();
+  }
+
+  /** Its EXEC has come to a command of the connection itself. */
+  takeTurn(results: readonly Reply[]): void {
+    this.#queued?.held?.takeTurn(results);
+  }
+
+  // ---- its user ---------------------------------------------------------------------------
+
+  get authenticated(): boolean {
+    if (this.principal !== ANONYMOUS) return true;
+    return this.door.password === '' && usersOf(this.door.replica.state).isOpen;
+  }
+
+  authenticate(name: ByteString, password: ByteString): boolean {
+    const principal = logIn(this.door, name, password);
+    if (principal === undefined) return false;
+    this.user = name;
+    this.principal = principal;
+    return true;
+  }
+
+  /** As in Redis: whoever was let in without a password stays when one is set later. */
+  #letIn(): void {
+    if (this.principal === ANONYMOUS && this.authenticated) this.principal = DEFAULT_PRINCIPAL;
+  }
+
+  denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
+    const { denied, clock } = this.door;
+    denied.add(
+      { reason, object, context, user, client: describeClient(this) },
+      clock.monotonicMs(),
+    );
+  }
+
+  mayRead(key: ByteString): boolean {
+    const access = usersOf(this.door.replica.state).accessOf(this.principal);
+    return access?.allowsKey(key, READ, this.door.pubsub.matching.of(this)) ?? true;
+  }
+
+  mayHear(kind: SubscriptionKind, name: ByteString, matcher = new Matcher()): boolean {
+    const access = usersOf(this.door.replica.state).accessOf(this.principal);
+    return access === undefined || access.allowsChannel(name, kind === 'pattern', matcher);
+  }
+
+  /** `AUTH [name] password`, `HELLO … AUTH name password …`. */
+  #deniedLogin(argv: readonly ByteString[]): void {
+    const object = argv[0]!.toUpperCase();
+    const at = object === 'HELLO' ? argv.findIndex((word) => /^auth$/i.test(word)) + 1 : 1;
+    const name = object === 'AUTH' && argv.length === 2 ? DEFAULT_NAME : argv[at]!;
+    this.denied({ reason: 'auth', object }, 'toplevel', name);
+  }
+
+  /** False when its user is no more, or may not have what it listens to or waits for. */
+  get isWithinRights(): boolean {
+    const { state } = this.door.replica;
+    const users = usersOf(state);
+    if (this.principal !== ANONYMOUS && principalOf(state, this.user) !== this.principal) {
+      return false;
+    }
+    const access = users.accessOf(this.principal);
+    if (access === undefined) return true;
+    const matcher = new Matcher();
+    const mayHear = (kind: SubscriptionKind) =>
+      this.subscriptions(kind).every((name) => this.mayHear(kind, name, matcher));
+    const waiting = this.#queued;
+    const resolve = (words: readonly ByteString[]) => resolveCommand(words, state.featureLevel);
+    const monitor = commandTable.get('monitor')!;
+    return (
+      (!this.monitoring || access.refuses(monitor, ['monitor'], resolve) === undefined) &&
+      (['channel', 'pattern', 'shard'] as const).every(mayHear) &&
+      (waiting === undefined ||
+        access.refuses(waiting.spec, waiting.argv ?? [], resolve) === undefined)
+    );
+  }
+
+  /** Operators see how long it took. */
+  answered(slot: Slot, reply: Reply): void {
+    recordAnswer(this.door, this, slot, isError(reply) ? reply.text : undefined);
+  }
+
+  // ---- subscriptions ----------------------------------------------------------------------
+
+  get subscribed(): boolean {
+    return !this.#subscriptions.isEmpty;
+  }
+
+  get listening(): boolean {
+    return this.subscribed || this.monitoring || this.tracking !== undefined;
+  }
+
+  get monitoring(): boolean {
+    return this.door.monitors.has(this);
+  }
+
+  set monitoring(on: boolean) {
+    for (const monitors of [this.door.monitors, monitorsOfProcess]) {
+      if (on) monitors.add(this);
+      else monitors.delete(this);
+    }
+  }
+
+  get counts(): Record<SubscriptionKind, number> {
+    return this.#subscriptions.counts;
+  }
+
+  subscribe(kind: SubscriptionKind, name: ByteString): void {
+    this.#subscriptions.add(kind, name);
+  }
+
+  unsubscribe(kind: SubscriptionKind, name: ByteString): void {
+    this.#subscriptions.delete(kind, name);
+  }
+
+  subscriptions(kind: SubscriptionKind): ByteString[] {
+    return this.#subscriptions.names(kind);
+  }
+
+  // ---- tracking ---------------------------------------------------------------------------
+
+  setTracking(mode: TrackingMode | undefined): void {
+    this.tracking = mode;
+    this.#isToldReads = this.door.replica.state.featureLevel >= TRACKED_LEVEL;
+    if (mode === undefined) this.caching = undefined;
+    this.door.tracking.changedMode(this);
+  }
+
+  setLockInterest(interest: LockInterest): void {
+    this.lockInterest = interest;
+    this.door.lockNews.changedInterest(this);
+  }
+
+  /** Whether what the command reads is to be remembered. CLIENT CACHING counts once: not for a
+   * CLIENT command in between, nor for what MULTI holds. */
+  #takeCaching({ name }: SessionCommand): boolean {
+    if (this.tracking === undefined || this.transaction !== undefined) return false;
+    if (name.startsWith('client|')) return false;
+    const tracked = remembersReads(this);
+    this.caching = undefined;
+    return tracked;
+  }
+
+  /** Who sent a command whose reads are to be remembered. */
+  get #trackedIdentity(): ClientIdentity {
+    return this.#isToldReads ? { ...this.identity, tracked: true } : this.identity;
+  }
+
+  #trackedExecution(options: ExecutionOptions): TrackedExecution {
+    return new TrackedExecution(options, (keys) => {
+      if (!this.closed) this.door.tracking.remember(this, keys);
+    });
+  }
+
+  /** A command was evaluated: from now on this connection hears when what it read changes. */
+  #rememberLogged({ spec, argv }: LoggedSlot): void {
+    if (argv === undefined || this.closed || (this.#isToldReads && spec.identified === true))
+      return;
+    this.door.tracking.remember(this, declaredReads(this.door.replica.state, spec, argv));
+  }
+
+  // ---- the lease of SESSION locks ---------------------------------------------------------
+
+  /** Starts renewing if this connection has a lease now (a LOCK, perhaps inside a script). */
+  adoptLease(): void {
+    this.#lease.adopt();
+  }
+
+  keepLease(): void {
+    this.#lease.keep();
   }
 
   // ---- where slots report to --------------------------------------------------------------
 
   applied(slot: LoggedSlot, outcome: CommandOutcome): void {
     this.#logged--;
-    this.letIn();
+    this.#letIn();
     if (slot.spec.watches) this.#watching--;
     if (slot.spec.identified === true || slot.held !== undefined) this.adoptLease();
-    if (slot.tracked) this.rememberLogged(slot);
+    if (slot.tracked) this.#rememberLogged(slot);
     if (outcome.kind === 'void') {
       if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
       else this.destroy();
@@ -305,7 +591,7 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     const reply = outcome.result as Reply;
     if (isQueued(reply)) this.#core.waits.add(slot, this);
     else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
-    if (this.hasSentAll) this.#stopWaiting();
+    if (this.#hasSentAll) this.#stopWaiting();
   }
 
   leaveQueue(withError: boolean): boolean {
@@ -335,9 +621,11 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   answerRead(slot: ReadSlot, times: ReadTimes): void {
     const { spec, argv, db } = slot;
     this.#reading--;
-    this.letIn();
+    this.#letIn();
     const options = this.#core.readOptions(this, db, times);
-    const execution = slot.tracked ? this.trackedExecution(options) : new CommandExecution(options);
+    const execution = slot.tracked
+      ? this.#trackedExecution(options)
+      : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
     if (spec.watches) this.#watching--;
     this.#replies.complete(slot, completedReply(this, slot, reply));
@@ -377,6 +665,21 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
     this.#replies.message(message, !ahead && (this.#replies.isBehind || this.isAuthor));
   }
 
+  reset(): void {
+    this.transaction = undefined;
+    this.door.watches.clear(this);
+    this.setTracking(undefined);
+    this.setLockInterest(NO_INTEREST);
+    this.#subscriptions.clear();
+    this.monitoring = false;
+    this.name = '';
+    this.protocol = 2;
+    this.db = this.home ?? 0;
+    this.replyMode = 'on';
+    this.user = DEFAULT_NAME;
+    this.principal = ANONYMOUS;
+  }
+
   end(): void {
     this.#replies.end();
   }
@@ -390,7 +693,14 @@ export class Session extends ConnectionState implements DoorSession, SlotOwner, 
   /** The socket is gone: whatever this connection held in the cluster goes too. */
   close(): void {
     if (this.closed) return;
-    this.markClosed();
+    this.closed = true;
+    this.door.pause.waiting.delete(this);
+    this.setTracking(undefined);
+    this.setLockInterest(NO_INTEREST);
+    this.monitoring = false;
+    this.door.watches.clear(this);
+    this.#subscriptions.clear();
+    this.#lease.end();
     this.#core.forget(this, this.#blocking);
   }
 }

@@ -1,14 +1,14 @@
 import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
 import type { BarrierWaiter, CommandWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { CommandSpec } from '../state/command.ts';
+import type { SessionCommand } from '../local/door-session.ts';
 import type { Reply } from '../wire/reply.ts';
 import type { HeldRun } from './held-run.ts';
 
 export type Sent = readonly ByteString[] | Uint8Array;
 
 export interface SlotBase {
-  readonly spec: CommandSpec;
+  readonly spec: SessionCommand;
   readonly sizeBytes: number;
   /** CLIENT REPLY OFF or SKIP: answered by nothing. */
   readonly silent: boolean;
@@ -19,7 +19,7 @@ export interface SlotBase {
 }
 
 /** Stands for a request that never becomes a command of the table. */
-export const NO_COMMAND: CommandSpec = {
+export const NO_COMMAND: SessionCommand = {
   name: '',
   arity: 1,
   flags: [],
@@ -29,7 +29,7 @@ export const NO_COMMAND: CommandSpec = {
 
 /** One request in the order in which its connection must be answered. */
 export class Slot implements SlotBase {
-  readonly spec: CommandSpec;
+  readonly spec: SessionCommand;
   readonly sizeBytes: number;
   readonly silent: boolean;
   readonly tracked: boolean;

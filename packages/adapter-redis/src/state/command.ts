@@ -1,10 +1,8 @@
 import type { Allowance } from '@lockstep/lua';
 import type { ByteString, ClusterTimeMs, WallTimeMs } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
-import type { Refusal } from '../acl/access.ts';
-import type { DoorSession } from '../local/door-session.ts';
 import type { ErrorReply, Reply } from '../wire/reply.ts';
-import type { RedisRecord } from './keyspaces.ts';
+import type { RedisRecord } from './value.ts';
 
 /** Flags of COMMAND INFO; those we act on are described where they are used. */
 export type CommandFlag =
@@ -37,10 +35,6 @@ export interface CommandSpec {
   readonly summary: string;
   /** Runs on replicated state: inside the log, or behind a barrier when it only reads. */
   readonly run?: DataCommand;
-  /** Runs at the door, on the connection's own state. */
-  readonly door?: DoorCommand;
-  /** What the door makes of the reply of `run`, at its place in the log; not in scripts. */
-  readonly completed?: Completion;
   /** A door command that waits until everything before it is answered. */
   readonly exclusive?: boolean;
   /** The same for a data command whose arguments decide (a blocking LOCK ACQUIRE). One that reads
@@ -48,14 +42,7 @@ export interface CommandSpec {
   readonly blocks?: (argv: readonly ByteString[]) => boolean;
   /** A read that has something for the cluster to keep enters the log as a write does. */
   readonly keeps?: (reader: StateReader, argv: readonly ByteString[]) => boolean;
-  /** Reply of a command that blocked, from the result of its waiter, at its origin. */
-  readonly served?: (
-    session: DoorSession,
-    argv: readonly ByteString[],
-    result: unknown,
-    db: number,
-  ) => Reply;
-  /** Instead: the words of a read that gives the reply, run at its origin. */
+  /** The words of a read that gives a blocked command's reply, run at its origin. */
   readonly reread?: (argv: readonly ByteString[], result: unknown) => readonly ByteString[];
   /** Reply of a command that blocked when its time runs out; left out: null. */
   readonly unserved?: Reply;
@@ -78,14 +65,14 @@ export interface CommandSpec {
 
 /** Throws CommandError before its first write, never after it. */
 export type DataCommand = (execution: Execution, argv: readonly ByteString[]) => Reply;
-/** `db` was selected when the command was sent. */
-export type Completion = (
-  session: DoorSession,
-  argv: readonly ByteString[],
-  reply: Reply,
-  db: number,
-) => Reply;
-export type DoorCommand<S = DoorSession> = (session: S, argv: readonly ByteString[]) => Reply;
+
+/** Why a command is refused, and what it wanted. `auth`: nobody has logged in. */
+export interface Refusal {
+  readonly reason: 'auth' | 'command' | 'key' | 'channel';
+  readonly object: ByteString;
+  /** Nobody knows: it took too long to find out. */
+  readonly isUndecided?: true;
+}
 
 /** Who sent a command, for the few that store it. */
 export interface ClientIdentity {

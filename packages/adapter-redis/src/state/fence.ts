@@ -3,7 +3,8 @@ import { isClosed, type Transaction } from '@lockstep/state-machine';
 import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Execution } from './command.ts';
-import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
+import { keyspaceOf } from './keyspaces.ts';
+import type { RedisRecord } from './value.ts';
 
 /** A fencing token as an argument; throws `not an integer`. */
 export function parseToken(text: ByteString): Token {

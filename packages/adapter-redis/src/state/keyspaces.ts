@@ -1,10 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import type {
-  ClusterOption,
-  KeyspaceDefinition,
-  LiveRecord,
-  Transaction,
-} from '@lockstep/state-machine';
+import type { ClusterOption, KeyspaceDefinition, Transaction } from '@lockstep/state-machine';
 import { CommandError, DB_OUT_OF_RANGE } from '../wire/errors.ts';
 import { dropElements } from './collections.ts';
 import { type KeptLibrary, libraryCodec } from './kept-library.ts';
@@ -20,10 +15,8 @@ import { loseLock } from './lock-delay.ts';
 import { notifyKeyspace } from './notification.ts';
 import { ScanIndex } from './scan.ts';
 import { type KeptScript, ScriptIndex, ScriptUses } from './script-index.ts';
-import { type RedisValue, stringValue, valueCodec } from './value.ts';
-
-export type RedisKeyspace = KeyspaceDefinition<RedisValue>;
-export type RedisRecord = LiveRecord<RedisValue>;
+import type { RedisKeyspace, RedisRecord } from './value.ts';
+import { stringValue, valueCodec } from './value.ts';
 
 function redisKeyspace(db: number): RedisKeyspace {
   const keyspace: RedisKeyspace = {

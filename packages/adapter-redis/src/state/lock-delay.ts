@@ -5,9 +5,8 @@ import {
   type Lease,
   type Transaction,
 } from '@lockstep/state-machine';
-import { ownerOf } from '../local/lock-history.ts';
-import type { RedisKeyspace, RedisRecord } from './keyspaces.ts';
-import { type RedisValue, stringValue } from './value.ts';
+import type { RedisKeyspace, RedisRecord } from './value.ts';
+import { ownerOf, type RedisValue, stringValue } from './value.ts';
 
 /** Rules with spaces between, each the time in ms, a colon and the prefix. */
 export const lockDelay: ClusterOption<string> = {

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
-import type { Refusal } from '../acl/access.ts';
 import type { Reply } from '../wire/reply.ts';
+import type { Refusal } from './command.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 
 /** Name of this door in door events and gossip. */

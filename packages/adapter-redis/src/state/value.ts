@@ -1,6 +1,6 @@
 import type { BinaryReader, BinaryWriter, ByteString, ClusterTimeMs } from '@lockstep/model';
 import { UnknownFormatError } from '@lockstep/model';
-import type { ValueCodec } from '@lockstep/state-machine';
+import type { KeyspaceDefinition, LiveRecord, ValueCodec } from '@lockstep/state-machine';
 import type { StreamId } from './stream-id.ts';
 
 /** What a key of a Redis keyspace holds. */
@@ -91,6 +91,20 @@ export interface AbsoluteExpiry {
   readonly wallMs: number;
   /** The deadline it was turned into; another deadline on the record makes this void. */
   readonly deadline: ClusterTimeMs;
+}
+
+export type RedisKeyspace = KeyspaceDefinition<RedisValue>;
+export type RedisRecord = LiveRecord<RedisValue>;
+
+/** Owner of a record that ends by itself: a string, or a hash of one field as Redisson has it. An
+ * empty one is nobody: the lock is closed. */
+export function ownerOf(record: RedisRecord | undefined): ByteString | undefined {
+  if (record === undefined || (record.deadline === 0 && record.lease === 0)) return undefined;
+  const { value } = record;
+  if (value.kind === 'string') return value.text || undefined;
+  return value.kind === 'hash' && value.elements?.length === 1
+    ? value.elements[0]!.name || undefined
+    : undefined;
 }
 
 export function stringValue(text: ByteString): StringValue {

@@ -2,7 +2,8 @@ import type { ByteString } from '@lockstep/model';
 import { type ClusterOption, isClosed, type StateReader, withValue } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';
-import { keyspaceOf, type RedisRecord } from './keyspaces.ts';
+import { keyspaceOf } from './keyspaces.ts';
+import type { RedisRecord } from './value.ts';
 
 /** Whoever can read a key can read a token, with any client. */
 export const fenceKeySuffix: ClusterOption<string> = {

@@ -2,8 +2,9 @@ import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
-import { keyspaceOf, type RedisRecord } from '../state/keyspaces.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
 import { notifyKeyspace, notifyKeyspaceEvents } from '../state/notification.ts';
+import type { RedisRecord } from '../state/value.ts';
 import {
   type Collection,
   type CollectionKind,

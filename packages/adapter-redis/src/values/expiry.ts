@@ -1,7 +1,6 @@
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
 import type { Execution } from '../state/command.ts';
-import type { RedisRecord } from '../state/keyspaces.ts';
-import type { AbsoluteExpiry } from '../state/value.ts';
+import type { AbsoluteExpiry, RedisRecord } from '../state/value.ts';
 import { CommandError, invalidExpire } from '../wire/errors.ts';
 import { type Integer, narrow, requireInteger } from '../wire/integer.ts';
 

@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
-import type { RedisRecord } from '../state/keyspaces.ts';
 import type { ScanIndex, ScanPage } from '../state/scan.ts';
+import type { RedisRecord } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';

@@ -1,4 +1,8 @@
-import type { Face } from '../local/face.ts';
+/**
+ * What the port a client came in by looks like: a plain Redis, or, for clients configured for
+ * those, a Sentinel or a node of a Redis Cluster with one shard.
+ */
+export type Face = 'standalone' | 'sentinel' | 'cluster';
 
 /** A connection's bytes, as a session sees them; the listener puts a socket behind it. */
 export interface Wire {

@@ -2,7 +2,6 @@ import { Turns } from '@lockstep/listener';
 import { type LeaseHandle, LeaseKind, type Revision, type Timer } from '@lockstep/model';
 import type { EventSink } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
-import { answerWord } from '../admin/four-letter.ts';
 import { Availability } from '../local/availability.ts';
 import { ConnectionTokens } from '../local/connection-tokens.ts';
 import { Reaper } from '../local/reaper.ts';
@@ -29,6 +28,9 @@ interface CatchingUp {
 const FLUSH_MS = 10;
 const FLUSHES_PER_LOOK = 32;
 
+/** Answers a four-letter word; undefined when the bytes are not one. */
+export type AnswerWord = (word: string, door: Door, argument: Buffer) => string | undefined;
+
 /** All connections of one member: who is attached, who watches what, whose frames to write. */
 export class Door implements EventSink {
   readonly settings: DoorSettings;
@@ -51,10 +53,12 @@ export class Door implements EventSink {
   readonly #reaper: Reaper;
   readonly #hangUps: Turns;
   readonly #unsubscribe: () => void;
+  readonly #answerWord: AnswerWord;
   #configVersion: number;
   #dirty: Session[] = [];
 
-  constructor(settings: DoorSettings) {
+  constructor(settings: DoorSettings, answerWord: AnswerWord) {
+    this.#answerWord = answerWord;
     this.settings = settings;
     const { replica, clock, tickMs } = settings;
     this.startedMs = clock.monotonicMs();
@@ -214,7 +218,7 @@ export class Door implements EventSink {
   }
 
   answerWord(word: string, argument: Buffer = Buffer.alloc(0)): string | undefined {
-    return answerWord(word, this, argument);
+    return this.#answerWord(word, this, argument);
   }
 
   // ---- what the replica tells ----------------------------------------------------------------

@@ -62,8 +62,6 @@ export class Loop implements NetworkHandler {
   readonly compaction: LogCompaction;
   readonly outbox: PeerOutbox;
   readonly membership: MembershipKeeper;
-  machine: StateMachine;
-  writer: ImageWriter;
   snapshots: SnapshotTransfer | undefined;
   meter: Meter | undefined;
   /** Called at the end of each turn: serving, contact or leader may have changed. */
@@ -71,8 +69,6 @@ export class Loop implements NetworkHandler {
   /** This incarnation is void. */
   expired: (incarnation: number) => void = () => {};
   stopped = false;
-  /** The image was set aside; nothing applies until a peer's state is installed. */
-  imageLost: boolean;
   readonly trust: Trust;
   readonly repair: LogRepair;
   readonly scrubber: Scrubber;
@@ -86,6 +82,9 @@ export class Loop implements NetworkHandler {
   readonly #hashChecks = new HashChecks(this);
   readonly #links = new Map<MemberId, LinkInfo>();
   readonly #stalls: StallMeter;
+  #machine: StateMachine;
+  #writer: ImageWriter;
+  #imageLost: boolean;
   #posted = false;
   #tickDue = false;
   #tickTimer: Timer | undefined;
@@ -95,9 +94,9 @@ export class Loop implements NetworkHandler {
     this.options = options;
     this.settings = settings;
     this.log = recovered.log;
-    this.machine = recovered.machine;
-    this.writer = recovered.writer;
-    this.imageLost = recovered.imageLost;
+    this.#machine = recovered.machine;
+    this.#writer = recovered.writer;
+    this.#imageLost = recovered.imageLost;
     this.trust = recovered.trust;
     this.contact = new Contact(member, electionMs, settings.tickMs);
     this.clusterClock = new ClusterClock(heartbeatMs);
@@ -163,6 +162,31 @@ export class Loop implements NetworkHandler {
       gossip: (from, door, payload) => this.membership.gossip(from, door, payload),
       knows: (command) => this.machine.knows(command),
     });
+  }
+
+  get machine(): StateMachine {
+    return this.#machine;
+  }
+
+  get writer(): ImageWriter {
+    return this.#writer;
+  }
+
+  /** The checkpoint was set aside; nothing applies until a peer's snapshot is installed. */
+  get imageLost(): boolean {
+    return this.#imageLost;
+  }
+
+  /** Replaces the state by one loaded from a snapshot. */
+  installState(machine: StateMachine, writer: ImageWriter): void {
+    this.#machine = machine;
+    this.#writer = writer;
+    this.#imageLost = false;
+  }
+
+  /** The checkpoint is damaged: the state may not be used until `installState`. */
+  discardImage(): void {
+    this.#imageLost = true;
   }
 
   get nowMs(): number {

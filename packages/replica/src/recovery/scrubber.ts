@@ -161,7 +161,7 @@ export class Scrubber {
       return;
     }
     this.#imageDamage = '';
-    loop.imageLost = true;
+    loop.discardImage();
     loop.applier.hold(true);
   }
 }

@@ -92,9 +92,7 @@ export class SnapshotInstall {
     const { configuration } = this.#meta;
     mark('snapshot installed');
     loop.options.log?.(`the state received at ${this.#meta.index} is in force`);
-    loop.machine = machine;
-    loop.writer = writer;
-    loop.imageLost = false;
+    loop.installState(machine, writer);
     writer.restart(this.#meta);
     loop.applier.replace(machine, configuration);
     loop.compaction.restart(this.#meta);

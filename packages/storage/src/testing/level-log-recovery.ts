@@ -2,11 +2,11 @@ import type { FileError, ImageStore, Index } from '@lockstep/model';
 import { BinaryReader, copyBytes, LockstepError } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogIdentity } from '../contract.ts';
+import { EMPTY_HARD_STATE } from '../log-change.ts';
 import type { LogView } from '../wal/log-view.ts';
 import { decodeRecord, isIntact, peekChain, peekLength } from '../wal/record-format.ts';
 import { Replay } from '../wal/replay.ts';
 import { type Damage, decodeHeader, type SegmentHeader } from '../wal/segment-header.ts';
-import { EMPTY_HARD_STATE } from './memory-log-store.ts';
 
 /** Stands for the segment number in the checksums of chunks. */
 export const LEVEL_LOG_SEGMENT = 1;

@@ -2,9 +2,8 @@ import type { Done, Index, Scheduler, Term } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
 import type { AppendTask, Configuration, Entry, HardState } from '@lockstep/raft';
 import type { LogState, LogStore, OpenLog } from '../contract.ts';
-import { checkChange, type LogBase, type LogChange } from '../log-change.ts';
-
-export const EMPTY_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
+import { pageOf } from '../entry-page.ts';
+import { checkChange, EMPTY_HARD_STATE, type LogBase, type LogChange } from '../log-change.ts';
 
 /** What survives a restart of a memory log. */
 export class MemoryLogContents {
@@ -166,21 +165,4 @@ class MemoryLogStore implements LogStore {
     invariant(lo < hi && hi <= lastIndex + 1, `entries ${lo} to ${hi} of a log to ${lastIndex}`);
     return pageOf(entries, lo - baseIndex - 1, hi - baseIndex - 1, bytesMax);
   }
-}
-
-/** At least one entry from `start`, then up to `bytesMax` of data, below `end`. */
-export function pageOf(
-  entries: readonly Entry[],
-  start: number,
-  end: number,
-  bytesMax: number,
-): readonly Entry[] {
-  let stop = start + 1;
-  let bytes = entries[start]!.data.length;
-  while (stop < end) {
-    bytes += entries[stop]!.data.length;
-    if (bytes > bytesMax) break;
-    stop += 1;
-  }
-  return entries.slice(start, stop);
 }

@@ -1,7 +1,7 @@
 import type { FileError, FileSystem, Index } from '@lockstep/model';
 import { BinaryFormatError, mark } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
-import { pageOf } from '../testing/memory-log-store.ts';
+import { pageOf } from '../entry-page.ts';
 import type { LogView } from './log-view.ts';
 import { decodeRecord, isIntact, peekChain, peekLength } from './record-format.ts';
 import type { RecordLocation } from './record-index.ts';

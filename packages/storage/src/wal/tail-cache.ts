@@ -1,6 +1,6 @@
 import type { Index } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
-import { pageOf } from '../testing/memory-log-store.ts';
+import { pageOf } from '../entry-page.ts';
 
 /** Accounted beside an entry's data for the objects around it. */
 const ENTRY_OVERHEAD_BYTES = 64;

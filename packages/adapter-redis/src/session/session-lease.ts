@@ -1,0 +1,64 @@
+import type { Timer } from '@lockstep/model';
+import type { Door } from '../local/door-session.ts';
+import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
+
+const RENEWALS_PER_TTL = 3;
+
+interface Connection {
+  readonly id: number;
+  readonly closed: boolean;
+  destroy(): void;
+}
+
+/** Renews the lease of a connection's SESSION locks while the connection is open. */
+export class SessionLease {
+  readonly #door: Door;
+  readonly #connection: Connection;
+  #renewal: Timer | undefined;
+
+  constructor(door: Door, connection: Connection) {
+    this.#door = door;
+    this.#connection = connection;
+  }
+
+  /** Starts renewing if the connection has a lease now. */
+  adopt(): void {
+    if (this.#renewal !== undefined) return;
+    const { id, closed } = this.#connection;
+    if (connectionLease(this.#door.replica.state, id) === undefined) return;
+    if (closed) this.#door.endConnection(id);
+    else this.keep();
+  }
+
+  keep(): void {
+    const ttlMs = this.#door.replica.state.option(sessionLockTtl);
+    this.#renewal = this.#door.clock.setTimer(ttlMs / RENEWALS_PER_TTL, () => this.#renew());
+  }
+
+  /** The connection has closed: its locks are released. */
+  end(): void {
+    if (this.#renewal === undefined) return;
+    this.#renewal.cancel();
+    this.#door.endConnection(this.#connection.id);
+  }
+
+  #renew(): void {
+    const connection = this.#connection;
+    const lease = connectionLease(this.#door.replica.state, connection.id);
+    if (connection.closed) return;
+    // Its locks are lost: a closed connection is how their holder learns of it.
+    if (lease === undefined) {
+      connection.destroy();
+      return;
+    }
+    this.#door.replica.renew(lease.handle, {
+      renewed: (alive) => {
+        if (!alive) connection.destroy();
+        else if (!connection.closed) this.keep();
+      },
+      failed: () => {
+        if (!connection.closed) this.keep();
+      },
+    });
+  }
+}

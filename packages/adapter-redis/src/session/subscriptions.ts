@@ -1,0 +1,49 @@
+import type { ByteString } from '@lockstep/model';
+import type { PubSub, Subscriber, SubscriptionKind } from '../local/pubsub.ts';
+
+/** The channels and patterns of one connection, kept in step with the member's table. */
+export class Subscriptions {
+  readonly #pubsub: PubSub;
+  readonly #subscriber: Subscriber;
+  readonly #names: Record<SubscriptionKind, Set<ByteString>> = {
+    channel: new Set(),
+    pattern: new Set(),
+    shard: new Set(),
+  };
+
+  constructor(pubsub: PubSub, subscriber: Subscriber) {
+    this.#pubsub = pubsub;
+    this.#subscriber = subscriber;
+  }
+
+  get isEmpty(): boolean {
+    const { channel, pattern, shard } = this.#names;
+    return channel.size + pattern.size + shard.size === 0;
+  }
+
+  get counts(): Record<SubscriptionKind, number> {
+    const { channel, pattern, shard } = this.#names;
+    return { channel: channel.size, pattern: pattern.size, shard: shard.size };
+  }
+
+  add(kind: SubscriptionKind, name: ByteString): void {
+    this.#names[kind].add(name);
+    this.#pubsub.subscribe(kind, name, this.#subscriber);
+  }
+
+  delete(kind: SubscriptionKind, name: ByteString): void {
+    this.#names[kind].delete(name);
+    this.#pubsub.unsubscribe(kind, name, this.#subscriber);
+  }
+
+  /** In the order of subscription. */
+  names(kind: SubscriptionKind): ByteString[] {
+    return [...this.#names[kind]];
+  }
+
+  clear(): void {
+    for (const kind of ['channel', 'pattern', 'shard'] as const) {
+      for (const name of this.names(kind)) this.delete(kind, name);
+    }
+  }
+}

@@ -1,0 +1,1 @@
+export { LoopbackHub, LoopbackNetwork } from './loopback.ts';
