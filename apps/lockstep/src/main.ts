@@ -52,7 +52,10 @@ const program = new Command('lockstep')
 
 /** Kinds of values that need no more words. */
 const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
-  ...{ text: '<text>', path: '<directory>', file: '<file>', list: '<a,b,…>' },
+  text: '<text>',
+  path: '<directory>',
+  file: '<file>',
+  list: '<a,b,…>',
   address: '<host:port>',
   // May stand alone.
   switch: '[true]',

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { publishedAddresses } from '../src/adapters/doors.ts';
+import { publishedAddresses } from '../src/adapters/registry.ts';
 import { cipherSuites } from '../src/settings/cipher-suites.ts';
 import { parseAddress, parseCluster, parseDuration } from '../src/settings/option-value.ts';
 import { speaksTls } from '../src/settings/security.ts';

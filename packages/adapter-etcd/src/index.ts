@@ -1,3 +1,4 @@
+export { etcdAdapter } from './adapter.ts';
 export { BoltFormatError, BoltReader } from './backup/bolt-reader.ts';
 export { type EtcdContents, etcdContents, importCommands } from './backup/etcd-import.ts';
 export { type EtcdDoorHandle, type EtcdDoorOptions, startEtcdDoor } from './listener.ts';

@@ -50,7 +50,9 @@ function fill(from: number, to: number): void {
     const commands = Array.from({ length: PER_ENTRY }, (_, i) => take(first + i));
     const entry: LogEntry = {
       kind: EntryKind.Commands,
-      ...{ time: 1000 + index, wall: 1_800_000_000_000 + index, renewals: [] },
+      time: 1000 + index,
+      wall: 1_800_000_000_000 + index,
+      renewals: [],
       runs: [{ origin: 1, incarnation: 0, first: 0, commands }],
     };
     machine.begin(index, 1, entry, sink);

@@ -54,7 +54,9 @@ export function applyTogether(rows: readonly (readonly string[])[]): number {
 function applyCommands(commands: Uint8Array[], incarnation = 0): number {
   const entry: LogEntry = {
     kind: EntryKind.Commands,
-    ...{ time: 1000 + index, wall: 1000 + index, renewals: [] },
+    time: 1000 + index,
+    wall: 1000 + index,
+    renewals: [],
     runs: [{ origin: 1, incarnation, first: incarnation, commands }],
   };
   const before = process.cpuUsage();

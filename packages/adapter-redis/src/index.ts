@@ -1,4 +1,5 @@
 export { isRedisOpen } from './acl/user-table.ts';
+export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
 export { listRedisLocks } from './commands/lock-list.ts';
 export { type RedisDoor, type RedisDoorOptions, startRedisDoor } from './listener.ts';

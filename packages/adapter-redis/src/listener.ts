@@ -87,7 +87,8 @@ export function startRedisDoor(
     ...at(sentinelAddress, '--listen-redis-sentinel', 'sentinel'),
     ...at(clusterAddress, '--listen-redis-cluster', 'cluster'),
     ...redlockAddresses.map((place, i) => ({
-      ...{ address: place, flag: '--listen-redis-redlock' },
+      address: place,
+      flag: '--listen-redis-redlock',
       ...facing('standalone', instanceDatabase(i)),
     })),
   ];

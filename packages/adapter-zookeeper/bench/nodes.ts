@@ -82,8 +82,15 @@ function fill(machine: StateMachine): number {
   const data = Buffer.alloc(100, 'd');
   const create = (path: string): Uint8Array =>
     changeCommand({ lease: lease.handle, epoch: lease.epoch }, identities, {
-      ...{ kind: 'create', refusal: 0, path, mode: NodeMode.Persistent, sequential: false },
-      ...{ nameable: true, data, acl: OPEN_ACL, ttlMs: 0 },
+      kind: 'create',
+      refusal: 0,
+      path,
+      mode: NodeMode.Persistent,
+      sequential: false,
+      nameable: true,
+      data,
+      acl: OPEN_ACL,
+      ttlMs: 0,
     });
   let applyMs = 0;
   for (let made = 0; made < NODES; made += 100) {

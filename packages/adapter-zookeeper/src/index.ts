@@ -1,3 +1,4 @@
+export { zookeeperAdapter } from './adapter.ts';
 export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
 export { ZooKeeperDoorCore } from './core.ts';
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';

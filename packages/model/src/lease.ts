@@ -16,4 +16,5 @@ export const LeaseKind = {
   /** A Redis connection that holds SESSION locks. */
   RedisConnection: 4,
 } as const;
-export type LeaseKind = (typeof LeaseKind)[keyof typeof LeaseKind];
+/** One byte, never reused. An extension declares its own kinds; those above are taken. */
+export type LeaseKind = number;

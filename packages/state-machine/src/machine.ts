@@ -169,7 +169,8 @@ class Machine extends StoreReader implements StateMachine {
     this.#expired = 0;
     this.#run = 0;
     this.#command = -1;
-    if (entry.kind === EntryKind.Elected) liftAfterElection(this.store);
+    const { withGrace } = this.#registry.leaseKinds;
+    if (entry.kind === EntryKind.Elected) liftAfterElection(this.store, withGrace);
     renewGroups(this.store, entry.renewals, sink);
   }
 

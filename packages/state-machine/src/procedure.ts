@@ -7,6 +7,7 @@ import type {
   Transaction,
   WaiterKind,
 } from './contract.ts';
+import { type LeaseKinds, leaseKindsOf } from './lease/lease-kinds.ts';
 import { acceptsOption } from './system/option-range.ts';
 import { CORE_OPTIONS } from './system/option-table.ts';
 
@@ -14,12 +15,14 @@ type LeaseEnded = (tx: Transaction, lease: Lease) => void;
 
 /** Procedures, waiter kinds and lease hooks of all extensions, by what the log calls them. */
 export class MachineRegistry {
+  readonly leaseKinds: LeaseKinds;
   readonly #procedures = new Map<number, AnyProcedure>();
   readonly #waiters = new Map<string, WaiterKind>();
   readonly #leaseEnded = new Map<LeaseKind, LeaseEnded>();
   readonly #options = new Map<string, ClusterOption>();
 
   constructor(extensions: readonly Extension[]) {
+    this.leaseKinds = leaseKindsOf(extensions);
     for (const option of Object.values(CORE_OPTIONS)) this.#addOption(option);
     for (const extension of extensions) {
       for (const option of extension.options ?? []) this.#addOption(option);

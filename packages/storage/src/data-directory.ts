@@ -100,7 +100,10 @@ export class DataDirectory {
   get identity(): DataIdentity {
     const { uuid, name, member, cluster, formation, log } = this.#contents;
     return {
-      ...{ uuid, name, member, cluster },
+      uuid,
+      name,
+      member,
+      cluster,
       ...(formation === undefined ? {} : { formation }),
       ...(log === undefined ? {} : { log }),
     };

@@ -33,7 +33,8 @@ const SOCKETS_MAX_EACH = 256;
 /** Members linked that are not known here; more than join while one is away. */
 const GUESTS_MAX = 16;
 const HTTP_LIMITS = {
-  ...{ headersTimeout: 5000, requestTimeout: 5000 },
+  headersTimeout: 5000,
+  requestTimeout: 5000,
   connectionsCheckingInterval: 1000,
 };
 /** An election timeout, unless told otherwise. */
@@ -292,7 +293,11 @@ class WebSocketMesh implements Mesh {
     const own: Handshake = {
       protocol: PEER_PROTOCOL,
       channel,
-      ...{ cluster, member, incarnation, dataDirectory, levels },
+      cluster,
+      member,
+      incarnation,
+      dataDirectory,
+      levels,
       target: peer?.id ?? 0,
       link: ++this.#links,
     };

@@ -6,7 +6,9 @@
 const STATUS = 'grpc-status';
 const STATUS_CODED = Buffer.from('9acac8b21234da8f', 'hex').toString('latin1');
 const STATIC_NAMES: Readonly<Record<string, number>> = {
-  ...{ ':authority': 1, ':path': 4, 'content-type': 31 },
+  ':authority': 1,
+  ':path': 4,
+  'content-type': 31,
 };
 const STATIC_COUNT = 61;
 

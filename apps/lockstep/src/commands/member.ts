@@ -2,6 +2,7 @@ import type { MemberAction, MemberRow, MemberTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import Table from 'cli-table3';
 import colors from 'picocolors';
+import { PROTOCOLS } from '../adapters/registry.ts';
 import { askMembers, sendAny } from '../client/admin-client.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
 
@@ -15,22 +16,19 @@ export async function printMembers(addresses: readonly string[], json: boolean):
     console.log(JSON.stringify({ members }));
     return;
   }
+  const ports = [...PROTOCOLS, 'admin'];
   const table = new Table({
-    head: ['id', 'name', 'role', 'peer', 'etcd', 'zookeeper', 'redis', 'admin'],
+    head: ['id', 'name', 'role', 'peer', ...ports],
     style: { head: [], border: [], compact: true },
   });
   for (const member of members) {
-    const { etcd = '-', zookeeper = '-', redis = '-', admin = '-' } = member.addresses;
     const { etcdId, peerAddress } = member;
     table.push([
       etcdId,
       nameOf(member),
       partOf(member),
       peerAddress,
-      etcd,
-      zookeeper,
-      redis,
-      admin,
+      ...ports.map((port) => member.addresses[port] ?? '-'),
     ]);
   }
   console.log(table.toString());

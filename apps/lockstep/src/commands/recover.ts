@@ -12,7 +12,7 @@ import {
   NodeFileSystem,
   openWal,
 } from '@lockstep/storage';
-import { EXTENSIONS } from '../adapters/extensions.ts';
+import { EXTENSIONS } from '../adapters/registry.ts';
 import { formationFrom, hex64, RECOVERED_TOKEN } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
@@ -94,7 +94,10 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       }),
     bootstrap: {
       voters: bootstrap.members.map(({ id }) => id),
-      ...{ votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
+      votersOutgoing: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
     },
     command: encodeRefound({
       member: identity.member,

@@ -6,7 +6,7 @@ import { LockstepError } from '@lockstep/model';
 import { type Founding, type Restored, readBackup, restore } from '@lockstep/replica';
 import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
 import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
-import { EXTENSIONS } from '../adapters/extensions.ts';
+import { EXTENSIONS } from '../adapters/registry.ts';
 import { type Formation, formationFrom, formationOf, hex64 } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';

@@ -1,5 +1,3 @@
-import { AutoCompaction } from '@lockstep/adapter-etcd';
-import { Distribution, ReplicationMeasures } from '@lockstep/adapter-zookeeper';
 import { Instruments, Metrics, serveStartupProbes } from '@lockstep/admin';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
@@ -22,9 +20,11 @@ import {
 import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
-import { openDoors, publishedAddresses } from '../adapters/doors.ts';
-import { watchOpenDoors } from '../adapters/etcd-auth.ts';
-import { EXTENSIONS } from '../adapters/extensions.ts';
+import { openAdmin } from '../adapters/admin.ts';
+import { watchUnprotectedPorts } from '../adapters/authentication.ts';
+import type { Port } from '../adapters/port.ts';
+import type { Registration } from '../adapters/registration.ts';
+import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { exitCodeOf } from '../exit-code.ts';
 import { type MemberData, memberDirectoryOf, openMemberData } from '../member/data.ts';
 import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
@@ -32,6 +32,7 @@ import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
+import type { Door } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
 import { watchStanding } from '../member/standing.ts';
 import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
@@ -49,6 +50,7 @@ export async function serve(
   settings: Settings,
   notes: readonly string[] = [],
   zoo?: ZooCfg,
+  adapters: readonly Registration[] = ADAPTERS,
 ): Promise<void> {
   boundHeapGrowth();
   const log = openMemberLog(settings);
@@ -58,7 +60,7 @@ export async function serve(
   const [admin] = placesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
-  const measures = zookeeperMeasures(instruments);
+  const prepared = adapters.map((one) => one.prepare({ settings, instruments, zoo }));
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);
   const { formation } = data;
@@ -75,11 +77,15 @@ export async function serve(
       ? null
       : describeCluster(member, hex64(formation.clusterId), formation.token);
   const mesh = await openMemberMesh(settings, formation, data, log, {
-    ...{ verify: refusal, describe, credentials: security.peers, traffic: instruments },
+    verify: refusal,
+    describe,
+    credentials: security.peers,
+    traffic: instruments,
   });
   const loadingAtMs = nodeClock.monotonicMs();
-  const replica = await openMember(settings, formation, data, mesh, log, measures.replication);
-  measures.loads.add(Math.round(nodeClock.monotonicMs() - loadingAtMs));
+  const observer = prepared.find((one) => one.observer !== undefined)?.observer;
+  const replica = await openMember(settings, formation, data, mesh, log, adapters, observer);
+  const loadMs = nodeClock.monotonicMs() - loadingAtMs;
   member = replica;
   instruments.labelOf = (peer) => {
     const record = replica.state.members().find(({ id }) => id === peer);
@@ -88,35 +94,32 @@ export async function serve(
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const metrics = new Metrics(replica, instruments);
-  const doorOptions = { ...zoo?.door, ...measures };
+  const context = { settings, security, replica, metrics, log, loadMs };
   await closeProbes?.();
-  const open = await openDoors(settings, security, replica, metrics, log, doorOptions);
-  const compaction = new AutoCompaction({ replica, clock: nodeClock });
+  const open: Door[] = [];
+  for (const adapter of [...prepared, { open: () => openAdmin(context, adapters) }]) {
+    const opened = await adapter.open(context);
+    if (opened !== undefined) open.push(opened);
+  }
+  const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
   const { uuid } = data.directory.identity;
   const standing = watchStanding(
-    ...([replica, formation, uuid, electionMsOf(settings), security.peers] as const),
+    replica,
+    formation,
+    uuid,
+    electionMsOf(settings),
+    security.peers,
     (reason) => die(reason, log),
   );
-  const openness = watchOpenDoors(settings, replica, (text) => log.warn(text));
+  const openness = watchUnprotectedPorts(adapters, context);
   const release = (): Promise<void> => data.release();
   stopOnSignal(
-    { doors: open, duties: [compaction, seeding, standing, openness], replica, release },
+    { doors: open, duties: [...background, seeding, standing, openness], replica, release },
     log,
   );
   process.on('uncaughtException', (error) => die(error, log));
-  announceWhenReady(settings, formation, replica, log);
-}
-
-/** What the ZooKeeper door shows of the member behind it. */
-function zookeeperMeasures(instruments: Instruments) {
-  const logSyncs = new Distribution();
-  instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
-  const imageWrites = new Distribution();
-  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
-  const framesOf = (peer: number) => instruments.framesOf(peer);
-  const replication = new ReplicationMeasures();
-  return { logSyncs, imageWrites, loads: new Distribution(), framesOf, replication };
+  announceWhenReady(settings, formation, portsOf(settings, adapters), replica, log);
 }
 
 type Refusal = NonNullable<MeshOptions['verify']>;
@@ -153,12 +156,14 @@ function openMember(
   data: MemberData,
   mesh: Mesh,
   log: Logger,
-  observer: ReplicaObserver,
+  adapters: readonly Registration[],
+  observer: ReplicaObserver | undefined,
 ): Promise<MemberReplica> {
   const { self, members, clusterId, ids } = formation;
   const electionMs = electionMsOf(settings);
   const bootstrap = { clusterId, members, options: {} };
   const others = members.filter((member) => member.id !== self.id);
+  const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
   return new Promise((resolve, reject) => {
     openReplica(
@@ -180,13 +185,13 @@ function openMember(
         scheduler: nodeScheduler,
         network: mesh,
         openLog: openWal(data.fileSystem, {
-          ...{ scheduler: nodeScheduler, clock: nodeClock },
+          scheduler: nodeScheduler,
+          clock: nodeClock,
           directory: data.directory.identity.log ?? 'wal',
         }),
         images: data.images,
         directory: memberDirectoryOf(data.directory),
-        createStateMachine: (image) =>
-          createStateMachine({ extensions: EXTENSIONS, image, bootstrap }),
+        createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),
         hello: (incarnation) =>
           encodeHello({
             member: self.id,
@@ -195,14 +200,14 @@ function openMember(
             version: VERSION,
             featureLevel: FEATURE_LEVEL,
             dataDirectory: data.directory.identity.uuid,
-            addresses: publishedAddresses(settings),
+            addresses: publishedAddresses(settings, adapters),
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
         hashCheck: encodeCheckHash,
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
-        observer,
+        ...(observer !== undefined && { observer }),
         onFatal: (error) => die(error, log),
         log: (text) => log.info(text),
       },
@@ -214,22 +219,10 @@ function openMember(
 const describe = (error: Error | FileError): Error =>
   error instanceof Error ? error : new Error(`${error.code}: ${error.message}`);
 
-const PORTS = [
-  'etcd',
-  'metrics',
-  'zookeeper',
-  'zookeeper-tls',
-  'redis',
-  'redis-tls',
-  'redis-sentinel',
-  'redis-cluster',
-  'redis-redlock',
-  'admin',
-] as const;
-
 function announceWhenReady(
   settings: Settings,
   { members }: Formation,
+  ports: readonly Port[],
   replica: MemberReplica,
   log: Logger,
 ): void {
@@ -240,10 +233,10 @@ function announceWhenReady(
   const ask = (): void =>
     replica.barrier({
       reached: () => {
-        const doors = PORTS.filter((door) => settings[`listen-${door}`] !== 'none').map(
-          (door) => `${door} ${settings[`listen-${door}`]}`,
-        );
-        log.info(`${settings.name} is ready: ${doors.join(', ')}, pid ${process.pid}`);
+        const open = ports
+          .filter(({ listen }) => listen !== 'none')
+          .map(({ name, listen }) => `${name} ${listen}`);
+        log.info(`${settings.name} is ready: ${open.join(', ')}, pid ${process.pid}`);
         reportMismatch(settings, replica, log);
       },
       failed: (error) => {

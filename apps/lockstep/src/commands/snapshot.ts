@@ -4,7 +4,7 @@ import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
 import type { ImageSnapshot } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
-import { EXTENSIONS } from '../adapters/extensions.ts';
+import { EXTENSIONS } from '../adapters/registry.ts';
 import { openAny } from '../client/admin-client.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 

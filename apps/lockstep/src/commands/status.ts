@@ -1,6 +1,7 @@
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import Table from 'cli-table3';
 import colors from 'picocolors';
+import { PROTOCOLS } from '../adapters/registry.ts';
 import { askAny, askStatus } from '../client/admin-client.ts';
 import { releaseOf } from '../version.ts';
 
@@ -29,9 +30,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
       'applied',
       'revision',
       'state hash',
-      'etcd',
-      'zookeeper',
-      'redis',
+      ...PROTOCOLS,
       'health',
     ],
     style: { head: [], border: [], compact: true },
@@ -61,7 +60,6 @@ function levelLine(self: MemberStatus, members: ClusterStatus['members']): strin
 function statusRow(row: MemberStatus, version: string, part: string): string[] {
   const health = row.health === 'ok' && !row.leader ? 'no leader' : row.health;
   const role = row.role === 'leader' ? colors.green('leader') : part;
-  const { etcd = '-', zookeeper = '-', redis = '-' } = row.addresses;
   return [
     row.name,
     version,
@@ -70,9 +68,7 @@ function statusRow(row: MemberStatus, version: string, part: string): string[] {
     `${row.appliedIndex}/${row.commitIndex}`,
     String(row.revision),
     row.stateHash,
-    etcd,
-    zookeeper,
-    redis,
+    ...PROTOCOLS.map((protocol) => row.addresses[protocol] ?? '-'),
     health === 'ok' ? health : colors.red(health),
   ];
 }
@@ -81,5 +77,5 @@ const silentRow = (name: string, version: string): string[] => [
   name,
   version,
   colors.red('no answer'),
-  ...Array<string>(8).fill('-'),
+  ...Array<string>(5 + PROTOCOLS.length).fill('-'),
 ];

@@ -123,7 +123,8 @@ async function openOrCreate(
     member: formation.self.id,
     cluster: hex64(formation.clusterId),
     formation: {
-      ...{ members: formation.text, token: formation.token },
+      members: formation.text,
+      token: formation.token,
       ...(ids === undefined ? {} : { ids }),
     },
   };

@@ -38,7 +38,11 @@ export function describeCluster(
     cluster,
     token,
     members: state.members().map(({ id, name, peerAddress, learner, dataDirectory }) => ({
-      ...{ id, name, peerAddress, learner, dataDirectory },
+      id,
+      name,
+      peerAddress,
+      learner,
+      dataDirectory,
     })),
     removed: state
       .removedMembers()

@@ -1,3 +1,4 @@
+import { LeaseKind } from '@lockstep/model';
 import type { AnyProcedure, Extension } from '@lockstep/state-machine';
 import { ALARMS } from '../state/alarms.ts';
 import { AUTH, TOKENS } from '../state/auth/keyspaces.ts';
@@ -48,5 +49,6 @@ export const etcdExtension: Extension = {
   name: 'etcd',
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],
   procedures: etcdProcedures,
+  leaseKinds: [{ kind: LeaseKind.Etcd, graceAfterElection: true, endsWithIncarnation: false }],
   options: [autoCompactionRevisions, autoCompactionPeriod, downgradeTarget],
 };

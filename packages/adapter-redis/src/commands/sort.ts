@@ -30,7 +30,11 @@ interface Options {
 /** Options in any order and case; of those that exclude each other the last counts. */
 function parseOptions(argv: readonly ByteString[]): Options {
   const options: Options = {
-    ...{ shown: [], offset: 0, count: -1, descending: false, alphabetic: false },
+    shown: [],
+    offset: 0,
+    count: -1,
+    descending: false,
+    alphabetic: false,
   };
   for (let i = 2; i < argv.length; i++) {
     const word = argv[i]!.toUpperCase();

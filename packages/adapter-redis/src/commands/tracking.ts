@@ -27,7 +27,11 @@ interface Options {
 
 function parseOptions(session: Standing, argv: readonly ByteString[]): Options {
   const options: Options = {
-    ...{ redirect: 0, bcast: false, optin: false, optout: false, noLoop: false },
+    redirect: 0,
+    bcast: false,
+    optin: false,
+    optout: false,
+    noLoop: false,
     prefixes: [],
   };
   for (let i = 3; i < argv.length; i++) {

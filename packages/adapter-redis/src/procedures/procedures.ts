@@ -342,5 +342,8 @@ export const redisExtension: Extension = {
     lockDelay,
     reportedVersion,
   ],
+  leaseKinds: [
+    { kind: LeaseKind.RedisConnection, graceAfterElection: false, endsWithIncarnation: true },
+  ],
   leaseEnded: new Map([[LeaseKind.RedisConnection, loseSessionLocks]]),
 };

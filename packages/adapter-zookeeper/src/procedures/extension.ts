@@ -11,5 +11,6 @@ export const zookeeperExtension: Extension = {
   keyspaces: [ZOOKEEPER_KEYSPACE],
   procedures: ZOOKEEPER_PROCEDURES,
   options: [enforceQuota],
+  leaseKinds: [{ kind: LeaseKind.ZooKeeper, graceAfterElection: true, endsWithIncarnation: false }],
   leaseEnded: new Map([[LeaseKind.ZooKeeper, endSession]]),
 };

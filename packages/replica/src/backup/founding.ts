@@ -28,7 +28,11 @@ const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 export const PAGE_BYTES = 1024 * 1024;
 
 export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
-  ...{ voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
+  voters,
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
+  autoLeave: false,
 });
 
 /** The first image of a cluster that is made out of something older, outside of any log. */
@@ -45,8 +49,10 @@ export class Founding {
     this.#broken = () => broken;
     this.#writer = new ImageWriter(store, {
       clock: options.clock,
-      ...{ flushMs: 100, flushBytes: 4 * PAGE_BYTES },
-      ...{ syncMs: 0, syncBytes: 0 },
+      flushMs: 100,
+      flushBytes: 4 * PAGE_BYTES,
+      syncMs: 0,
+      syncBytes: 0,
       written: () => {},
       failed: (error) => {
         broken = error;

@@ -14,7 +14,6 @@ import {
   type StateHash,
 } from '@lockstep/transport';
 import type { Contact } from '../membership/contact.ts';
-import type { LogRepair } from '../recovery/log-repair.ts';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { Forwarder } from '../requests/forwarder.ts';
 
@@ -29,7 +28,11 @@ export interface PeerInputOptions {
   readonly forwarder: Forwarder;
   readonly proposer: Proposer;
   readonly subscribers: Subscribers;
-  readonly repair: LogRepair;
+  readonly repair: {
+    received(from: MemberId, payload: Uint8Array): void;
+    /** True when log repair keeps this message from Raft. */
+    holds(from: MemberId, message: PeerMessage): boolean;
+  };
   /** Last number applied here of that member's incarnation; 0 when unknown. */
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
   /** This member leads and can take commands. */

@@ -25,7 +25,9 @@ export function doorSinkOf(loop: Loop): DoorSink {
   const { forwarder, renewals, subscribers } = loop;
   return new DoorSink({
     member: loop.settings.member,
-    ...{ forwarder, renewals, subscribers },
+    forwarder,
+    renewals,
+    subscribers,
     nowMs: () => loop.nowMs,
     expired: (incarnation) => loop.expired(incarnation),
   });

@@ -98,7 +98,8 @@ export interface Sharer {
 
 /** One row of `lockstep locks`: a view for people, sorted by name. */
 export interface LockRow {
-  readonly door: 'etcd' | 'zookeeper' | 'redis';
+  /** Name of the adapter through which the lock was taken. */
+  readonly door: string;
   readonly name: string;
   readonly holder: string;
   readonly token: Token;

@@ -51,6 +51,15 @@ export interface ClusterOption<T extends number | string | boolean = number | st
   readonly form?: { readonly fits: (text: string) => boolean; readonly words: string };
 }
 
+/** How the state machine treats the leases of one kind. */
+export interface LeaseKindRules {
+  readonly kind: LeaseKind;
+  /** After an unplanned election, its leases get time for their clients to find the new leader. */
+  readonly graceAfterElection: boolean;
+  /** Its leases end with the member process through which they were granted. */
+  readonly endsWithIncarnation: boolean;
+}
+
 /** What a door contributes. */
 export interface Extension {
   readonly name: string;
@@ -58,6 +67,8 @@ export interface Extension {
   readonly procedures: readonly AnyProcedure[];
   readonly waiters?: readonly WaiterKind[];
   readonly options?: readonly ClusterOption[];
+  /** The kinds of leases that its procedures grant. */
+  readonly leaseKinds?: readonly LeaseKindRules[];
   /**
    * Runs inside the transaction in which a lease of that kind ends, before it is removed: deletes
    * the records that hang on it. Left out: they are deleted in (keyspace, key) order.

@@ -1,4 +1,4 @@
-import { LeaseKind, type RenewalGroup } from '@lockstep/model';
+import type { LeaseKind, RenewalGroup } from '@lockstep/model';
 import type { ApplySink } from '../contract.ts';
 import type { Store } from '../store.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../system/option-table.ts';
@@ -21,14 +21,14 @@ export function renewGroups(store: Store, groups: readonly RenewalGroup[], sink:
 }
 
 /**
- * After an election without orderly transfer clients need time to find the new leader: etcd
- * leases and ZooKeeper sessions are lifted to min(ttl, 2 × election timeout). Redis deadlines are
- * absolute and member leases have their own margin, so neither moves.
+ * After an election without orderly transfer clients need time to find the new leader: leases of
+ * the given kinds are lifted to min(ttl, 2 × election timeout). Deadlines of keys are absolute and
+ * member leases have their own margin, so neither moves.
  */
-export function liftAfterElection(store: Store): void {
+export function liftAfterElection(store: Store, kinds: readonly LeaseKind[]): void {
   const option = store.options.get(ELECTION_TIMEOUT_OPTION.name)?.value;
   const grace = 2 * Number(option ?? ELECTION_TIMEOUT_OPTION.default);
-  for (const kind of [LeaseKind.Etcd, LeaseKind.ZooKeeper]) {
+  for (const kind of kinds) {
     for (const lease of store.leases.each(kind)) {
       const lifted = store.meta.time + Math.min(lease.ttlMs, grace);
       if (lease.deadline !== 0 && lease.deadline < lifted) moveDeadline(store, lease, lifted);

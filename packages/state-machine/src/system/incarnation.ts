@@ -1,4 +1,4 @@
-import { type Incarnation, LeaseKind, type MemberId, mark } from '@lockstep/model';
+import { type Incarnation, type MemberId, mark } from '@lockstep/model';
 import type { MachineTransaction } from '../transaction.ts';
 
 /** A member's incarnation lives no longer: its waiters and the locks of its connections go, and
@@ -39,7 +39,9 @@ export function openIncarnation(
 function endBelow(tx: MachineTransaction, member: MemberId, below: Incarnation): void {
   const { queues, leases } = tx.store;
   for (const waiter of queues.ofIncarnations(member, below)) tx.removeWaiter(waiter.id);
-  for (const lease of leases.ofKind(LeaseKind.RedisConnection)) {
-    if (lease.origin === member && lease.incarnation < below) tx.endLease(lease, 'revoked');
+  for (const kind of tx.registry.leaseKinds.endingWithIncarnation) {
+    for (const lease of leases.ofKind(kind)) {
+      if (lease.origin === member && lease.incarnation < below) tx.endLease(lease, 'revoked');
+    }
   }
 }

@@ -23,7 +23,7 @@ export const TIME: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
-        find: 'if (entry.kind === EntryKind.Elected) liftAfterElection(this.store);',
+        find: 'if (entry.kind === EntryKind.Elected) liftAfterElection(this.store, withGrace);',
         replace: '',
       },
     ],

@@ -1,13 +1,13 @@
-import { redisExtension } from '@lockstep/adapter-redis';
 import { LocalImage } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
-import { openDoorsOf } from '../src/adapters/etcd-auth.ts';
+import { unprotectedPorts } from '../src/adapters/authentication.ts';
+import { ADAPTERS, EXTENSIONS } from '../src/adapters/registry.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
 
 it('names every port that asks nobody for a password or a certificate', () => {
   const state = createStateMachine({
-    extensions: [redisExtension],
+    extensions: EXTENSIONS,
     image: new LocalImage(),
     bootstrap: { clusterId: 1n, members: [], options: {}, electionTimeoutMs: 1000 },
   });
@@ -18,7 +18,8 @@ it('names every port that asks nobody for a password or a certificate', () => {
     'listen-zookeeper-tls': '0.0.0.0:2281',
     'listen-redis-redlock': '127.0.0.1:6391,0.0.0.0:6392',
   };
-  const open = (more = {}) => openDoorsOf(resolveSettings({ ...flags, ...more }, {}, {}), state);
+  const open = (more = {}) =>
+    unprotectedPorts(ADAPTERS, resolveSettings({ ...flags, ...more }, {}, {}), state);
   const certified = { 'trusted-ca-file': 'ca.pem' };
   expect(open()).toEqual([
     'zookeeper-tls 0.0.0.0:2281',

@@ -1,0 +1,58 @@
+import { startAdmin } from '@lockstep/admin';
+import type { LockRow, StateView } from '@lockstep/state-machine';
+import type { Closable } from '../member/shutdown.ts';
+import { addressesOf, parseAddress } from '../settings/option-value.ts';
+import { placesOf, speaksTls } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
+import { VERSION } from '../version.ts';
+import { requiresAuthentication } from './authentication.ts';
+import { type Port, publishedPortOf } from './port.ts';
+import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
+
+export const adminPort = (settings: Settings): Port =>
+  publishedPortOf(settings, 'admin', (address) => speaksTls(settings, 'listen-admin', address));
+
+/** Resolves to undefined when the admin port is closed. */
+export async function openAdmin(
+  { settings, security, replica, metrics }: MemberContext,
+  adapters: readonly Registration[],
+): Promise<Closable | undefined> {
+  const [place] = placesOf(settings, 'listen-admin', security);
+  if (place === undefined) return undefined;
+  const { host, port } = parseAddress(place.address)!;
+  const locks = (clusterMs: number): LockRow[] => listLocks(adapters, replica.state, clusterMs);
+  const { credentials } = place;
+  const known = [
+    ...addressesOf(settings['listen-admin']),
+    ...addressesOf(settings['advertise-admin']),
+  ];
+  const names = known.map((text) => parseAddress(text)!.host);
+  const options = {
+    replica,
+    version: VERSION,
+    host,
+    port,
+    credentials,
+    names,
+    ports: ADAPTER_PORTS,
+  };
+  const peersSecured = security.peers !== undefined;
+  const isOpen = settings['open-admin'] === 'true';
+  const guarded = (): boolean =>
+    !isOpen && requiresAuthentication(adapters, settings, replica.state);
+  return new Promise((resolve, reject) => {
+    startAdmin({ ...options, peersSecured, metrics, locks, guarded }, (error, admin) =>
+      error === undefined ? resolve(admin) : reject(error),
+    );
+  });
+}
+
+/** The locks of all protocols in one list, by name. */
+function listLocks(
+  adapters: readonly Registration[],
+  state: StateView,
+  clusterMs: number,
+): LockRow[] {
+  const rows = adapters.flatMap(({ adapter }) => adapter.listLocks(state, clusterMs));
+  return rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+}

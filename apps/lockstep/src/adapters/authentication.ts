@@ -1,0 +1,57 @@
+import type { StateView } from '@lockstep/state-machine';
+import type { Closable } from '../member/shutdown.ts';
+import { addressesOf } from '../settings/option-value.ts';
+import type { Settings } from '../settings/settings.ts';
+import { isRemote } from './port.ts';
+import type { MemberContext, Registration } from './registration.ts';
+
+const INTERVAL_MS = 10_000;
+
+/** Whether the clients of any protocol must authenticate. */
+export function requiresAuthentication(
+  adapters: readonly Registration[],
+  settings: Settings,
+  state: StateView,
+): boolean {
+  return adapters.some((one) => one.requiresAuthentication?.(settings, state));
+}
+
+/** Ports that other machines can reach and use without a password or a certificate. */
+export function unprotectedPorts(
+  adapters: readonly Registration[],
+  settings: Settings,
+  state: StateView,
+): string[] {
+  return adapters
+    .filter((one) => !one.requiresAuthentication?.(settings, state))
+    .flatMap((one) => one.ports(settings))
+    .filter((port) => !port.requiresCertificate && !port.servesNoData)
+    .filter((port) => addressesOf(port.listen).some(isRemote))
+    .map(({ name, listen }) => `${name} ${listen}`);
+}
+
+/** Warns once whenever one protocol starts to require authentication while other ports do not. */
+export function watchUnprotectedPorts(
+  adapters: readonly Registration[],
+  { settings, replica, log }: MemberContext,
+): Closable {
+  let warned = false;
+  const look = (): void => {
+    const { state } = replica;
+    const strict = adapters.find((one) => one.requiresAuthentication?.(settings, state));
+    const open = strict === undefined ? '' : unprotectedPorts(adapters, settings, state).join(', ');
+    if (open !== '' && !warned) {
+      log.warn(
+        `${strict?.adapter.name} clients must authenticate, but these ports accept any client: ${open}`,
+      );
+    }
+    warned = open !== '';
+  };
+  const timer = setInterval(look, INTERVAL_MS);
+  return {
+    close(done) {
+      clearInterval(timer);
+      done();
+    },
+  };
+}

@@ -1,0 +1,61 @@
+import {
+  AutoCompaction,
+  etcdAdapter,
+  isEtcdAuthEnabled,
+  parseTokenOption,
+} from '@lockstep/adapter-etcd';
+import type { OpenAdapter } from '@lockstep/replica';
+import { nodeClock } from '../member/node-ports.ts';
+import { parseDuration } from '../settings/option-value.ts';
+import { placesOf, speaksTls } from '../settings/security.ts';
+import { portOf, publishedPortOf } from './port.ts';
+import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
+
+export const etcd: Registration = {
+  adapter: etcdAdapter,
+  ports: (settings) => [
+    publishedPortOf(settings, 'etcd', (address) => speaksTls(settings, 'listen-etcd', address)),
+    { ...portOf(settings, 'metrics'), servesNoData: true },
+  ],
+  requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),
+  prepare: () => ({
+    open,
+    startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock }),
+  }),
+};
+
+async function open({
+  settings,
+  security,
+  replica,
+  metrics,
+}: MemberContext): Promise<OpenAdapter | undefined> {
+  const [first, ...others] = placesOf(settings, 'listen-etcd', security);
+  if (first === undefined) return undefined;
+  return openWith(etcdAdapter, {
+    replica,
+    ports: ADAPTER_PORTS,
+    ...first,
+    others,
+    jwt: parseTokenOption(settings['auth-token']),
+    metricsAddresses: placesOf(settings, 'listen-metrics', security),
+    settings: {
+      authTokenTtlMs: Number(settings['auth-token-ttl']) * 1000,
+      bcryptCost: Number(settings['bcrypt-cost']),
+      certificatesNameUsers: settings['client-cert-auth'] === 'true',
+      electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,
+      peerScheme: security.peers === undefined ? 'http' : 'https',
+      requestBytesMax: Number(settings['max-request-bytes']),
+      timesCalls: settings.metrics === 'extensive',
+      corsOrigins: settings.cors.split(','),
+      hosts: settings['host-whitelist'].split(','),
+      txnOperationsMax: Number(settings['max-txn-ops']),
+      watchProgressIntervalMs: parseDuration(settings['watch-progress-notify-interval'])!,
+    },
+    metrics: (answer) =>
+      void metrics.text().then(
+        (text) => answer(undefined, text),
+        (error: Error) => answer(error, ''),
+      ),
+  });
+}

@@ -1,0 +1,58 @@
+import { isRedisOpen, REDLOCK_INSTANCES_MAX, redisAdapter } from '@lockstep/adapter-redis';
+import { LockstepError } from '@lockstep/model';
+import type { OpenAdapter } from '@lockstep/replica';
+import { addressesOf } from '../settings/option-value.ts';
+import { secureAddress } from '../settings/security.ts';
+import { plainAddress, portOf, publishedPortOf } from './port.ts';
+import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
+
+export const redis: Registration = {
+  adapter: redisAdapter,
+  ports: (settings) => [
+    publishedPortOf(settings, 'redis'),
+    portOf(settings, 'redis-tls'),
+    publishedPortOf(settings, 'redis-sentinel'),
+    publishedPortOf(settings, 'redis-cluster'),
+    portOf(settings, 'redis-redlock'),
+  ],
+  requiresAuthentication: (settings, state) =>
+    settings['redis-password'] !== '' || !isRedisOpen(state),
+  prepare: () => ({ open }),
+};
+
+/** Levels of redis.log. */
+const SCRIPT_LOG_LEVELS = ['debug', 'debug', 'info', 'warn'] as const;
+
+async function open({
+  settings,
+  security,
+  replica,
+  log,
+}: MemberContext): Promise<OpenAdapter | undefined> {
+  const places = {
+    address: plainAddress(settings['listen-redis']),
+    secure: secureAddress(settings, 'listen-redis-tls', security),
+    sentinelAddress: plainAddress(settings['listen-redis-sentinel']),
+    clusterAddress: plainAddress(settings['listen-redis-cluster']),
+  };
+  const instances = redlockAddresses(settings['listen-redis-redlock']);
+  if (instances.length === 0 && Object.values(places).every((place) => place === undefined)) {
+    return undefined;
+  }
+  return openWith(redisAdapter, {
+    replica,
+    ...places,
+    redlockAddresses: instances,
+    ...ADAPTER_PORTS,
+    sentinelName: settings['redis-sentinel-name'],
+    log: (level, text) => log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${text}`),
+    requirepass: settings['redis-password'],
+  });
+}
+
+function redlockAddresses(text: string): string[] {
+  const addresses = addressesOf(text);
+  if (addresses.length <= REDLOCK_INSTANCES_MAX) return addresses;
+  const why = `accepts ${REDLOCK_INSTANCES_MAX} addresses at most`;
+  throw new LockstepError('INVALID_OPTION', '--listen-redis-redlock', `'${text}'`, why);
+}

@@ -1,0 +1,58 @@
+import type { Instruments, Metrics } from '@lockstep/admin';
+import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
+import type { StateView } from '@lockstep/state-machine';
+import type { Logger } from 'pino';
+import { doorScheduler, nodeClock, nodeRandom } from '../member/node-ports.ts';
+import type { Closable } from '../member/shutdown.ts';
+import type { Security } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+import type { Port } from './port.ts';
+
+/** How one adapter becomes part of a member: its flags, ports and background work. */
+export interface Registration {
+  readonly adapter: Pick<Adapter<never>, 'name' | 'extension' | 'listLocks'>;
+  /** All its ports, the closed ones too. */
+  ports(settings: Settings): Port[];
+  /** Whether its clients must authenticate at present. Left out: never. */
+  requiresAuthentication?(settings: Settings, state: StateView): boolean;
+  /** Called once, before the member opens its data. */
+  prepare(start: StartContext): PreparedAdapter;
+}
+
+export interface StartContext {
+  readonly settings: Settings;
+  readonly instruments: Instruments;
+  readonly zoo: ZooCfg | undefined;
+}
+
+export interface PreparedAdapter {
+  /** Receives the replica's measurements. The replica takes one observer. */
+  readonly observer?: ReplicaObserver;
+  /** Resolves to undefined when all its ports are closed. */
+  open(member: MemberContext): Promise<OpenAdapter | undefined>;
+  /** Starts the work that runs whether or not a port is open. */
+  startBackground?(member: MemberContext): Closable;
+}
+
+/** A member whose replica is open. */
+export interface MemberContext {
+  readonly settings: Settings;
+  readonly security: Security;
+  readonly replica: MemberReplica;
+  readonly metrics: Metrics;
+  readonly log: Logger;
+  /** How long the replica took to load its data. */
+  readonly loadMs: number;
+}
+
+export const ADAPTER_PORTS = { clock: nodeClock, random: nodeRandom, scheduler: doorScheduler };
+
+export function openWith<Options>(
+  adapter: Adapter<Options>,
+  options: Options,
+): Promise<OpenAdapter> {
+  return new Promise((resolve, reject) => {
+    adapter.open(options, (error, open) => (open === undefined ? reject(error) : resolve(open)));
+  });
+}

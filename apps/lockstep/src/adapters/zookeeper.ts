@@ -1,0 +1,46 @@
+import { Distribution, ReplicationMeasures, zookeeperAdapter } from '@lockstep/adapter-zookeeper';
+import { parseDuration } from '../settings/option-value.ts';
+import { secureAddress } from '../settings/security.ts';
+import { plainAddress, portOf, publishedPortOf } from './port.ts';
+import type { PreparedAdapter, StartContext } from './registration.ts';
+import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
+
+export const zookeeper: Registration = {
+  adapter: zookeeperAdapter,
+  ports: (settings) => [publishedPortOf(settings, 'zookeeper'), portOf(settings, 'zookeeper-tls')],
+  prepare,
+};
+
+/** ZooKeeper's monitoring commands report on the member, so measuring starts before it does. */
+function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
+  const logSyncs = new Distribution();
+  instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
+  const imageWrites = new Distribution();
+  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
+  const replication = new ReplicationMeasures();
+  return {
+    observer: replication,
+    async open({ settings, security, replica, metrics, loadMs }) {
+      const address = plainAddress(settings['listen-zookeeper']);
+      const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
+      if (address === undefined && secure === undefined) return undefined;
+      const loads = new Distribution();
+      loads.add(Math.round(loadMs));
+      return openWith(zookeeperAdapter, {
+        ...zoo?.door,
+        ...ADAPTER_PORTS,
+        replica,
+        address,
+        secure,
+        electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,
+        dataDirectory: settings['data-dir'],
+        logSyncs,
+        imageWrites,
+        loads,
+        replication,
+        framesOf: (peer) => instruments.framesOf(peer),
+        memberMetrics: () => metrics.text(),
+      });
+    },
+  };
+}

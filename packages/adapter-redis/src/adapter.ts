@@ -1,0 +1,12 @@
+import type { Adapter } from '@lockstep/replica';
+import { listRedisLocks } from './commands/lock-list.ts';
+import type { RedisDoorOptions } from './listener.ts';
+import { startRedisDoor } from './listener.ts';
+import { redisExtension } from './procedures/procedures.ts';
+
+export const redisAdapter: Adapter<RedisDoorOptions> = {
+  name: 'redis',
+  extension: redisExtension,
+  open: startRedisDoor,
+  listLocks: (state, clusterMs) => listRedisLocks(state, { clusterMs }),
+};

@@ -1,0 +1,12 @@
+import type { Adapter } from '@lockstep/replica';
+import { startZookeeperDoor } from './listener.ts';
+import type { ZooKeeperDoorOptions } from './local/settings.ts';
+import { zookeeperExtension } from './procedures/extension.ts';
+import { listZookeeperLocks } from './state/locks.ts';
+
+export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
+  name: 'zookeeper',
+  extension: zookeeperExtension,
+  open: startZookeeperDoor,
+  listLocks: listZookeeperLocks,
+};

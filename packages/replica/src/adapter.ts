@@ -1,0 +1,19 @@
+import type { Extension, LockRow, StateView } from '@lockstep/state-machine';
+
+/** A protocol in front of a replica. Each adapter package exports one such value. */
+export interface Adapter<Options> {
+  readonly name: string;
+  /** Its keyspaces, procedures and lease kinds. Every member needs it, even with closed ports. */
+  readonly extension: Extension;
+  /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
+  open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
+  /** The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. */
+  listLocks(state: StateView, clusterMs: number): LockRow[];
+}
+
+export interface OpenAdapter {
+  /** Accepts nothing new and answers the requests in flight; a blocked client can delay `done`. */
+  drain(done: () => void): void;
+  /** Closes every connection at once. */
+  close(done: () => void): void;
+}
