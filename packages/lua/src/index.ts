@@ -1,11 +1,11 @@
-export { type Chunk, compile, functionOf, type RunOptions, run } from './chunk.ts';
-export { Environment, type EnvironmentOptions } from './environment.ts';
-export { type BudgetKind, LuaBudgetError, LuaError, LuaSyntaxError } from './error.ts';
-export { type LibraryFunctions, makeLibrary } from './library.ts';
-export { numberToString } from './number-text.ts';
-export type { Meter } from './source-steps.ts';
-export { type Allowance, type Budget, DEFAULT_BUDGET, LuaState } from './state.ts';
-export { LuaTable } from './table.ts';
+export { type Chunk, compile, functionOf, type RunOptions, run } from './library/chunk.ts';
+export { Environment, type EnvironmentOptions } from './library/environment.ts';
+export { type LibraryFunctions, makeLibrary } from './library/library.ts';
+export { type BudgetKind, LuaBudgetError, LuaError, LuaSyntaxError } from './runtime/error.ts';
+export { numberToString } from './runtime/number-text.ts';
+export type { Meter } from './runtime/source-steps.ts';
+export { type Allowance, type Budget, DEFAULT_BUDGET, LuaState } from './runtime/state.ts';
+export { LuaTable } from './runtime/table.ts';
 export {
   type ByteString,
   LuaFunction,
@@ -14,4 +14,4 @@ export {
   type NativeBody,
   NativeFunction,
   typeName,
-} from './value.ts';
+} from './runtime/value.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { LuaTable } from '../src/table.ts';
+import { LuaTable } from '../src/runtime/table.ts';
 
 it('is traversed without looking a key up', () => {
   const table = LuaTable.fromObject({ a: 1, b: 2 });
