@@ -126,8 +126,8 @@ export interface ImageChange {
 
 /** Ordered, atomic key-value store under the state image (classic-level; memory twin). */
 export interface ImageStore {
-  /** One atomic batch. Without `sync` a suffix of batches may be lost when the machine crashes;
-   * a synced batch makes all before it durable. One write is in flight at a time.
+  /** One atomic batch, durable at `done` when `sync` is set. A sync does not cover earlier batches:
+   * a power loss may drop any unsynced batch and keep later ones. One write is in flight at a time.
    * `changes` may be gone through until `done`, and more than once. */
   write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void;
   /** Values as they stand when this is called: writes that begin later change nothing in them, so

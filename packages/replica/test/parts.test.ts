@@ -462,14 +462,14 @@ describe('the image writer', () => {
     expect(batches).toEqual([]);
     writer.entryDone({ index: 3, term: 1, configuration });
     time.advance(100);
-    expect(batches).toEqual([{ sync: false, index: 3, keys: ['k1', 'k2', 'k3'] }]);
+    expect(batches).toEqual([{ sync: true, index: 3, keys: ['k1', 'k2', 'k3'] }]);
     expect(toByteString(writer.unflushed('k1')!)).toBe('value of 2');
     pending.shift()!(undefined);
     expect(writer.unflushed('k1')).toBe(null);
     expect(writer.backlogBytes).toBe(0);
   });
 
-  it('syncs now and then, also when nothing follows, and tells what is durable', () => {
+  it('syncs every batch, and reports a durable position now and then, also when idle', () => {
     const { time, batches, pending, durable, entry } = writing();
     entry(1, 'k1');
     time.advance(100);
@@ -477,7 +477,7 @@ describe('the image writer', () => {
     expect(durable).toEqual([]);
     time.advance(1500);
     pending.shift()!(undefined);
-    expect(batches.map(({ sync }) => sync)).toEqual([false, true]);
+    expect(batches.map(({ sync }) => sync)).toEqual([true, true]);
     expect(durable).toEqual([1]);
     time.advance(5000);
     expect(batches).toHaveLength(2);

@@ -132,8 +132,32 @@ describe('a member that lags behind the log', () => {
 });
 
 describe('a member whose image is damaged', () => {
+  /** The log no longer begins with entry 1, so it cannot replace the image. */
+  const tuning = { logEntriesMax: 1, logEntriesTrailing: 1, imageSyncMs: 100 };
+
+  it.each([1, 3])('rebuilds it from a whole log, on all of %i members at once', (members) => {
+    const world = new World({ members });
+    const leader = world.elect();
+    for (const text of ['before', 'in the hole', 'after']) {
+      leader.write(text);
+      world.time.advance(500);
+    }
+    for (const member of world.members) {
+      world.kill(member);
+      const { records } = member.images.images.get('image-1')!;
+      records.delete([...records.keys()].find((key) => key.endsWith('in the hole'))!);
+    }
+    for (const member of world.members) world.start(member);
+    world.elect().write('new');
+    world.time.until('writes go on', () => world.members.every((member) => member.has('new')));
+    for (const member of world.members) {
+      expect(member.marks).toContain('image set aside');
+      expect(['before', 'in the hole', 'after'].filter((text) => !member.has(text))).toEqual([]);
+    }
+  });
+
   it('sets it aside, fetches the state from the leader and serves only then', () => {
-    const world = new World();
+    const world = new World({ tuning });
     const leader = world.elect();
     const victim = world.followers()[0]!;
     for (let i = 0; i < 20; i++) leader.write(`w${i}`);
@@ -154,7 +178,7 @@ describe('a member whose image is damaged', () => {
   });
 
   it('fetches the state as well when a crash came before an empty image was in force', () => {
-    const world = new World();
+    const world = new World({ tuning });
     const leader = world.elect();
     const victim = world.followers()[0]!;
     for (let i = 0; i < 20; i++) leader.write(`w${i}`);
@@ -170,7 +194,7 @@ describe('a member whose image is damaged', () => {
   });
 
   it('is elected for its log when nobody else has the newest entries, and hands over', () => {
-    const world = new World();
+    const world = new World({ tuning });
     const leader = world.elect();
     const [victim, behind] = world.followers() as [TestMember, TestMember];
     for (let i = 0; i < 20; i++) leader.write(`w${i}`);
@@ -195,7 +219,7 @@ describe('a member whose image is damaged', () => {
   });
 
   it('refuses to start when there is no peer to ask', () => {
-    const world = new World({ members: 1 });
+    const world = new World({ members: 1, tuning });
     const only = world.elect();
     only.write('w');
     world.time.advance(500);

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Done, FileError, ImageChange, ImageSnapshot, ImageStore } from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
 import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
+import { syncDirectory } from './node-file-system.ts';
 import { settlePromise } from './promise-edge.ts';
 
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>;
@@ -61,6 +62,17 @@ export class LevelImageStore implements ImageStore {
       if (batch.length % CHANGES_PER_TURN === 0) await nextTurn();
     }
     await batch.write({ sync });
+    // The batch may be in a new log file, whose name LevelDB does not sync.
+    if (sync) await this.#syncDirectory();
+  }
+
+  #syncDirectory(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      syncDirectory(this.#database.location, (error) => {
+        if (error === undefined) resolve();
+        else reject(Object.assign(new Error(error.message), { code: error.code }));
+      });
+    });
   }
 
   /**

@@ -48,3 +48,26 @@ describe('memory image under a power loss', () => {
     expect([...kept].sort()).toEqual([2, 3, 4, 5, 6]);
   });
 });
+
+describe('memory image that begins another log file', () => {
+  it('may lose unsynced batches of the closed log and keep a later, synced one', () => {
+    const kept = new Set<string>();
+    for (let seed = 1; seed < 30; seed++) {
+      const turns = new Turns();
+      const disk = new MemoryImageDisk({ random: seededRandom(seed), scheduler: turns });
+      disk.logBytesMax = 5;
+      disk.mount().open('a', true, (_error, store) => {
+        const write = (number: number): void => {
+          const key = Uint8Array.of(number);
+          const sync = number === 1 || number === 4;
+          if (number <= 4) store.write([{ key, value: key }], sync, () => write(number + 1));
+        };
+        write(1);
+      });
+      turns.drain();
+      disk.crash();
+      kept.add([...disk.images.get('a')!.records.values()].map((value) => value[0]).join(''));
+    }
+    expect([...kept].sort()).toEqual(['1234', '124', '14']);
+  });
+});

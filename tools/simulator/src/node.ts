@@ -113,7 +113,9 @@ export class SimNode {
   #newDisk(): SimDisk {
     const { world, settings } = this.#cluster;
     const speed = { meanUs: settings.diskMeanUs, slowUntilUs: 0, stuckUntilUs: 0 };
-    return new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
+    const disk = new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
+    disk.images.logBytesMax = settings.imageLogBytes ?? disk.images.logBytesMax;
+    return disk;
   }
 
   /** The machine burns; an empty one takes its place. */

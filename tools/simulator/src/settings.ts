@@ -38,6 +38,8 @@ export interface Settings {
   readonly thinkMs: number;
   /** The cluster option of that name; left out: nobody is preferred. */
   readonly preferredLeaders?: string;
+  /** Size of a log file of the image store, see `MemoryImageDisk`; left out: LevelDB's. */
+  readonly imageLogBytes?: number;
 }
 
 /** Draws settings, small on purpose: segments roll, logs compact, snapshots are needed. */
@@ -78,6 +80,7 @@ export function drawSettings(world: World): Settings {
     scriptClients: 0,
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
+    imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
   };
 }
 

@@ -81,6 +81,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     openLog: openWal(fileSystem, { ...ports, directory: log }),
     images: new LevelImageDirectory(join(dataDir, 'images')),
     formerImage: directory.image,
+    joined: firstIds !== undefined,
     image,
     createStateMachine: (sink) =>
       createStateMachine({

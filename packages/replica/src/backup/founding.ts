@@ -35,6 +35,9 @@ export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
   autoLeave: false,
 });
 
+/** The records of an image do not add up to its state hash. */
+export class DamagedImageError extends Error {}
+
 /** The first image of a cluster that is made out of something older, outside of any log. */
 export class Founding {
   readonly machine: StateMachine;
@@ -78,7 +81,7 @@ export class Founding {
         source.next(PAGE_BYTES, done),
       );
       if (records.length === 0) break;
-      // Synced each: a sync covers what was written since the store last changed its own log.
+      // A sync does not cover earlier batches.
       await settled((done) => store.write([...records], true, done));
     }
     source.close();
@@ -87,7 +90,9 @@ export class Founding {
     );
     if (outcome.kind === 'empty') return undefined;
     if (outcome.kind === 'failed') throw new Error(outcome.error.message);
-    if (outcome.kind === 'damaged') throw new Error(`${name} is damaged: ${outcome.reason}`);
+    if (outcome.kind === 'damaged') {
+      throw new DamagedImageError(`${name} is damaged: ${outcome.reason}`);
+    }
     this.#writer.restart(outcome.position);
     return outcome.position;
   }

@@ -9,10 +9,22 @@ import {
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { MemberRecord } from '@lockstep/state-machine';
-import type { LogState, OpenLog } from '@lockstep/storage';
+import { IMAGE_DAMAGED, type LogState, type OpenLog } from '@lockstep/storage';
 import type { ImagePosition } from '../image/image-writer.ts';
-import { beginLog, type OpenedLog, openedLog, result, settled } from '../log/opened-log.ts';
-import { Founding, type FoundingOptions, onlyVoters, PAGE_BYTES } from './founding.ts';
+import {
+  beginLog,
+  holdsWholeHistory,
+  type OpenedLog,
+  openedLog,
+  settled,
+} from '../log/opened-log.ts';
+import {
+  DamagedImageError,
+  Founding,
+  type FoundingOptions,
+  onlyVoters,
+  PAGE_BYTES,
+} from './founding.ts';
 
 export interface RefoundOptions extends FoundingOptions {
   readonly member: MemberId;
@@ -24,6 +36,8 @@ export interface RefoundOptions extends FoundingOptions {
   readonly openLog: OpenLog;
   /** Undefined: the member never wrote one, and its log holds everything. */
   readonly formerImage: string | undefined;
+  /** The member joined a running cluster, so its log cannot replace a damaged image. */
+  readonly joined?: boolean;
   /** Configuration of a log that holds none. */
   readonly bootstrap: Configuration;
   /** Encoded command that makes the state that of the new cluster. */
@@ -67,9 +81,8 @@ async function refoundFrom(
   state: LogState,
 ): Promise<Refounded> {
   const { openLog, cluster, member, command } = options;
-  const founding = await Founding.begin(options);
+  const [founding, position] = await beginWithImage(options, state);
   const { machine } = founding;
-  const position = await copyImage(options, founding);
   await replay(founding, former, state, position);
   const [members, revisionBefore] = [machine.members(), machine.revision];
   const lastIndex = machine.appliedIndex;
@@ -85,15 +98,39 @@ async function refoundFrom(
   return { lastIndex, term, revisionBefore, revision: machine.revision, members };
 }
 
+/** Begins with the former image; without it when it is damaged and the log can replace it. */
+async function beginWithImage(
+  options: RefoundOptions,
+  state: LogState,
+): Promise<[Founding, ImagePosition | undefined]> {
+  const founding = await Founding.begin(options);
+  try {
+    return [founding, await copyImage(options, founding)];
+  } catch (error) {
+    const isDamage = error instanceof DamagedImageError;
+    if (!isDamage || !holdsWholeHistory(state, options.joined === true)) throw error;
+    await founding.end();
+    return [await Founding.begin(options), undefined];
+  }
+}
+
 async function copyImage(
   { images, formerImage }: RefoundOptions,
   founding: Founding,
 ): Promise<ImagePosition | undefined> {
   if (formerImage === undefined) return undefined;
-  const former = await result<ImageStore>((done) => images.open(formerImage, false, done));
-  const position = await founding.copy(former.snapshot(), `image ${formerImage}`);
-  await settled((done) => former.close(done));
-  return position;
+  const former = await new Promise<ImageStore>((resolve, reject) => {
+    images.open(formerImage, false, (error, store) => {
+      if (error === undefined) return resolve(store);
+      const isDamage = error.code === IMAGE_DAMAGED || error.code === 'ENOENT';
+      reject(new (isDamage ? DamagedImageError : Error)(`${error.code}: ${error.message}`));
+    });
+  });
+  try {
+    return await founding.copy(former.snapshot(), `image ${formerImage}`);
+  } finally {
+    await settled((done) => former.close(done));
+  }
 }
 
 async function replay(

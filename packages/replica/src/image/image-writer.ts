@@ -72,9 +72,10 @@ export interface ImageWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
   readonly flushBytes: number;
+  /** A durable position is reported after this time, or after `syncBytes`. */
   readonly syncMs: number;
   readonly syncBytes: number;
-  /** A batch that will be synced is cut: it ends with the state as it is now. */
+  /** A batch that will be reported as durable is cut: it ends with the state as it is now. */
   syncing?(): void;
   /** A batch ended: there is room again, and perhaps a durable position. */
   written(durable: ImagePosition | undefined): void;
@@ -83,8 +84,9 @@ export interface ImageWriterOptions {
 
 /**
  * Writes the state image behind apply: changes are coalesced per key and written as
- * one batch every 100 ms or 4 MiB, cut only at the end of an entry. Every few seconds a batch is
- * synced; then log entries up to its position may go.
+ * one batch every 100 ms or 4 MiB, cut only at the end of an entry. Every batch is synced before
+ * the next is written, because a power loss may drop an unsynced batch and keep later ones. Every
+ * few seconds a position is reported as durable; then log entries up to it may go.
  */
 export class ImageWriter implements ImageSink {
   readonly #options: ImageWriterOptions;
@@ -95,18 +97,18 @@ export class ImageWriter implements ImageSink {
   #midEntry = false;
   #position: ImagePosition | undefined;
   #positionWritten: ImagePosition | undefined;
-  #syncDueMs: number;
-  #bytesUnsynced = 0;
+  #reportDueMs: number;
+  #bytesUnreported = 0;
   #timer: Timer | undefined;
   #idle: (() => void) | undefined;
-  #syncWanted = false;
+  #reportWanted = false;
   #closed = false;
   #retired: ((store: ImageStore) => void) | undefined;
 
   constructor(store: ImageStore, options: ImageWriterOptions) {
     this.#store = store;
     this.#options = options;
-    this.#syncDueMs = options.clock.monotonicMs() + options.syncMs;
+    this.#reportDueMs = options.clock.monotonicMs() + options.syncMs;
   }
 
   get store(): ImageStore {
@@ -171,7 +173,7 @@ export class ImageWriter implements ImageSink {
   drain(done: () => void): void {
     invariant(this.#idle === undefined, 'the image writer drains once at a time');
     this.#idle = done;
-    this.#syncWanted = true;
+    this.#reportWanted = true;
     this.#flush();
   }
 
@@ -203,9 +205,9 @@ export class ImageWriter implements ImageSink {
     const { clock, syncBytes } = this.#options;
     const position = this.#position;
     const changed = !this.#gathered.isEmpty || position !== this.#positionWritten;
-    const due = clock.monotonicMs() >= this.#syncDueMs || this.#bytesUnsynced >= syncBytes;
-    const sync = this.#syncWanted || (due && (changed || this.#bytesUnsynced > 0));
-    if (position === undefined || !(changed || sync)) {
+    const due = clock.monotonicMs() >= this.#reportDueMs || this.#bytesUnreported >= syncBytes;
+    const report = this.#reportWanted || (due && (changed || this.#bytesUnreported > 0));
+    if (position === undefined || !(changed || report)) {
       this.#finish();
       return;
     }
@@ -214,15 +216,15 @@ export class ImageWriter implements ImageSink {
     this.#writing = this.#gathered;
     this.#gathered = new ImageChanges();
     this.#busy = true;
-    this.#syncWanted = false;
-    if (sync) this.#options.syncing?.();
+    this.#reportWanted = false;
+    if (report) this.#options.syncing?.();
     this.#writing.set('', toByteString(POSITION_KEY), encodePosition(position));
-    this.#store.write(this.#writing, sync, (error) => {
-      this.#written(error, position, sync);
+    this.#store.write(this.#writing, true, (error) => {
+      this.#written(error, position, report);
     });
   }
 
-  #written(error: FileError | undefined, position: ImagePosition, synced: boolean): void {
+  #written(error: FileError | undefined, position: ImagePosition, report: boolean): void {
     if (this.#closed) {
       this.#retired?.(this.#store);
       return;
@@ -232,18 +234,18 @@ export class ImageWriter implements ImageSink {
       return;
     }
     this.#busy = false;
-    this.#bytesUnsynced = synced ? 0 : this.#bytesUnsynced + this.#writing.bytes + 1;
-    if (synced) this.#syncDueMs = this.#options.clock.monotonicMs() + this.#options.syncMs;
+    this.#bytesUnreported = report ? 0 : this.#bytesUnreported + this.#writing.bytes + 1;
+    if (report) this.#reportDueMs = this.#options.clock.monotonicMs() + this.#options.syncMs;
     this.#writing = new ImageChanges();
     this.#positionWritten = position;
-    this.#options.written(synced ? position : undefined);
+    this.#options.written(report ? position : undefined);
     if (this.#idle !== undefined || this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
-    else if (!this.#gathered.isEmpty || this.#bytesUnsynced > 0) this.#arm();
+    else if (!this.#gathered.isEmpty || this.#bytesUnreported > 0) this.#arm();
   }
 
   #finish(): void {
     const idle = this.#idle;
-    if (this.#bytesUnsynced > 0 && idle === undefined) this.#arm();
+    if (this.#bytesUnreported > 0 && idle === undefined) this.#arm();
     this.#idle = undefined;
     idle?.();
   }

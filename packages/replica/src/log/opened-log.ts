@@ -8,6 +8,14 @@ export interface OpenedLog {
   available: () => void;
 }
 
+/**
+ * Whether replaying the log alone gives the state. A member that joined later does not know the
+ * bootstrap state to which entry 1 applies.
+ */
+export function holdsWholeHistory({ firstIndex, health }: LogState, joined: boolean): boolean {
+  return firstIndex === 1 && health !== 'damaged' && !joined;
+}
+
 /** Opens a log outside of a member. Rejects with the device's error, now or later. */
 export function openedLog(
   openLog: OpenLog,

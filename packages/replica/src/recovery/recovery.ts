@@ -16,6 +16,7 @@ import {
 } from '@lockstep/storage';
 import { type LoadOutcome, loadImage } from '../image/image-load.ts';
 import { type ImagePosition, ImageWriter } from '../image/image-writer.ts';
+import { holdsWholeHistory } from '../log/opened-log.ts';
 import { isOnlyVoter } from '../membership/next-configuration.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { gapIn } from './log-repair.ts';
@@ -54,8 +55,9 @@ export type RecoveryDone = (
 
 /**
  * Opens log and image and loads the state: the log first, then the image named by the
- * data directory. An image that is damaged, ahead of the log or behind its beginning is set aside
- * and must be fetched from a peer; a member without peers then refuses to start.
+ * data directory. An image that is damaged, ahead of the log or behind its beginning is set
+ * aside. The state is then rebuilt from the log if that still begins with entry 1, and otherwise
+ * fetched from a peer; a member without peers then refuses to start.
  */
 export function recover(
   options: ReplicaOptions,
@@ -169,7 +171,7 @@ class Recovery {
     }
   }
 
-  /** Keeps the records for inspection and starts from nothing; state comes from the leader. */
+  /** Keeps the records for inspection and starts from nothing. */
   #setAside(name: string, store: ImageStore | undefined, reason: string): void {
     const { images, log } = this.#options;
     mark('image set aside');
@@ -193,17 +195,25 @@ class Recovery {
     return isOnlyVoter(configuration, this.#settings.member);
   }
 
+  get #canReplay(): boolean {
+    return holdsWholeHistory(this.#state, this.#options.joins === true);
+  }
+
   #hasNobody(name: string, reason: string): boolean {
-    if (!this.#isAlone(this.#state.configuration)) return false;
+    if (this.#canReplay || !this.#isAlone(this.#state.configuration)) return false;
     this.#fail(new InvariantError(`image ${name} cannot be used: ${reason}; no peer to ask`));
     return true;
   }
 
   #startAfresh(name: string, reason: string): void {
     if (this.#hasNobody(name, reason)) return;
+    if (this.#canReplay) {
+      mark('state rebuilt from the log');
+      this.#options.log?.(`Rebuilding the state from log entries 1 to ${this.#state.lastIndex}.`);
+    }
     createImage(this.#options, nextImageName(name), (error, store) => {
       if (error !== undefined) this.#fail(error);
-      else this.#start(store, undefined, true);
+      else this.#start(store, undefined, !this.#canReplay);
     });
   }
 

@@ -116,7 +116,7 @@ export class SnapshotReceiver {
     if (store === undefined || this.#busy || this.#over) return;
     const chunk = this.#chunks.shift();
     if (chunk === undefined) {
-      if (this.#end !== undefined) this.#write([], true, store, () => this.#finish(store));
+      if (this.#end !== undefined) this.#finish(store);
       return;
     }
     let changes: ImageChange[];
@@ -127,7 +127,7 @@ export class SnapshotReceiver {
       this.fail(error.message);
       return;
     }
-    this.#write(changes, false, store, () => {
+    this.#write(changes, store, () => {
       this.#written = chunk.number;
       const { stream } = this.#options;
       this.#options.reply({ kind: 'snapshot-ack', stream, number: this.#written });
@@ -135,14 +135,10 @@ export class SnapshotReceiver {
     });
   }
 
-  #write(
-    changes: readonly ImageChange[],
-    sync: boolean,
-    store: ImageStore,
-    done: () => void,
-  ): void {
+  /** Syncs each chunk: a sync at the end would not cover the earlier ones. */
+  #write(changes: readonly ImageChange[], store: ImageStore, done: () => void): void {
     this.#busy = true;
-    store.write(changes, sync, (error: FileError | undefined) => {
+    store.write(changes, true, (error: FileError | undefined) => {
       this.#busy = false;
       if (this.#over) this.#options.failed('given up', store);
       else if (error !== undefined) this.fail(`image cannot be written: ${error.message}`);

@@ -22,30 +22,69 @@ interface Batch {
   readonly changes: readonly { readonly key: ByteString; readonly value: Uint8Array | undefined }[];
 }
 
-/** One image: the records seen, those durable, and the batches between. */
+/** As LevelDB's `write_buffer_size`. */
+const LOG_BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * One image: the records seen, those durable, and the batches between. As in LevelDB, batches go to
+ * a log file, and a full log is closed without a sync. A sync covers the current log only, so a
+ * power loss can leave a hole: the end of the closed log is lost while later batches survive.
+ */
 class MemoryImage {
   records: Records = new Map();
   durable: Records = new Map();
+  /** Batches of the current log that are not part of `durable`. */
   pending: Batch[] = [];
   isOpen = false;
+  /** Unsynced batches of the closed log. */
+  #closed: Batch[] = [];
+  /** Number of `pending` batches that are synced. */
+  #synced = 0;
+  #logBytes = 0;
 
-  write(batch: Batch): void {
+  write(batch: Batch, logBytesMax: number): void {
+    if (this.#logBytes > logBytesMax) this.#switchLog();
+    for (const { key, value } of batch.changes) this.#logBytes += key.length + (value?.length ?? 0);
     applyBatch(this.records, batch);
     this.pending.push(batch);
   }
 
-  sync(): void {
-    for (const batch of this.pending) applyBatch(this.durable, batch);
+  /** LevelDB writes the closed log to a table before it closes another one. */
+  #switchLog(): void {
+    this.#persist(this.#closed.length, this.#synced);
+    this.#closed = this.pending;
     this.pending = [];
+    this.#logBytes = 0;
   }
 
-  /** Power loss: a suffix of the unsynced batches is lost, as in a LevelDB log. */
+  sync(): void {
+    this.#synced = this.pending.length;
+    if (this.#closed.length === 0) this.#persist(0, this.#synced);
+  }
+
+  /** LevelDB writes all logs that it finds to a synced table. */
+  open(): void {
+    this.#persist(this.#closed.length, this.pending.length);
+    this.#logBytes = 0;
+    this.isOpen = true;
+  }
+
+  /** Power loss: each log loses a suffix of its unsynced batches. */
   crash(random: Random): void {
-    const kept = this.pending.slice(0, random.u32() % (this.pending.length + 1));
-    for (const batch of kept) applyBatch(this.durable, batch);
+    const some = (count: number): number => random.u32() % (count + 1);
+    const closed = this.#closed.length === 0 ? 0 : some(this.#closed.length);
+    this.#persist(closed, this.#synced + some(this.pending.length - this.#synced));
     this.pending = [];
     this.records = new Map(this.durable);
     this.isOpen = false;
+  }
+
+  /** Makes the first batches of each log durable and drops the closed log. */
+  #persist(closed: number, current: number): void {
+    for (const batch of this.#closed.slice(0, closed)) applyBatch(this.durable, batch);
+    for (const batch of this.pending.splice(0, current)) applyBatch(this.durable, batch);
+    this.#closed = [];
+    this.#synced = 0;
   }
 }
 
@@ -65,6 +104,8 @@ export class MemoryImageDisk {
   before: ((operation: string, name: string) => void) | undefined;
   /** The next write fails with it; as with LevelDB all later writes of that store fail too. */
   failNextWrite: FileError | undefined;
+  /** An image begins another log file once the current one holds more than this. */
+  logBytesMax = LOG_BYTES_MAX;
   #life = 0;
 
   constructor(options: { readonly random: Random; readonly scheduler: Scheduler }) {
@@ -121,7 +162,7 @@ export class MemoryImageDirectory implements ImageDirectory {
       const image = images.get(name);
       if (image === undefined) return missing(name);
       if (image.isOpen) return { code: 'EBUSY', message: `image ${name} is open` };
-      image.isOpen = true;
+      image.open();
       store = new MemoryImageStore(this.#disk, image, name);
       return undefined;
     };
@@ -194,17 +235,16 @@ export class MemoryImageStore implements ImageStore {
     this.#latched ??= this.#disk.failNextWrite;
     this.#disk.failNextWrite = undefined;
     this.#writing = true;
-    if (this.#latched === undefined) {
-      this.#image.write({
-        changes: Array.from(changes, ({ key, value }) => ({
-          key: toByteString(key),
-          value: value === undefined ? undefined : copyBytes(value),
-        })),
-      });
-    }
+    const copies = Array.from(changes, ({ key, value }) => ({
+      key: toByteString(key),
+      value: value === undefined ? undefined : copyBytes(value),
+    }));
+    // classic-level does not pass an empty batch on to LevelDB, so that syncs nothing either.
+    const isWritten = this.#latched === undefined && copies.length > 0;
+    if (isWritten) this.#image.write({ changes: copies }, this.#disk.logBytesMax);
     this.#post(() => {
       this.#writing = false;
-      if (sync && this.#latched === undefined) this.#image.sync();
+      if (sync && isWritten) this.#image.sync();
       done(this.#latched);
     });
   }

@@ -83,8 +83,20 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       {
         file: WRITER,
-        find: 'this.#options.written(synced ? position : undefined);',
-        replace: 'this.#options.written(position);',
+        find: 'this.#store.write(this.#writing, true,',
+        replace: 'this.#store.write(this.#writing, false,',
+      },
+    ],
+  },
+  {
+    name: 'sync-covers-earlier-batches',
+    title: 'only some checkpoint batches are synced, as if a sync covered the earlier ones',
+    catalogue: 'S-7',
+    edits: [
+      {
+        file: WRITER,
+        find: 'this.#store.write(this.#writing, true,',
+        replace: 'this.#store.write(this.#writing, report,',
       },
     ],
   },
@@ -95,8 +107,8 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/snapshot/snapshot-receiver.ts',
-        find: 'this.#write([], true, store,',
-        replace: 'this.#write([], false, store,',
+        find: 'store.write(changes, true,',
+        replace: 'store.write(changes, false,',
       },
     ],
   },
