@@ -3,7 +3,6 @@ import { LockstepError } from '@lockstep/model';
 import { Command, Option as Flag, InvalidArgumentError } from 'commander';
 import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './client/admin-client.ts';
 import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
-import { runLocked } from './commands/lock.ts';
 import { printLocks } from './commands/locks.ts';
 import {
   addMember,
@@ -324,13 +323,16 @@ program
       if (words === command && command[0]?.startsWith('-')) {
         throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
       }
-      process.exitCode = await runLocked(name, words, {
+      const { runLocked } = await import('./commands/lock.ts');
+      const code = await runLocked(name, words, {
         addresses: flags.redis,
         password: flags.password ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
         ttlMs: flags.ttl,
         waitMs: flags.wait,
         database: flags.db,
       });
+      // Timers of a lease that has ended would keep the process alive.
+      process.exit(code);
     },
   );
 
@@ -401,7 +403,7 @@ function timeToLive(text: string): number {
 
 function durationOf(text: string): number {
   const ms = parseDuration(text);
-  if (ms !== undefined) return ms;
+  if (ms !== undefined) return Math.ceil(ms);
   throw new InvalidArgumentError('accepts 500ms, 10s, 5m');
 }
 

@@ -11,3 +11,4 @@ export * from './limits.ts';
 export * from './mark.ts';
 export * from './name-map.ts';
 export * from './ports.ts';
+export * from './printable.ts';

@@ -38,16 +38,18 @@ export class RespClient {
     });
   }
 
-  /** Over TLS when `security` is given. */
+  /** Over TLS when `security` is given. `signal` aborts connecting. */
   static open(
     { host, port }: Address,
     security?: ConnectionOptions,
     encoding: RespEncoding = 'utf8',
+    signal?: AbortSignal,
   ): Promise<RespClient> {
     return new Promise((resolve, reject) => {
       const secure = security !== undefined;
       const socket = secure ? connectSecure({ ...security, host, port }) : connect(port, host);
       socket.once('error', reject);
+      signal?.addEventListener('abort', () => socket.destroy(signal.reason));
       socket.once(secure ? 'secureConnect' : 'connect', () => {
         socket.off('error', reject);
         resolve(new RespClient(socket, encoding));
@@ -67,6 +69,11 @@ export class RespClient {
 
   close(): void {
     this.#socket.end();
+  }
+
+  /** Closes without waiting for the server, which may be paused. */
+  destroy(): void {
+    this.#socket.destroy();
   }
 
   #receive(chunk: Buffer): void {

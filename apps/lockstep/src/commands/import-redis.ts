@@ -1,9 +1,9 @@
 import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
 import { memberSecurity } from '../client/admin-client.ts';
+import { openAny, type RedisAddress } from '../client/redis-member.ts';
 import { RespClient } from '../client/resp-client.ts';
 import { formatAddress } from '../settings/option-value.ts';
 import { ImportReport } from './import-report.ts';
-import { openAny, type RedisAddress } from './lock.ts';
 import { copyKey, LeftOut } from './redis-key-copy.ts';
 
 export interface ImportOptions {

@@ -1,14 +1,14 @@
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
+import { setLongTimer } from '../client/deadline.ts';
 
 /** The clock of this process: CLOCK_MONOTONIC for durations, the wall clock as data. */
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   setTimer(delayMs: number, callback: () => void): Timer {
-    const timer = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timer) };
+    return { cancel: setLongTimer(delayMs, callback) };
   },
 };
 

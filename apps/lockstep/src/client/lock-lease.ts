@@ -1,0 +1,231 @@
+// The client side of one lock: acquiring, renewing and releasing it through any member.
+//
+// The cluster starts a lease no earlier than the request was sent, and never ends one early. So the
+// lock is certainly held until `sentAt + ttl`, where `sentAt` belongs to the last confirmed request.
+// The lock is not a SESSION lock, because a lost connection must not free it under a running command.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { monotonicMs, setLongTimer } from './deadline.ts';
+import {
+  describeFailure,
+  isFinal,
+  type Login,
+  noMemberAnswered,
+  type RedisAddress,
+  RedisMember,
+} from './redis-member.ts';
+
+export interface LockOptions extends Login {
+  /** Redis ports of the cluster's members; the next is used when one fails. */
+  readonly addresses: readonly RedisAddress[];
+  readonly ttlMs: number;
+  /** How long to wait for the lock; 0 for no limit. */
+  readonly waitMs: number;
+}
+
+/** A member that takes longer to answer is given up for the next. */
+const ANSWER_MS_MAX = 3000;
+const PROBE_INTERVAL_MS = 1000;
+const RETRY_MS = 100;
+/** Waiting survives elections and restarts that take up to this long. */
+const OUTAGE_MS_MAX = 30_000;
+const RENEWAL_INTERVAL_MS_MAX = 10_000;
+const SLOW_GRANTS_MAX = 10;
+
+export interface LeaseEvents {
+  /** The lock is certainly held until this time of `monotonicMs`. */
+  renewed(untilMs: number): void;
+  /** The cluster says that this owner no longer holds the lock. */
+  lost(): void;
+}
+
+export class LockLease {
+  readonly #name: string;
+  readonly #owner: string;
+  readonly #options: LockOptions;
+  readonly #members: readonly RedisMember[];
+  /** The last error of each member that failed since the last confirmed request. */
+  readonly #failures = new Map<RedisMember, string>();
+  /** Index of the member to ask first. */
+  #current = 0;
+  #sentAt = 0;
+  #token = 0;
+  #closed = false;
+
+  constructor(name: string, owner: string, options: LockOptions) {
+    this.#name = name;
+    this.#owner = owner;
+    this.#options = options;
+    this.#members = options.addresses.map((address) => new RedisMember(address, options));
+  }
+
+  get token(): number {
+    return this.#token;
+  }
+
+  /** The lock is certainly held until this time of `monotonicMs`. */
+  get untilMs(): number {
+    return this.#sentAt + this.#options.ttlMs;
+  }
+
+  get failures(): string[] {
+    return [...this.#failures.values()];
+  }
+
+  /** True with most of the lease left; false when `waitMs` ran out or `release` was called. */
+  async acquire(): Promise<boolean> {
+    const { ttlMs, waitMs } = this.#options;
+    const endMs = waitMs === 0 ? Number.POSITIVE_INFINITY : monotonicMs() + waitMs;
+    let failingSince: number | undefined;
+    let reached = false;
+    let slowGrants = 0;
+    let granted = false;
+    while (!this.#closed && (granted || monotonicMs() < endMs)) {
+      const member = this.#members[this.#current]!;
+      const sentAt = monotonicMs();
+      try {
+        const token = await this.#ask(member, endMs);
+        [reached, failingSince, granted] = [true, undefined, token !== undefined];
+        this.#failures.clear();
+        if (token === undefined) await sleep(Math.min(RETRY_MS, Math.max(0, endMs - sentAt)));
+        // After a wait nobody knows when the lease began. Asking again restarts it.
+        else if (monotonicMs() - sentAt > ttlMs / 3) slowGrants++;
+        else {
+          [this.#token, this.#sentAt] = [token, sentAt];
+          return !this.#closed;
+        }
+      } catch (error) {
+        if (isFinal(error)) throw error;
+        granted = false;
+        this.#failures.set(member, describeFailure(member.address, error));
+        this.#current = (this.#current + 1) % this.#members.length;
+        // Node's errors of connecting have a code; any other means that a member was there.
+        reached ||= !isConnectError(error);
+        if (monotonicMs() - sentAt > 2 * ANSWER_MS_MAX) failingSince = undefined;
+        failingSince ??= monotonicMs();
+        if (this.#failures.size < this.#members.length) continue;
+        const isOver = !reached || monotonicMs() - failingSince > OUTAGE_MS_MAX;
+        if (isOver) throw noMemberAnswered(this.failures);
+        await sleep(RETRY_MS);
+      }
+      if (slowGrants > SLOW_GRANTS_MAX) {
+        throw new Error(`the cluster answers too slowly for --ttl ${ttlMs}ms; raise --ttl`);
+      }
+    }
+    return false;
+  }
+
+  /** One LOCK ACQUIRE. Repeating it under the same owner keeps the token, or the queue position. */
+  async #ask(member: RedisMember, endMs: number): Promise<number | undefined> {
+    const leftMs = Math.max(1, Math.ceil(endMs - monotonicMs()));
+    const block = String(Number.isFinite(leftMs) ? leftMs : 0);
+    const ttl = String(this.#options.ttlMs);
+    const words = ['LOCK', 'ACQUIRE', this.#name, this.#owner, 'PX', ttl, 'BLOCK', block];
+    const answered = new AbortController();
+    try {
+      const token = await Promise.race([
+        member.call(words, leftMs + ANSWER_MS_MAX),
+        this.#probe(member.address, answered.signal),
+      ]);
+      return typeof token === 'number' ? token : undefined;
+    } catch (error) {
+      member.close();
+      throw error;
+    } finally {
+      answered.abort();
+    }
+  }
+
+  /**
+   * Rejects when the member stops answering reads. A waiting connection is silent either way, so
+   * only a second one can tell a long queue from a paused or partitioned member.
+   */
+  async #probe(address: RedisAddress, signal: AbortSignal): Promise<never> {
+    // With no other member to turn to, waiting on keeps the position in the queue.
+    if (this.#members.length === 1) return new Promise(() => undefined);
+    const probe = new RedisMember(address, this.#options);
+    signal.addEventListener('abort', () => probe.close());
+    for (;;) {
+      await sleep(PROBE_INTERVAL_MS, undefined, { signal });
+      await probe.call(['LOCK', 'TOKEN', this.#name], ANSWER_MS_MAX);
+    }
+  }
+
+  /**
+   * Renews until `release`. While a renewal is overdue the next member is asked too, and the first
+   * confirmation takes effect: a slow member is not given up, and a paused one delays nothing.
+   */
+  keep(events: LeaseEvents): void {
+    const { ttlMs } = this.#options;
+    const intervalMs = Math.min(ttlMs / 5, RENEWAL_INTERVAL_MS_MAX);
+    const patienceMs = Math.min(ttlMs / 10, 500);
+    const words = ['LOCK', 'EXTEND', this.#name, this.#owner, 'PX', String(ttlMs)];
+    const busy = new Set<RedisMember>();
+    let next = this.#current;
+    const renew = async (index: number): Promise<void> => {
+      const member = this.#members[index]!;
+      const sentAt = monotonicMs();
+      busy.add(member);
+      try {
+        const held = await member.call([...words, 'TOKEN', String(this.#token)], ANSWER_MS_MAX);
+        if (this.#closed) return;
+        if (held !== 1) events.lost();
+        else if (sentAt > this.#sentAt) {
+          [this.#sentAt, this.#current, next] = [sentAt, index, index];
+          this.#failures.clear();
+          events.renewed(this.untilMs);
+        }
+      } catch (error) {
+        this.#failures.set(member, describeFailure(member.address, error));
+      } finally {
+        busy.delete(member);
+      }
+    };
+    const tick = (): void => {
+      if (this.#closed) return;
+      const dueInMs = this.#sentAt + intervalMs - monotonicMs();
+      for (let tried = 0; dueInMs <= 0 && tried < this.#members.length; tried++) {
+        const index = next;
+        next = (next + 1) % this.#members.length;
+        if (busy.has(this.#members[index]!)) continue;
+        void renew(index);
+        break;
+      }
+      setLongTimer(dueInMs > 0 ? dueInMs : patienceMs, tick);
+    };
+    tick();
+  }
+
+  /**
+   * Stops waiting or renewing and frees the lock, also one whose grant is still on its way. False
+   * when no member confirmed that in time: the lock then ends with its lease.
+   */
+  async release(): Promise<boolean> {
+    this.#closed = true;
+    for (const member of this.#members) member.close();
+    const lock = [this.#name, this.#owner];
+    const token = this.#token === 0 ? [] : ['TOKEN', String(this.#token)];
+    // Connections of their own: a call that fails late closes the one that it used.
+    const members = this.#options.addresses.map((one) => new RedisMember(one, this.#options));
+    const done = new AbortController();
+    const releases = members.map(async (member, index) => {
+      const turn = (index - this.#current + members.length) % members.length;
+      if (turn > 0) await sleep(turn * RETRY_MS, undefined, { signal: done.signal });
+      if (this.#token === 0) await member.call(['LOCK', 'CANCEL', ...lock], ANSWER_MS_MAX);
+      await member.call(['LOCK', 'RELEASE', ...lock, ...token], ANSWER_MS_MAX);
+    });
+    try {
+      await Promise.any(releases);
+      return true;
+    } catch {
+      return false;
+    } finally {
+      done.abort();
+      for (const member of members) member.close();
+    }
+  }
+}
+
+function isConnectError(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return typeof code === 'string' && code !== 'ECONNRESET' && code !== 'EPIPE';
+}

@@ -1,0 +1,104 @@
+import { type Address, formatAddress } from '../settings/option-value.ts';
+import { memberSecurity } from './admin-client.ts';
+import { withDeadline } from './deadline.ts';
+import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './resp-client.ts';
+
+export interface RedisAddress extends Address {
+  /** The address was given as `rediss://`: use TLS. */
+  readonly secure: boolean;
+}
+
+const CONNECT_MS_MAX = 3000;
+
+function connectTo(address: RedisAddress, encoding: RespEncoding): Promise<RespClient> {
+  const security = address.secure ? memberSecurity() : undefined;
+  return withDeadline(CONNECT_MS_MAX, (signal) =>
+    RespClient.open(address, security, encoding, signal),
+  );
+}
+
+/** `host:port: ECONNREFUSED`. */
+export function describeFailure(address: Address, error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException;
+  return `${formatAddress(address)}: ${typeof code === 'string' ? code : message}`;
+}
+
+export const noMemberAnswered = (failures: Iterable<string>): Error =>
+  new Error(`no member answered (${[...failures].join('; ')}); name one with --redis HOST:PORT`);
+
+/** Connects to the first member that accepts. Throws one line that names all that were tried. */
+export async function openAny(
+  addresses: readonly RedisAddress[],
+  encoding: RespEncoding = 'utf8',
+): Promise<RespClient> {
+  const failures: string[] = [];
+  for (const address of addresses) {
+    try {
+      return await connectTo(address, encoding);
+    } catch (error) {
+      failures.push(describeFailure(address, error));
+    }
+  }
+  throw noMemberAnswered(failures);
+}
+
+/** Whether another member, or the same one later, would give the same error. */
+export const isFinal = (error: unknown): error is ErrorReply =>
+  error instanceof ErrorReply && !/^(CLUSTERDOWN|LOADING|TRYAGAIN)\b/.test(error.message);
+
+export interface Login {
+  /** Empty: no AUTH. */
+  readonly password: string;
+  readonly database: number;
+}
+
+/** The Redis port of one member. Connects and authenticates on demand, again after a failure. */
+export class RedisMember {
+  readonly address: RedisAddress;
+  readonly #login: Login;
+  #client: RespClient | undefined;
+  #ready: Promise<RespClient> | undefined;
+
+  constructor(address: RedisAddress, login: Login) {
+    this.address = address;
+    this.#login = login;
+  }
+
+  /** Sends one command. Without an answer in `withinMs` it disconnects and rejects. */
+  async call(words: readonly string[], withinMs = Number.POSITIVE_INFINITY): Promise<RespValue> {
+    try {
+      return await withDeadline(withinMs, (signal) => {
+        this.#ready ??= this.#connect();
+        const reply = this.#ready.then((client) => client.call(...words));
+        return new Promise<RespValue>((resolve, reject) => {
+          signal.addEventListener('abort', () => reject(signal.reason));
+          reply.then(resolve, reject);
+        });
+      });
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** Disconnects at once; calls in flight reject. */
+  close(): void {
+    this.#client?.destroy();
+    // A connection that is still being made is closed as soon as it is ready.
+    this.#ready?.then(
+      (client) => client.destroy(),
+      () => undefined,
+    );
+    this.#client = undefined;
+    this.#ready = undefined;
+  }
+
+  async #connect(): Promise<RespClient> {
+    const client = await connectTo(this.address, 'utf8');
+    this.#client = client;
+    const { password, database } = this.#login;
+    if (password !== '') await client.call('AUTH', password);
+    if (database !== 0) await client.call('SELECT', String(database));
+    return client;
+  }
+}

@@ -1,0 +1,35 @@
+// A process that `lockstep lock` starts beside its command. It stops the command in time when
+// `lockstep lock` itself cannot, because it was killed or suspended.
+//
+// Its argument is the command's environment marker. Each line on stdin is `PID KILL_AT_MS`, where
+// the time is of `monotonicMs`. The end of stdin means that `lockstep lock` has died.
+import { createInterface } from 'node:readline';
+import { monotonicMs, setLongTimer } from '../client/deadline.ts';
+import { ProcessTree } from './process-tree.ts';
+
+const GRACE_MS_MAX = 10_000;
+
+let tree: ProcessTree | undefined;
+let killAtMs = 0;
+let cancel = (): void => undefined;
+
+async function stop(atMs: number): Promise<void> {
+  await tree?.stop(atMs);
+  process.exit(0);
+}
+
+// A supervisor that signals every process of a service must not take the watchdog away first.
+for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
+
+createInterface({ input: process.stdin })
+  .on('line', (line) => {
+    const [pid = 0, atMs = 0] = line.split(' ').map(Number);
+    tree ??= new ProcessTree(pid, process.argv[2]!);
+    killAtMs = atMs;
+    cancel();
+    // Timers run before input is read: a renewal that is already in the pipe gets its turn first.
+    cancel = setLongTimer(atMs - monotonicMs(), () =>
+      setImmediate(() => killAtMs === atMs && stop(0)),
+    );
+  })
+  .on('close', () => stop(Math.min(killAtMs, monotonicMs() + GRACE_MS_MAX)));
