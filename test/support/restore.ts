@@ -5,11 +5,15 @@ import { Cluster, MAIN, type Member } from './cluster.ts';
 const FORMING = ['--name', '--data-dir', '--initial-cluster', '--advertise-peer'];
 
 /** A new cluster, each member of which has made its data directory from the same snapshot. */
-export function startRestored(count: number, snapshot: string): Promise<Cluster> {
+export function startRestored(
+  count: number,
+  snapshot: string,
+  ...more: string[]
+): Promise<Cluster> {
   return Cluster.start(count, [], {
     prepare({ args }: Member) {
       const flags = args.flatMap((arg, i) => (FORMING.includes(arg) ? [arg, args[i + 1]!] : []));
-      execFileSync(process.execPath, [MAIN, 'snapshot', 'restore', snapshot, ...flags]);
+      execFileSync(process.execPath, [MAIN, 'snapshot', 'restore', snapshot, ...flags, ...more]);
     },
   });
 }

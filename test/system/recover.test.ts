@@ -175,4 +175,19 @@ describe('a majority is lost for ever', () => {
     expect((await twice.status())?.self.revision).toBeGreaterThan(2 * 2 ** 32);
     await twice.stop('SIGTERM');
   });
+
+  it('recovered twice from one state starts above the first recovery', async () => {
+    const before = identity();
+    const tokens: number[] = [];
+    for (let round = 0; round < 2; round++) {
+      expect(recover('--yes').stdout).toContain('the clocks are right');
+      const member = await startRecovered();
+      const redis = await Redis.open(member.ports.redis);
+      tokens.push(Number(await redis.call('LOCK', 'ACQUIRE', 'again', 'me', 'PX', 60_000)));
+      redis.close();
+      await member.stop('SIGKILL');
+      restore(before);
+    }
+    expect(tokens[1]).toBeGreaterThan(tokens[0]!);
+  });
 });

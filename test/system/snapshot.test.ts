@@ -7,6 +7,7 @@ import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
 import { startRestored } from '../support/restore.ts';
+import { until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const lockstep = (...args: string[]) =>
@@ -54,6 +55,42 @@ describe('a snapshot of all doors', () => {
     expect(error).toBe(0);
     for (const client of [etcd, redis, zookeeper]) client.close();
     expect(new Set(await restored.stateHashes()).size).toBe(1);
+  });
+
+  it('restored again starts above the first restore, in every protocol', async () => {
+    const earlier = await Redis.open(restored.members[0]!.ports.redis);
+    const issued = Number(await earlier.call('LOCK', 'ACQUIRE', 'last', 'me', 'PX', 600_000));
+    earlier.close();
+    await restored.stop();
+    restored = await startRestored(1, file);
+    const { ports } = restored.members[0]!;
+    const [etcd, redis] = [new Etcd(ports.etcd), await Redis.open(ports.redis)];
+    const floor = Number((await etcd.prefix('key/')).header?.revision);
+    expect(floor).toBeGreaterThan(issued);
+    const next = Number(await redis.call('LOCK', 'ACQUIRE', 'last', 'me', 'PX', 600_000));
+    expect(next).toBeGreaterThan(floor);
+    const script = "return tostring(redis.call('LOCK', 'TOKEN', KEYS[1]))";
+    expect(await redis.call('EVAL', script, 1, 'last')).toBe(String(next));
+    const zookeeper = await ZooKeeper.open(ports.zookeeper, 30_000);
+    await zookeeper.call(Op.create, body.create('/after', ''));
+    const czxid = Number((await zookeeper.get('/after'))?.czxid);
+    const revision = Number((await etcd.put('after', 'x')).header?.revision);
+    expect([czxid - next, revision - czxid]).toEqual([2, 1]);
+
+    const key = Buffer.from('after');
+    const stale = etcd.watch({ key, startRevision: issued + 1 });
+    const fresh = etcd.watch({ key, startRevision: floor });
+    await until(() => stale.canceled !== undefined && fresh.events > 0, 20_000);
+    expect(Number(stale.canceled?.compactRevision)).toBe(floor);
+    for (const client of [stale, fresh, etcd, redis, zookeeper]) client.close();
+  });
+
+  it('goes further with --bump-revision', async () => {
+    await restored.stop();
+    restored = await startRestored(1, file, '--bump-revision', '50000000000000');
+    const revision = (await restored.members[0]!.status())?.self.revision;
+    expect(revision).toBeGreaterThan(5e13);
+    expect(revision).toBeLessThan(5.01e13);
   });
 
   it('makes a directory that only its owner may read', () => {

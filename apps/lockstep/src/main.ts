@@ -127,6 +127,14 @@ program
     runDemo(flags.members, flags.dir, flags.basePort),
   );
 
+/** With the floor added, a larger bump would give tokens that Lua prints rounded. */
+const BUMP_MAX = 9 * 10 ** 13;
+const bumpOption = () =>
+  new Flag(
+    '--bump-revision <count>',
+    'raise the revision by at least this much; pass the highest token issued if clocks may be wrong',
+  ).argParser(wholeNumber(1, BUMP_MAX));
+
 program
   .command('recover')
   .description('after the loss of a majority: a stopped survivor becomes a cluster of its own')
@@ -135,11 +143,19 @@ program
     '--advertise-peer <host:port>',
     'where later members reach it; default: its address before',
   )
+  .addOption(bumpOption())
   .option('--yes', 'do it without asking')
-  .action(async (flags: { dataDir: string; advertisePeer?: string; yes?: true }) => {
-    const { recoverMember } = await import('./commands/recover.ts');
-    await recoverMember({ ...flags, yes: flags.yes === true });
-  });
+  .action(
+    async (flags: {
+      dataDir: string;
+      advertisePeer?: string;
+      bumpRevision?: number;
+      yes?: true;
+    }) => {
+      const { recoverMember } = await import('./commands/recover.ts');
+      await recoverMember({ ...flags, yes: flags.yes === true });
+    },
+  );
 
 interface AdminFlags {
   readonly admin: string[];
@@ -265,7 +281,8 @@ snapshot
 const restoring = snapshot
   .command('restore <file>')
   .description("make the data directory of a new cluster out of a snapshot, ours or etcd's")
-  .option('--skip-hash-check', "take a copy of etcd's own database, which has no hash");
+  .option('--skip-hash-check', "take a copy of etcd's own database, which has no hash")
+  .addOption(bumpOption());
 const FORMING = ['name', 'data-dir', 'initial-cluster', 'initial-cluster-token', 'advertise-peer'];
 for (const option of OPTIONS as readonly Option[]) {
   if (FORMING.includes(option.name)) restoring.option(`--${option.name} <value>`, option.doc);
@@ -273,11 +290,14 @@ for (const option of OPTIONS as readonly Option[]) {
 restoring.action(async (file: string, _: unknown, command: Command) => {
   const { resolveSettings } = await import('./settings/settings.ts');
   const { restoreSnapshot } = await import('./commands/restore.ts');
-  const { skipHashCheck } = command.opts<{ skipHashCheck?: true }>();
+  const { skipHashCheck, bumpRevision } = command.opts<{
+    skipHashCheck?: true;
+    bumpRevision?: number;
+  }>();
   const given = command.options.filter((option) => FORMING.includes(option.name()));
   const flags = given.map((o) => [o.name(), command.getOptionValue(o.attributeName())]);
   const settings = resolveSettings(Object.fromEntries(flags), process.env, {});
-  return restoreSnapshot(file, settings, skipHashCheck === true);
+  return restoreSnapshot(file, settings, skipHashCheck === true, bumpRevision);
 });
 
 const redisOption = () =>

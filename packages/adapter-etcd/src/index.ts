@@ -11,7 +11,7 @@ export {
 } from './local/door.ts';
 export { WatchHub } from './local/hub.ts';
 export { LeaderMonitor } from './local/leader-monitor.ts';
-export { writeCompact } from './procedures/compact.ts';
+export { encodeMemberCompact, writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
 export { ProcedureId } from './procedures/outcome.ts';
 export { etcdExtension } from './procedures/procedures.ts';

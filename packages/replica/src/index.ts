@@ -19,6 +19,7 @@ export {
   DEFAULT_TUNING,
   type MemberDirectory,
   type ReplicaOptions,
+  type RestoredStart,
   type Tuning,
 } from './options.ts';
 export { type MemberReplica, openReplica } from './replica.ts';

@@ -4,6 +4,7 @@ import type {
   FileError,
   ImageDirectory,
   Incarnation,
+  Index,
   MemberId,
   Network,
   PeerAddress,
@@ -23,6 +24,14 @@ export interface MemberDirectory {
   nextIncarnation(done: (error: FileError | undefined, incarnation: Incarnation) => void): void;
   /** Makes another image the one in force; atomic and durable before `done`. */
   switchImage(name: string, done: Done): void;
+}
+
+/** The first log entry of a restored cluster. The member serves once that entry is applied. */
+export interface RestoredStart {
+  /** Index of the restored state; the log begins after it. */
+  readonly index: Index;
+  /** Commands of the entry. Called at a leader whose log is still empty. */
+  commands(state: StateMachine, wallMs: number): readonly Uint8Array[];
 }
 
 export interface ReplicaOptions {
@@ -55,6 +64,8 @@ export interface ReplicaOptions {
    * started with other values; those of the first leader count, for all.
    */
   readonly formation?: readonly Uint8Array[];
+  /** Set for a member whose directory was made by `restore` or `refound`. */
+  readonly restored?: RestoredStart;
   /** Command that carries the majority's state hash at an index; left out: no checks are made. */
   readonly hashCheck?: (index: number, hash: string) => Uint8Array;
 

@@ -121,7 +121,9 @@ class Member implements MemberReplica {
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
     // Alone, every local entry will commit, and may have been answered before.
     const { logState } = recovered;
-    this.#servingFrom = alone ? logState.lastIndex : logState.hardState.commit;
+    const replayed = alone ? logState.lastIndex : logState.hardState.commit;
+    const { restored } = loop.options;
+    this.#servingFrom = Math.max(replayed, restored === undefined ? 0 : restored.index + 1);
   }
 
   start(): void {

@@ -58,6 +58,13 @@ export {
   encodeSetOption,
   type SetOptionOutcome,
 } from './system/procedures.ts';
-export { encodeRefound, REFOUND_REVISIONS, type Refound } from './system/refound.ts';
+export { encodeRefound, type Refound } from './system/refound.ts';
 export { encodeRestored, type RestoredCluster } from './system/restored.ts';
+export {
+  FLOOR_REVISIONS_PER_SECOND,
+  REFOUND_REVISIONS,
+  REVISION_PRINTABLE_MAX,
+  type RevisionFloor,
+  revisionFloor,
+} from './system/revision-floor.ts';
 export { readVersionRow, type VersionRow } from './version-row.ts';

@@ -29,6 +29,8 @@ export interface DataIdentity {
   };
   /** Directory of the log below this one; left out: `wal`. */
   readonly log?: string;
+  /** Log index of the state that a restore or recovery left here. */
+  readonly restoredIndex?: number;
 }
 
 interface Contents extends DataIdentity {
@@ -81,7 +83,7 @@ export class DataDirectory {
         done(error ?? exists, undefined as never);
         return;
       }
-      const { uuid, name, member, cluster, formation } = identity;
+      const { uuid, name, member, cluster, formation, restoredIndex } = identity;
       const contents: Contents = {
         format: 1,
         uuid,
@@ -89,6 +91,7 @@ export class DataDirectory {
         member,
         cluster,
         ...(formation === undefined ? {} : { formation }),
+        ...(restoredIndex === undefined ? {} : { restoredIndex }),
         incarnation: 0,
         image: identity.image ?? null,
       };
@@ -98,7 +101,7 @@ export class DataDirectory {
   }
 
   get identity(): DataIdentity {
-    const { uuid, name, member, cluster, formation, log } = this.#contents;
+    const { uuid, name, member, cluster, formation, log, restoredIndex } = this.#contents;
     return {
       uuid,
       name,
@@ -106,6 +109,7 @@ export class DataDirectory {
       cluster,
       ...(formation === undefined ? {} : { formation }),
       ...(log === undefined ? {} : { log }),
+      ...(restoredIndex === undefined ? {} : { restoredIndex }),
     };
   }
 
@@ -150,7 +154,10 @@ export class DataDirectory {
    * durable before. Member, name, uuid and incarnation stay.
    */
   refound(
-    to: Pick<DataIdentity, 'cluster' | 'formation'> & { log: string; image: string },
+    to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex'> & {
+      log: string;
+      image: string;
+    },
     done: Done,
   ): void {
     this.#change((contents) => ({ ...contents, ...to }), done);

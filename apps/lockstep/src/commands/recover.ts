@@ -16,12 +16,15 @@ import { EXTENSIONS } from '../adapters/registry.ts';
 import { formationFrom, hex64, RECOVERED_TOKEN } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
+import { describeFloor } from '../member/revision-floor.ts';
 
 export interface RecoverFlags {
   readonly dataDir: string;
   /** Where later members reach this one; left out: as on record. */
   readonly advertisePeer?: string | undefined;
   readonly yes: boolean;
+  /** Added to the revision. */
+  readonly bumpRevision?: number | undefined;
 }
 
 type Recovery = Refounded & { readonly cluster: string; readonly address: string };
@@ -104,12 +107,21 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       member: identity.member,
       clusterId: formation.clusterId,
       peerAddress: flags.advertisePeer === undefined ? '' : (formation.self?.peerAddress ?? ''),
+      bump: flags.bumpRevision ?? 0,
+      floorFollows: true,
     }),
     clock: nodeClock,
   });
   copyFileSync(join(dataDir, 'identity.json'), join(dataDir, backupName(identity.cluster)));
   const ids = [identity.member];
-  const to = { cluster, formation: { members: formation.text, token, ids }, log, image };
+  const restoredIndex = made.lastIndex + 1;
+  const to = {
+    cluster,
+    formation: { members: formation.text, token, ids },
+    log,
+    image,
+    restoredIndex,
+  };
   await new Promise<void>((resolve, reject) =>
     directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),
   );
@@ -152,7 +164,7 @@ function introduction(
     'reaches furthest. What the others had acknowledged and this member never received is lost.',
     '  - Every entry of its log counts, also those that were not known to be committed.',
     '  - The cluster gets a new id: members of the former one can no longer join it.',
-    '  - Revisions and tokens go far ahead, so that none comes again; leases keep what was left.',
+    '  - Revisions and tokens jump to a floor derived from the clock; leases keep what was left.',
     '  - Nothing is deleted: the former identity, log and image stay in the directory.',
   ].join('\n');
 }
@@ -166,7 +178,7 @@ function conclusion(
   return [
     `${name} is the only member of cluster ${made.cluster}, at ${made.address}.`,
     `  its log was applied up to entry ${made.lastIndex}, into ${image}`,
-    `  revision ${made.revisionBefore} goes on at ${made.revision}`,
+    ...describeFloor(made, nodeClock.wallMs()),
     `  no longer members: ${gone.join(', ') || 'none'}`,
     'Start it with `lockstep serve`; --initial-cluster counts no more. Then add members with empty',
     'directories (`lockstep member add`). Never start the former ones again.',

@@ -10,6 +10,7 @@ import { EXTENSIONS } from '../adapters/registry.ts';
 import { type Formation, formationFrom, formationOf, hex64 } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
+import { describeFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
@@ -25,6 +26,7 @@ export async function restoreSnapshot(
   path: string,
   settings: Settings,
   skipHashCheck: boolean,
+  bump = 0,
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
@@ -36,7 +38,7 @@ export async function restoreSnapshot(
   mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
   await whileLocked(directory, async () => {
     rmSync(join(directory, LOG), { recursive: true, force: true });
-    await restoreLocked(path, file, directory, given);
+    await restoreLocked(path, file, directory, given, bump);
   }).finally(() => file.close());
 }
 
@@ -52,10 +54,12 @@ async function restoreLocked(
   file: SnapshotFile,
   directory: string,
   given: Formation,
+  bump: number,
 ): Promise<void> {
   const { name } = given.self;
-  // Another snapshot, or another token, is another cluster: members of the two never meet.
-  const origin = createHash('sha256').update(`${file.fingerprint} ${given.token}`).digest('hex');
+  // Another snapshot, token or bump is another cluster: members of the two never meet.
+  const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
+  const origin = createHash('sha256').update(source).digest('hex');
   const token = `restored-${origin.slice(0, 32)}`;
   const { clusterId, members } = formationFrom(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
@@ -76,7 +80,7 @@ async function restoreLocked(
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
       const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
-      const command = encodeRestored({ clusterId, members: founders });
+      const command = encodeRestored({ clusterId, members: founders, bump, floorFollows: true });
       const own = founders.find((member) => member.name === name)!;
       return { member: own.id, voters: ids, command };
     },
@@ -88,6 +92,7 @@ async function restoreLocked(
     cluster: hex64(clusterId),
     formation: { members: given.text, token, ids },
     image: IMAGE,
+    restoredIndex: made.index,
   };
   await new Promise<void>((resolve, reject) =>
     DataDirectory.create(fileSystem, identity, (error) =>
@@ -114,14 +119,14 @@ function conclusion(
   { self, members }: Formation,
   directory: string,
   cluster: string,
-  { revisionBefore, revision }: Restored,
+  made: Restored,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
-  const same = `the same for ${others.join(', ')}, with this very file, then start them all: `;
+  const same = `the same for ${others.join(', ')}, with the same file and flags, then start them all: `;
   const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
   return [
-    `${directory} is that of ${self.name} in the new cluster ${cluster}.`,
-    `  revision ${revisionBefore} goes on at ${revision}: none that was given out comes again`,
+    `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
+    ...describeFloor(made, nodeClock.wallMs()),
     `Next: ${others.length === 0 ? '' : same}${start}`,
   ].join('\n');
 }

@@ -32,6 +32,7 @@ import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
+import { restoredStart } from '../member/revision-floor.ts';
 import type { Door } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
 import { watchStanding } from '../member/standing.ts';
@@ -165,6 +166,7 @@ function openMember(
   const others = members.filter((member) => member.id !== self.id);
   const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
+  const { restoredIndex } = data.directory.identity;
   return new Promise((resolve, reject) => {
     openReplica(
       {
@@ -203,6 +205,7 @@ function openMember(
             addresses: publishedAddresses(settings, adapters),
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
+        ...(restoredIndex !== undefined && { restored: restoredStart(restoredIndex, log) }),
         hashCheck: encodeCheckHash,
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,

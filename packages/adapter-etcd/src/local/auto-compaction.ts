@@ -1,14 +1,6 @@
-import {
-  BinaryWriter,
-  type Clock,
-  type Revision,
-  type Timer,
-  writeCommandHead,
-} from '@lockstep/model';
+import type { Clock, Revision, Timer } from '@lockstep/model';
 import type { CommandWaiter, Replica } from '@lockstep/replica';
-import { writeCompact } from '../procedures/compact.ts';
-import { ProcedureId } from '../procedures/outcome.ts';
-import { MEMBER } from '../state/auth/records.ts';
+import { encodeMemberCompact } from '../procedures/compact.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';
 import { RevisionAges } from './revision-ages.ts';
@@ -58,10 +50,8 @@ export class AutoCompaction implements CommandWaiter {
     if (state.compacting(ETCD)) return;
     const revision = Math.max(old, this.#beyondCount());
     if (revision <= state.compactedRevision(ETCD)) return;
-    const writer = writeCommandHead(new BinaryWriter(16), ProcedureId.Compact, 1, MEMBER);
-    writeCompact(writer, revision);
     this.#proposed = true;
-    this.#replica.submit(writer.take(), this);
+    this.#replica.submit(encodeMemberCompact(revision), this);
   }
 
   /** The revision before which there are more changes than are kept; 0 when there are not. */

@@ -1,7 +1,7 @@
-import type { BinaryReader, BinaryWriter } from '@lockstep/model';
-import { mark } from '@lockstep/model';
+import { type BinaryReader, BinaryWriter, mark, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
+import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
@@ -15,6 +15,13 @@ export interface CompactResult {
 /** `revision` is any int64 a client sent. */
 export function writeCompact(writer: BinaryWriter, revision: number): void {
   writer.f64(revision);
+}
+
+/** A compaction that a member proposes itself; it needs no login. */
+export function encodeMemberCompact(revision: number): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(16), ProcedureId.Compact, 1, MEMBER);
+  writeCompact(writer, revision);
+  return writer.take();
 }
 
 export const compactProcedure: Procedure<number, CompactResult | Failure> = {

@@ -50,6 +50,8 @@ export interface Refounded {
   readonly term: Term;
   readonly revisionBefore: Revision;
   readonly revision: Revision;
+  /** Time of the last entry of the former log. */
+  readonly wall?: number;
   /** As on record before. */
   readonly members: readonly MemberRecord[];
 }
@@ -95,7 +97,8 @@ async function refoundFrom(
   }
   const index = await founding.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
-  return { lastIndex, term, revisionBefore, revision: machine.revision, members };
+  const { revision, wall } = machine;
+  return { lastIndex, term, revisionBefore, revision, wall, members };
 }
 
 /** Begins with the former image; without it when it is damaged and the log can replace it. */

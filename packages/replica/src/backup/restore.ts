@@ -26,6 +26,8 @@ export interface Restored {
   readonly index: Index;
   readonly revisionBefore: Revision;
   readonly revision: Revision;
+  /** Time of the last entry that the backup holds; 0 when it has none. */
+  readonly wall?: number;
 }
 
 /** Above every term that the backup's records name. */
@@ -47,5 +49,5 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   founding.command(command, term, configuration);
   const index = await founding.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
-  return { member, index, revisionBefore, revision: machine.revision };
+  return { member, index, revisionBefore, revision: machine.revision, wall: machine.wall };
 }

@@ -3,6 +3,7 @@ import type { Entry, Raft } from '@lockstep/raft';
 import { encodeRaiseFeatureLevel, type StateMachine } from '@lockstep/state-machine';
 import type { Contact } from '../membership/contact.ts';
 import { dueMemberRenewals } from '../membership/member-lease.ts';
+import type { RestoredStart } from '../options.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { dueFeatureLevel } from './feature-level.ts';
@@ -15,6 +16,7 @@ export interface TermStartOptions {
   readonly member: MemberId;
   /** Commands of the very first entry of a cluster. */
   readonly formation: readonly Uint8Array[];
+  readonly restored?: RestoredStart | undefined;
 }
 
 /**
@@ -30,11 +32,19 @@ export function termStartEntry(
   const time = last === undefined ? options.machine().time : entryStamps(last.data).time;
   options.clock.begin(time, options.monotonicMs());
   const kind = transferred ? EntryKind.Transferred : EntryKind.Elected;
-  const isFirst = last === undefined && options.machine().appliedIndex === 0;
-  const commands = isFirst ? options.formation : [];
+  const commands = last === undefined ? firstCommands(options) : [];
   const own = { origin: options.member, incarnation: 0, first: 0, commands };
   const runs = commands.length === 0 ? [] : [own];
   return encodeEntry({ kind, time, wall: options.wallMs(), renewals: [], runs });
+}
+
+/** Every log of a cluster begins with an entry made here, so no client command precedes these. */
+function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
+  const { formation, restored } = options;
+  const machine = options.machine();
+  if (machine.appliedIndex === 0) return formation;
+  if (machine.appliedIndex !== restored?.index) return [];
+  return restored.commands(machine, options.wallMs());
 }
 
 /** True when only an entry of the leader's own makes due expiry happen, or lets

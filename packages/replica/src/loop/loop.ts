@@ -117,6 +117,7 @@ export class Loop implements NetworkHandler {
           wallMs: () => this.#wallMs(this.nowMs),
           member,
           formation: options.formation ?? [],
+          restored: options.restored,
         }),
       ),
     );

@@ -13,17 +13,16 @@ import type { Procedure, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import { setMember } from './hello.ts';
 import { endIncarnation } from './incarnation.ts';
+import {
+  type RevisionStep,
+  readRevisionStep,
+  steppedRevision,
+  writeRevisionStep,
+} from './revision-floor.ts';
 
 const REFOUND = ProcedureFamily.System + 32;
 
-/**
- * What the lost majority may have given out without this member's knowledge is less than this: the
- * revision goes ahead by it, so that no revision and no token comes again. A safe
- * integer has room for two million recoveries.
- */
-export const REFOUND_REVISIONS = 2 ** 32;
-
-export interface Refound {
+export interface Refound extends RevisionStep {
   /** The survivor: the only member of the new cluster, with a vote. */
   readonly member: MemberId;
   readonly clusterId: bigint;
@@ -35,9 +34,9 @@ export interface Refound {
  * Makes the state that of a new cluster of one member, after a majority was lost for ever. Never
  * proposed: `lockstep recover` applies it to a stopped member's state, outside of any log.
  */
-export function encodeRefound({ member, clusterId, peerAddress }: Refound): Uint8Array {
+export function encodeRefound({ member, clusterId, peerAddress, ...step }: Refound): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(64), REFOUND, 1).varint(member).i64(clusterId);
-  return writer.bytes(utf8Bytes(peerAddress)).take();
+  return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step).take();
 }
 
 /** Result: the revision from which the new cluster goes on; 0 when the member is not on record. */
@@ -51,8 +50,9 @@ export const refoundProcedure: Procedure<Refound, Revision> = {
     member: reader.varint(),
     clusterId: BigInt.asUintN(64, reader.i64()),
     peerAddress: utf8Text(reader.bytes()),
+    ...readRevisionStep(reader),
   }),
-  run(transaction: Transaction, { member, clusterId, peerAddress }: Refound): Revision {
+  run(transaction: Transaction, { member, clusterId, peerAddress, ...step }: Refound): Revision {
     const tx = transaction as MachineTransaction;
     const { members, meta } = tx.store;
     const own = members.get(member);
@@ -63,7 +63,7 @@ export const refoundProcedure: Procedure<Refound, Revision> = {
     const moved = peerAddress === '' ? record : { ...record, peerAddress };
     setMember(tx, own, { ...moved, learner: false });
     setCluster(tx, clusterId);
-    const revision = meta.revision + REFOUND_REVISIONS;
+    const revision = steppedRevision(meta.revision, step);
     tx.jumpRevision(revision);
     return revision;
   },

@@ -11,29 +11,35 @@ import {
 import type { Bootstrap, Procedure, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import { MemberRow, newMember } from './member-table.ts';
-import { forgetMember, REFOUND_REVISIONS, setCluster } from './refound.ts';
+import { forgetMember, setCluster } from './refound.ts';
+import {
+  type RevisionStep,
+  readRevisionStep,
+  steppedRevision,
+  writeRevisionStep,
+} from './revision-floor.ts';
 
 const RESTORED = ProcedureFamily.System + 33;
 
 /** The cluster that goes on from a backup. */
-export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'>;
+export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> & RevisionStep;
 
 /**
  * Makes a state that came out of a backup that of a new cluster. Its members have ids that nobody
  * on record had. Never proposed: each of them applies it to the backup, outside of any log.
  */
-export function encodeRestored({ clusterId, members }: RestoredCluster): Uint8Array {
+export function encodeRestored({ clusterId, members, ...step }: RestoredCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), RESTORED, 1);
   writer.i64(clusterId).varint(members.length);
   for (const { id, name, etcdId, peerAddress } of members) {
     writer.varint(id).bytes(utf8Bytes(name)).i64(etcdId).bytes(utf8Bytes(peerAddress));
   }
-  return writer.take();
+  return writeRevisionStep(writer, step).take();
 }
 
 /**
- * Result: the revision from which the new cluster goes on: ahead of all that was given out since
- * the backup. History before it is compacted, so that a watcher that has seen more than
+ * Result: the revision from which the new cluster goes on, unless it commits a higher
+ * floor first. History before it is compacted, so that a watcher that has seen more than
  * the backup holds is told so, instead of missing what was lost.
  */
 export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
@@ -50,9 +56,9 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       etcdId: BigInt.asUintN(64, reader.i64()),
       peerAddress: utf8Text(reader.bytes()),
     }));
-    return { clusterId, members };
+    return { clusterId, members, ...readRevisionStep(reader) };
   },
-  run(transaction: Transaction, { clusterId, members }: RestoredCluster): Revision {
+  run(transaction: Transaction, { clusterId, members, ...step }: RestoredCluster): Revision {
     const tx = transaction as MachineTransaction;
     const { store } = tx;
     const former = [...store.members.keys()].sort((a, b) => a - b);
@@ -64,7 +70,7 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       tx.touchRow(row);
     }
     setCluster(tx, clusterId);
-    const revision = store.meta.revision + REFOUND_REVISIONS;
+    const revision = steppedRevision(store.meta.revision, step);
     tx.jumpRevision(revision);
     for (const { definition, history } of store.tables) {
       if (history !== undefined) tx.compact(definition, revision);
