@@ -42,7 +42,7 @@ describe('a majority is lost for ever', () => {
       timeout: 60_000,
     });
   const identity = (): string => readFileSync(join(directory, 'identity.json'), 'utf8');
-  /** What docs/recovery.md says undoes a recovery. */
+  /** What docs/operations/recovery.md says undoes a recovery. */
   const restore = (before: string): void => {
     const { cluster: former } = JSON.parse(before.split('\n')[0] ?? '') as { cluster: string };
     copyFileSync(

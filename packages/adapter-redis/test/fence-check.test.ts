@@ -4,7 +4,7 @@ import { RawClient } from './raw-client.ts';
 
 /**
  * The fence check: whoever comes with an older token than one that was seen is refused. These tests
- * stand for the mechanism (README of the state machine): without the check each of them fails.
+ * stand for the mechanism: without the check each of them fails.
  */
 describe('the fence check', () => {
   let door: OpenDoor | undefined;

@@ -8,7 +8,7 @@ const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
 
 export const GUARDED = {
   error: 'clients must log in at the doors, so other machines need a certificate here',
-  hint: 'ask on a machine of the cluster; docs/security.md tells how to let others in',
+  hint: 'ask on a machine of the cluster; docs/operations/security.md tells how to let others in',
 };
 
 /** Whether a request is for what a door may ask a password for, and nothing shows who sends it. */

@@ -47,7 +47,7 @@ describe('the admin port while clients must log in', () => {
         return `${response.statusCode} ${text}`;
       };
       expect(await ask(true, elsewhere!, '/locks')).toMatch(
-        /^403 .*certificate.*docs\/security.md/,
+        /^403 .*certificate.*docs\/operations\/security.md/,
       );
       expect(await ask(true, elsewhere!, '/health')).toMatch(/^200/);
       expect(await ask(true, '127.0.0.1', '/locks')).toMatch(/^200/);

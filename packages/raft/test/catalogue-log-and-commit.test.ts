@@ -23,7 +23,7 @@ describe('log and commit', () => {
     expect(peer.next).toBe(6);
   });
 
-  test('B-7: leaving a state forgets what was in flight, bytes included', () => {
+  test('leaving a state forgets what was in flight, bytes included', () => {
     const progress = new Progress(2, 1, 4, 100);
     progress.acknowledge(0);
     progress.becomeReplicate();
@@ -36,7 +36,7 @@ describe('log and commit', () => {
     expect(progress.paused).toBe(false);
   });
 
-  test('B-7: the window counts what is really in flight, through any growth and wrap', () => {
+  test('the window counts what is really in flight, through any growth and wrap', () => {
     const window = new Inflights(20, 1 << 20);
     const model: [number, number][] = [];
     for (let index = 1; index <= 500; index++) {
@@ -55,7 +55,7 @@ describe('log and commit', () => {
     }
   });
 
-  test('B-9: a reader that returns more than asked does not make entries apply early', () => {
+  test('a reader that returns more than asked does not make entries apply early', () => {
     class Generous extends MemoryLog {
       override entries(lo: number) {
         return super.entries(lo, this.lastIndex() + 1, Number.MAX_SAFE_INTEGER);
@@ -71,7 +71,7 @@ describe('log and commit', () => {
     expect(member.committed.map(({ index }) => index)).toEqual([1, 2]);
   });
 
-  test('B-10: what counts against the cap is what is taken off again', () => {
+  test('what counts against the cap is what is taken off again', () => {
     const member = new SingleMember({ settings: { uncommittedBytesMax: 100 } });
     member.lead();
     member.acknowledge(2, 1);
@@ -88,7 +88,7 @@ describe('log and commit', () => {
     expect(member.raft.propose([NO_DATA])).toBe('overloaded');
   });
 
-  test('B-11: ABA, only the task that carries the present version makes it stable', () => {
+  test('ABA, only the task that carries the present version makes it stable', () => {
     const tail = new Tail(5);
     tail.append(entriesOf([2, 2], 5));
     tail.hand(1);
@@ -104,7 +104,7 @@ describe('log and commit', () => {
     expect(tail.first).toBe(7);
   });
 
-  test('B-11: the part of a task that was not overwritten becomes stable with it', () => {
+  test('the part of a task that was not overwritten becomes stable with it', () => {
     const tail = new Tail(5);
     tail.append(entriesOf([2, 2, 2], 5));
     tail.hand(1);
@@ -116,7 +116,7 @@ describe('log and commit', () => {
     expect(tail.first).toBe(9);
   });
 
-  test('B-14: a rejection counts only for the probe that caused it', () => {
+  test('a rejection counts only for the probe that caused it', () => {
     const progress = new Progress(2, 20, 4, 100);
     progress.sent(0, 0);
     // Of an earlier probe, delayed.

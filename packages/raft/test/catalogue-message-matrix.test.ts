@@ -4,7 +4,7 @@ import { accepted, append, entriesOf, heartbeat, SingleMember, vote } from './si
 
 /** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
 
-describe('E-12: every message in every role', () => {
+describe('every message in every role', () => {
   const context = { member: 2, incarnation: 1, counter: 1 };
   const messages = (term: number): Message[] => [
     append({ term, prevIndex: 1, prevTerm: 1 }),

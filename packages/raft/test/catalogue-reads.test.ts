@@ -8,7 +8,7 @@ describe('reads', () => {
   const confirm = (from: number, readRound: number) =>
     ({ kind: 'heartbeat-response', from, to: 1, term: 1, readRound }) as const;
 
-  test('R-2: a confirmation of an earlier round answers no later read', () => {
+  test('a confirmation of an earlier round answers no later read', () => {
     const member = new SingleMember();
     member.lead();
     member.acknowledge(2, 1);
@@ -27,14 +27,14 @@ describe('reads', () => {
     expect(member.readStates).toHaveLength(2);
   });
 
-  test('R-2: a context is never used twice', () => {
+  test('a context is never used twice', () => {
     const member = new SingleMember();
     member.step(append({}));
     member.raft.readIndex(readAt(1));
     expect(() => member.raft.readIndex(readAt(1))).toThrow('used twice');
   });
 
-  test('R-8: reads end when the leader does, here and at the member that asked', () => {
+  test('reads end when the leader does, here and at the member that asked', () => {
     const member = new SingleMember({ configuration: configurationOf([1, 2], { learners: [3] }) });
     member.lead();
     member.acknowledge(2, 1);

@@ -64,7 +64,7 @@ describe('a majority', () => {
     }
   });
 
-  test('E-4: of four voters is three, not two', () => {
+  test('of four voters is three, not two', () => {
     expect(majorityIndex([1, 2, 3, 4], (id) => (id <= 2 ? 9 : 0))).toBe(0);
     expect(majorityIndex([1, 2, 3, 4], (id) => (id <= 3 ? 9 : 0))).toBe(9);
   });

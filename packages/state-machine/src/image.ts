@@ -11,7 +11,7 @@ import { HashSum, StateHasher } from './state-hash.ts';
 /**
  * Image layout: a key is the table's number (u16, big-endian) and fields whose byte order is the
  * wanted order; a value is a 32-bit check (lane `a` of the row's hash, little-endian) and the
- * payload. README.md lists all tables. Numbers are never reused.
+ * payload. docs/internals/formats.md lists all tables. Numbers are never reused.
  */
 export const Table = {
   Meta: 0,

@@ -8,7 +8,7 @@ export interface Difference {
   readonly reason: string;
 }
 
-/** Where we answer as etcd 3.4, not as the newest; `packages/adapter-etcd/README.md` tells it. */
+/** Where we answer as etcd 3.4, not as the newest; see docs/compatibility/etcd.md. */
 export const DIFFERENCES: readonly Difference[] = [
   {
     line: /^KV\.Range {key: z, keys_only: true}$/,

@@ -1,3 +1,3 @@
 export { MUTANTS } from './catalogue.ts';
 export { applyEdits, type Edit, type Mutant } from './mutant.ts';
-export { type Kill, withTable } from './table.ts';
+export { formatResults, type Kill } from './table.ts';

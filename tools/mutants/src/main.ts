@@ -6,24 +6,23 @@ import { ROOT } from './bundle.ts';
 import { MUTANTS } from './catalogue.ts';
 import { Hunter } from './hunter.ts';
 import type { Mutant } from './mutant.ts';
-import { type Kill, withTable } from './table.ts';
+import { formatResults, type Kill } from './table.ts';
 import { Unfinished } from './unfinished.ts';
 
 const USAGE = `npm run mutants -- [options]
   --only A,B     only these mutants
-  --minutes M    CPU minutes for each (default 10)
-  --jobs N       so many at a time (default: one for each core)
+  --minutes M    CPU minutes for each mutant (default 10)
+  --jobs N       mutants to run in parallel (default: one per core)
   --from SEED    first seed (default 1)
-  --known        first the seed that killed it last time; its time in the table stays
+  --known        try the seed recorded in kills.json first
 
-Each kill is written down as it is made. What a run over all mutants leaves alive or does not get to
-stands in tools/mutants/unfinished.json: the next run goes on with it. Without that file: all.
+Each kill is recorded in tools/mutants/kills.json. A full run lists the mutants that it did not kill
+in tools/mutants/unfinished.json, and the next run continues with them. Delete that file to run all.
 `;
 
-/** The last kill of each mutant, for `--known` and for the rows of a partial run. */
+/** The last kill of each mutant, the input of `--known`. */
 const KILLS = join(ROOT, 'tools/mutants/kills.json');
 const UNFINISHED = join(ROOT, 'tools/mutants/unfinished.json');
-const README = join(ROOT, 'tools/simulator/README.md');
 
 interface Plan {
   readonly mutants: readonly Mutant[];
@@ -95,7 +94,6 @@ function writeKills(found: ReadonlyMap<string, Kill | undefined>, { from, minute
     return kill === undefined ? [] : [[name, kill] as const];
   });
   writeFileSync(KILLS, `${JSON.stringify(Object.fromEntries(kept), undefined, 2)}\n`);
-  writeFileSync(README, withTable(readFileSync(README, 'utf8'), MUTANTS, kills));
 }
 
 async function killOf(hunter: Hunter, mutant: Mutant, plan: Plan, last: Kill | undefined) {
@@ -143,7 +141,8 @@ async function main(): Promise<number> {
     hunter.close();
   }
   const survivors = [...found].flatMap(([name, kill]) => (kill === undefined ? name : []));
-  console.log(`${count - survivors.length} of ${count} killed`);
+  const tried = plan.mutants.filter(({ name }) => found.has(name));
+  console.log(`\n${formatResults(tried, found)}`);
   if (survivors.length > 0) console.log(`survivors: ${survivors.join(' ')}`);
   return survivors.length === 0 ? 0 : 1;
 }

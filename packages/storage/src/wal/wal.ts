@@ -43,7 +43,7 @@ export interface WalStart {
   ) => void;
 }
 
-/** The write-ahead log at run time. See README for the files, `recovery.ts` for the way back. */
+/** The write-ahead log at run time. See docs/internals/formats.md and `recovery.ts`. */
 export class Wal extends ViewedLog implements LogStore {
   readonly #settings: WalSettings;
   readonly #handlers: LogStoreHandlers;
