@@ -11,6 +11,8 @@ const LEAVE = [ask('cid', 'SHARED'), 'LOCK RELEASE l bob'];
 it.each([
   ['', [ask('bob')], 'bob'],
   ['', ['LOCK EXTEND l bob PX 9000'], 'bob'],
+  ['', ['SET l bob IFEQ bob PX 9000 FENCE'], 'bob'],
+  ['', ['PEXPIRE l 9000 IFEQ bob'], 'bob'],
   ['', [ask('cid')], undefined],
   ['REENTRANT', [ask('bob', 'REENTRANT')], 'bob'],
   ['SHARED', [JOIN], 'bob'],

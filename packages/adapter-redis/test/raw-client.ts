@@ -72,6 +72,11 @@ export class RawClient {
     this.#socket.resume();
   }
 
+  /** Closes its half: replies still arrive. */
+  end(): void {
+    this.#socket.end();
+  }
+
   close(): void {
     this.#socket.destroy();
   }

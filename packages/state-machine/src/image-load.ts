@@ -120,6 +120,7 @@ export class ImageLoader {
         const space = this.#space(key.charCodeAt(0) * 256 + key.charCodeAt(1));
         const row = new LockNoteRow(space, key.slice(2), decodeLockNote(reader));
         space.notes.set(row.key, row);
+        store.setNoteDeadline(row, row.note.wakeAt);
         store.noteBytes += noteBytes(row);
         return row;
       }

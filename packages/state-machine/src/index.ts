@@ -1,6 +1,7 @@
 export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
 export { closeLock, isClosed } from './lock/closed-lock.ts';
+export { LATE_REQUESTS_LEVEL, outliveLease, type Sender } from './lock/lock-lifetimes.ts';
 export {
   type AcquireOutcome,
   type AcquireRequest,
@@ -13,6 +14,7 @@ export {
   lockInfo,
   lockQueue,
   mayTake,
+  REQUESTS_PER_PLACE_MAX,
   type ReleaseOutcome,
   releaseLock,
 } from './lock/lock-table.ts';

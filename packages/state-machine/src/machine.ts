@@ -35,7 +35,9 @@ import { ImageLoader } from './image-load.ts';
 import { Slot } from './keyspace.ts';
 import { LeaseRow } from './lease/lease-table.ts';
 import { liftAfterElection, renewGroups } from './lease/renewal.ts';
+import { LockNoteRow } from './lock/lock-note.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
+import { wakeQueue } from './lock/note-writes.ts';
 import { MachineRegistry } from './procedure.ts';
 import { decodeRecord } from './record.ts';
 import { hashText } from './state-hash.ts';
@@ -225,7 +227,8 @@ class Machine extends StoreReader implements StateMachine {
     else if (subject instanceof LeaseRow) {
       tx.endLease(subject, 'expired');
       if (subject.kind === LeaseKind.Member) endIncarnation(tx, Number(subject.id));
-    } else tx.waiterWrites.expire(subject);
+    } else if (subject instanceof LockNoteRow) wakeQueue(tx, subject);
+    else tx.waiterWrites.expire(subject);
     tx.waiterWrites.serve();
     this.#commit(0, 0);
     return true;

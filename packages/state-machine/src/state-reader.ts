@@ -26,6 +26,7 @@ import type {
 } from './contract.ts';
 import type { HistoryTable } from './history.ts';
 import { checkRow } from './image-load.ts';
+import { LATE_REQUESTS_LEVEL } from './lock/lock-lifetimes.ts';
 import type { Store } from './store.ts';
 
 /** Reads of the store, the same for transactions and for views from outside. */
@@ -122,7 +123,9 @@ export class StoreReader implements StateReader {
   }
 
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number {
-    return this.store.table(keyspace).queues.get(key)?.size ?? 0;
+    const queue = this.store.table(keyspace).queues.get(key);
+    if (queue === undefined) return 0;
+    return this.featureLevel >= LATE_REQUESTS_LEVEL ? queue.size - queue.repeats : queue.size;
   }
 
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[] {
@@ -130,16 +133,24 @@ export class StoreReader implements StateReader {
     return queue === undefined ? [] : [...queue.values()];
   }
 
-  lockWaiter(keyspace: AnyKeyspace, key: ByteString, claimant: string): Waiter | undefined {
-    return this.store.table(keyspace).queues.get(key)?.oldestOf(claimant);
+  lockWaiter(
+    keyspace: AnyKeyspace,
+    key: ByteString,
+    claimant: string,
+    after?: number,
+  ): Waiter | undefined {
+    return this.store.table(keyspace).queues.get(key)?.oldestOf(claimant, after);
   }
 
   fence(resource: ByteString): Token {
     return this.store.fences.get(resource)?.token ?? 0;
   }
 
-  fences(visit: (resource: ByteString, token: Token) => boolean | undefined): void {
-    this.store.fences.visit(visit);
+  fences(
+    visit: (resource: ByteString, token: Token) => boolean | undefined,
+    from?: ByteString,
+  ): void {
+    this.store.fences.visit(visit, from);
   }
 
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined {

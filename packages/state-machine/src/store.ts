@@ -17,9 +17,10 @@ import type { AnyKeyspace, ImageSink, StateMachineOptions } from './contract.ts'
 import { DuplicateTable } from './duplicate-table.ts';
 import { ImageWriter, SystemRow, Table } from './image.ts';
 import { type Generation, KeyspaceTable, type Slot } from './keyspace.ts';
-import { type DeadlineEntry, DeadlineIndex } from './lease/deadline-index.ts';
+import { DeadlineEntry, DeadlineIndex } from './lease/deadline-index.ts';
 import { type LeaseRow, LeaseTable } from './lease/lease-table.ts';
 import { FenceTable } from './lock/fence-table.ts';
+import type { LockNoteRow } from './lock/lock-note.ts';
 import { type WaiterRow, WaitQueues } from './lock/wait-queue.ts';
 import { FEATURE_LEVEL } from './system/feature-level.ts';
 import { MemberRow, newMember } from './system/member-table.ts';
@@ -27,7 +28,7 @@ import { ELECTION_TIMEOUT_OPTION, OptionRow, QUOTA_OPTION } from './system/optio
 import type { RemovedRow } from './system/removed-table.ts';
 
 /** What a deadline ends. */
-type Deadline = Slot | DeadlineEntry<LeaseRow | WaiterRow>;
+type Deadline = Slot | DeadlineEntry<LeaseRow | WaiterRow | LockNoteRow>;
 
 /** Version of the image's layout; a member refuses an image of another. */
 export const IMAGE_FORMAT = 1;
@@ -208,6 +209,12 @@ export class Store {
 
   setWaiterDeadline(waiter: WaiterRow, deadline: ClusterTimeMs): void {
     this.deadlines.set(waiter.timer, deadline);
+  }
+
+  setNoteDeadline(row: LockNoteRow, deadline: ClusterTimeMs = 0): void {
+    if (deadline === (row.timer?.deadline ?? 0)) return;
+    row.timer ??= new DeadlineEntry(row, Table.LockNotes, row.imageKey());
+    this.deadlines.set(row.timer, deadline);
   }
 
   /** Moves a record from one lease to another; 0 is none. */

@@ -33,7 +33,7 @@ const NAMED: Readonly<Record<string, string>> = {
   admin:
     'client|list client|kill client|unblock client|no-evict role config slowlog latency monitor ' +
     'debug acl|setuser acl|getuser acl|deluser acl|list acl|users acl|log acl|dryrun acl|save ' +
-    'acl|load lock|force lock|delay lock|unfence client|pause client|unpause',
+    'acl|load lock|force lock|delay lock|unfence lock|fences client|pause client|unpause',
   dangerous: 'info keys flushdb flushall sentinel sort sort_ro restore swapdb',
 };
 

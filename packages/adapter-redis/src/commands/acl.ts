@@ -57,21 +57,22 @@ function everybody(execution: Execution): [name: ByteString, user: User][] {
 
 /** ACL commands over the table whose commands they are about. */
 export function aclCommands(table: Table): readonly SessionCommand[] {
-  const known = new Set<string>();
-  for (const { name, subcommands } of table.values()) {
-    known.add(name);
-    for (const one of subcommands?.values() ?? []) known.add(one.name);
+  /** Names of commands, and the feature level from which all members know each. */
+  const known = new Map<string, number>();
+  for (const { name, level, subcommands } of table.values()) {
+    known.set(name, level ?? 0);
+    for (const one of subcommands?.values() ?? []) known.set(one.name, one.level ?? 0);
   }
   const specs = () =>
     [...table.values()].flatMap(({ subcommands, ...spec }) =>
       subcommands === undefined ? [spec] : [...subcommands.values()],
     );
 
-  function checkRule(word: ByteString, rule: ByteString): void {
+  function checkRule(word: ByteString, rule: ByteString, featureLevel: number): void {
     const name = rule.slice(1).toLowerCase();
     if (name.startsWith('@')) {
       if (name === '@all' || CATEGORIES.includes(name.slice(1))) return;
-    } else if (known.has(name)) return;
+    } else if ((known.get(name) ?? Number.POSITIVE_INFINITY) <= featureLevel) return;
     // `+select|0`: a command without subcommands, with one first argument; taken away as a whole.
     else {
       const [command, argument, more] = name.split('|');
@@ -93,7 +94,8 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     const words = joinSelectors(argv.slice(3));
     for (const word of words) {
       const rules = word.startsWith('(') ? word.replace(/^\(|\)$/g, '').split(' ') : [word];
-      for (const rule of rules) if (/^[+-]/.test(rule)) checkRule(word, rule);
+      for (const rule of rules)
+        if (/^[+-]/.test(rule)) checkRule(word, rule, execution.reader.featureLevel);
     }
     const { reader } = execution;
     const before = usersOf(reader).user(name) ?? NEW_USER;

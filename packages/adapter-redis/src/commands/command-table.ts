@@ -126,7 +126,10 @@ function resolveIn(
   const isHelp = typed === 'help' && table !== firstTable;
   const subcommand = subcommands.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
   if (subcommand === undefined) return unknownSubcommand(spec.name, argv[1]!);
-  if ((subcommand.level ?? 0) > featureLevel) return unknownCommand(argv);
+  if ((subcommand.level ?? 0) > featureLevel) {
+    // A script can store the error, so it is worded as by the members that lack the subcommand.
+    return subcommand.level! > 2 ? unknownSubcommand(spec.name, argv[1]!) : unknownCommand(argv);
+  }
   return withArity(subcommand, argv.length);
 }
 

@@ -5,10 +5,14 @@ import {
   extendLock,
   forceLock,
   isOwner,
+  LATE_REQUESTS_LEVEL,
   type LockGrant,
   lockInfo,
   lockQueue,
+  REQUESTS_PER_PLACE_MAX,
   releaseLock,
+  type Sender,
+  type Transaction,
 } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
 import type { DoorSession, SessionCommand } from '../local/door-session.ts';
@@ -22,7 +26,7 @@ import {
   openConnectionLease,
 } from '../state/lock-session.ts';
 import { DOOR, type ForcedEvent } from '../state/notification.ts';
-import type { RedisRecord } from '../state/value.ts';
+import type { RedisKeyspace, RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { getText, spendOnQueue, writing } from '../values/access.ts';
 import { absoluteExpiryMs, millisecondsLeft } from '../values/expiry.ts';
@@ -32,16 +36,29 @@ import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../wire/er
 import { requireInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
 import { forcedDelay, setDelay } from './lock-delay.ts';
+import { lockFences } from './lock-fences.ts';
 import { listLocks } from './lock-list.ts';
 import { lockWatch } from './lock-watch.ts';
 
 /** For each waiter whose claim is read, and each holder of a shared lock that is written again. */
 const CLAIM_STEPS = 25;
 const SHARER_WRITTEN_STEPS = 15;
+const LIFETIME_STEPS = 15;
 
 function spendOnSharers(execution: Execution, key: ByteString, stepsEach: number): void {
   const sharers = execution.reader.lockNote(keyspaceOf(execution.db), key)?.sharers;
   if (sharers !== undefined) execution.spend(stepsEach * sharers.length);
+}
+
+/** Whether the request comes on the connection that the lock was granted to. */
+function senderOf(execution: Execution, key: ByteString): Sender | undefined {
+  const { reader, db, client } = execution;
+  if (reader.featureLevel < LATE_REQUESTS_LEVEL) return undefined;
+  const note = reader.lockNote(keyspaceOf(db), key);
+  if (note === undefined || client === undefined) return 'other';
+  execution.spend(LIFETIME_STEPS * (note.lifetimes?.length ?? 0));
+  execution.spendBytes(note.meta.length);
+  return decodeLockDetails(note.meta).client?.id === client.id ? 'grantee' : 'other';
 }
 
 /** `:token`, or what WITHINFO shows. */
@@ -91,12 +108,19 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     ...(shared && { shared }),
     reentrant,
     unfair,
+    sender: senderOf(execution, key),
     ...(waits ? { wait: { deadline, queueMax: limit } } : {}),
   });
   switch (outcome.kind) {
     case 'wrong-type':
       throw new CommandError(WRONG_TYPE);
     case 'queue-full':
+      if (outcome.ofOwner) {
+        throw new CommandError(
+          `QUEUEFULL ${REQUESTS_PER_PLACE_MAX} connections already wait as this owner: ` +
+            'give each contender an owner of its own',
+        );
+      }
       mark('lock queue is full');
       throw new CommandError(`QUEUEFULL lock queue limit ${limit} reached`);
     case 'held':
@@ -142,14 +166,39 @@ function tokenOption(argv: readonly ByteString[], at: number): Token | undefined
   return parseToken(argv[at + 1]!);
 }
 
+/** Splits off an option `word value` that came with feature level 3, from `at` on. */
+function takeOption(
+  { reader }: Execution,
+  argv: readonly ByteString[],
+  at: number,
+  word: string,
+): [value: ByteString | undefined, rest: readonly ByteString[]] {
+  if (reader.featureLevel < LATE_REQUESTS_LEVEL) return [undefined, argv];
+  const found = [at, at + 2].find((i) => i + 1 < argv.length && argv[i]!.toUpperCase() === word);
+  if (found === undefined) return [undefined, argv];
+  return [argv[found + 1], argv.toSpliced(found, 2)];
+}
+
+/** A member gives back what its client is gone for, but that may have come back at another. */
+function isWantedAgain(tx: Transaction, keyspace: RedisKeyspace, key: ByteString): boolean {
+  const note = tx.lockNote(keyspace, key);
+  if (note === undefined || note.askedAgain) return note !== undefined;
+  if (tx.featureLevel < LATE_REQUESTS_LEVEL || note.sharers !== undefined) return false;
+  // SET and PEXPIRE confirm a lock too, and leave no trace in its note.
+  return tx.get(keyspace, key)!.modRevision > note.token;
+}
+
+/** LOCK RELEASE key owner [TOKEN n] [KEEP holds]. */
 function release(execution: Execution, argv: readonly ByteString[]): Reply {
-  const token = tokenOption(argv, 4);
+  const [kept, rest] = takeOption(execution, argv, 4, 'KEEP');
+  const token = tokenOption(rest, 4);
+  const keep = kept === undefined ? undefined : Number(requireInteger(kept));
+  if (keep !== undefined && keep < 0) throw new CommandError(NOT_POSITIVE);
   const keyspace = keyspaceOf(execution.db);
   const tx = writing(execution);
-  // A member gives back what its client is gone for, but that may have come back at another.
-  if (tx.principal === MEMBER && tx.lockNote(keyspace, argv[2]!)?.askedAgain) return 0;
+  if (tx.principal === MEMBER && isWantedAgain(tx, keyspace, argv[2]!)) return 0;
   spendOnSharers(execution, argv[2]!, SHARER_WRITTEN_STEPS);
-  const outcome = releaseLock(tx, keyspace, argv[2]!, argv[3]!, token);
+  const outcome = releaseLock(tx, keyspace, argv[2]!, argv[3]!, token, keep);
   if (outcome.kind === 'not-held') return 0;
   if (outcome.kind === 'still-held') return 2;
   // Others may share it yet.
@@ -165,7 +214,8 @@ function extend(execution: Execution, argv: readonly ByteString[]): Reply {
   const keyspace = keyspaceOf(execution.db);
   const key = argv[2]!;
   spendOnSharers(execution, key, SHARER_WRITTEN_STEPS);
-  if (!extendLock(writing(execution), keyspace, key, argv[3]!, ttlMs, token)) return 0;
+  const sender = senderOf(execution, key);
+  if (!extendLock(writing(execution), keyspace, key, argv[3]!, ttlMs, token, sender)) return 0;
   execution.notify('g', 'expire', key);
   return 1;
 }
@@ -242,8 +292,11 @@ function cancel(execution: Execution, argv: readonly ByteString[]): Reply {
   return cancelLockWaiters(writing(execution), keyspace, argv[2]!, argv[3]!) ? 1 : 0;
 }
 
+/** LOCK FORCE key [TOKEN n] [DELAY ms]. */
 function force(execution: Execution, argv: readonly ByteString[]): Reply {
-  const delayMs = forcedDelay(execution, argv);
+  const [token, rest] = takeOption(execution, argv, 3, 'TOKEN');
+  const delayMs = forcedDelay(execution, rest);
+  if (token !== undefined && parseToken(token) !== execution.get(argv[2]!)?.token) return null;
   const freed = forceLock(writing(execution), keyspaceOf(execution.db), argv[2]!, delayMs);
   if (freed === 0) return null;
   const forced: ForcedEvent = { kind: 'forced' };
@@ -301,6 +354,7 @@ const subcommands = new Map<string, SessionCommand>(
       keys: [2, 2, 1],
       summary,
       run,
+      ...(run === extend && { identified: true }),
     },
   ]),
 );
@@ -337,6 +391,7 @@ subcommands.set('unfence', {
   summary: 'Forgets the highest token seen for a resource.',
   run: unfence,
 });
+subcommands.set('fences', lockFences);
 subcommands.set('history', {
   name: 'lock|history',
   arity: -3,

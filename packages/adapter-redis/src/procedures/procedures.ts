@@ -25,6 +25,7 @@ import { streamReaders } from '../commands/stream-read.ts';
 import { postSentries, sentries } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import type { ClientIdentity } from '../state/command.ts';
+import { futureTokens } from '../state/fence.ts';
 import {
   evaluatedScriptsMax,
   functionKeyspace,
@@ -341,6 +342,7 @@ export const redisExtension: Extension = {
     fenceKeySuffix,
     lockDelay,
     reportedVersion,
+    futureTokens,
   ],
   leaseKinds: [
     { kind: LeaseKind.RedisConnection, graceAfterElection: false, endsWithIncarnation: true },

@@ -42,6 +42,7 @@ import { KeyMisses } from './key-miss.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
 import type { Slot } from './slot.ts';
+import { StallDetector } from './stall-detector.ts';
 import { WaitTable } from './wait-table.ts';
 
 export interface DoorCoreOptions {
@@ -70,6 +71,7 @@ export class RedisDoorCore implements EventSink {
   readonly scheduler: Scheduler;
   readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
+  readonly stalls: StallDetector;
   /** Commands found by their name alone, in the two spellings clients use. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
   readonly #options: DoorCoreOptions;
@@ -99,6 +101,7 @@ export class RedisDoorCore implements EventSink {
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
     this.waits = new WaitTable(replica, this.encoder);
+    this.stalls = new StallDetector(clock);
     const settings = initialSettings(port);
     const statistics: DoorStatistics = {
       connections: 0,
@@ -195,6 +198,7 @@ export class RedisDoorCore implements EventSink {
     this.#closed = true;
     this.#gossip?.cancel();
     this.#refresh?.cancel();
+    this.stalls.close();
     for (const session of [...this.#sessions.values()]) session.destroy();
     this.door.pause.end();
     this.#unsubscribe();

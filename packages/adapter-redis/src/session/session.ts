@@ -38,6 +38,7 @@ import { ReplyQueue } from './reply-queue.ts';
 import { SessionLease } from './session-lease.ts';
 import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
+import { changesLock } from './stall-detector.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Members of the first release would not find what stands behind a library's name. */
@@ -82,6 +83,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
   #postponed = false;
   /** Its client has closed its half of the connection. */
   #hasSentAll = false;
+  /** What it has received may have waited through a stall of this member. */
+  #mayBeStale = false;
   /** The log tells what its scripts and transactions read. */
   #isToldReads = false;
   readonly #subscriptions: Subscriptions;
@@ -146,6 +149,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.door.clock.monotonicMs();
+    this.#mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
     this.#parser.append(chunk);
     this.#process();
   }
@@ -221,7 +225,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
       this.#answer(NO_COMMAND, reject(this, request, spec), size);
       return true;
     }
-    if (this.#postpones(spec, request)) return false;
+    if (this.#postpones(spec, request) || this.#checksClient(spec, request)) return false;
     if (this.door.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
@@ -232,6 +236,21 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
+  }
+
+  /** After a stall, a change of a lock starts only if its client is still there. */
+  #checksClient(spec: SessionCommand, request: Request): boolean {
+    if (!this.#mayBeStale) return false;
+    const commands = this.transaction?.held ?? [{ spec, argv: request.argv() }];
+    const runsNow = this.transaction === undefined || spec.name === 'exec';
+    if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
+    this.#postponed = true;
+    this.#core.stalls.afterBacklog(() => {
+      this.#mayBeStale = false;
+      if (this.#hasSentAll) this.destroy();
+      else this.resume();
+    });
+    return true;
   }
 
   #atDoor(spec: SessionCommand, request: Request, size: number): boolean {

@@ -1,5 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
-import { isClosed, type Transaction } from '@lockstep/state-machine';
+import { type ClusterOption, isClosed, type Transaction } from '@lockstep/state-machine';
 import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Execution } from './command.ts';
@@ -24,6 +24,15 @@ export function keyFence(db: number, key: ByteString): ByteString {
   return `redis/${db}/${key}`;
 }
 
+/** A token that the cluster never issued, a timestamp say, would lock out every real holder. */
+export const futureTokens: ClusterOption<string> = {
+  name: 'redis-future-tokens',
+  default: 'accept',
+  doc: "whether GUARD HIGH and SET IFTOKEN accept or refuse tokens above the cluster's revision",
+  choices: ['accept', 'refuse'],
+  since: 3,
+};
+
 /**
  * High-water rule: refuses a token below the highest seen for the resource, accepts
  * an equal one, remembers a higher one. Throws FENCED.
@@ -34,6 +43,12 @@ export function admitToken(
   shown: ByteString,
   token: Token,
 ): void {
+  if (token > tx.revision && tx.option(futureTokens) === 'refuse') {
+    throw new CommandError(
+      `FENCED Token ${token} for '${shown}' is above the cluster's revision ${tx.revision}: ` +
+        'use the token of a lock of this cluster',
+    );
+  }
   const highest = tx.fence(resource);
   if (token < highest) {
     throw new CommandError(`FENCED Stale token ${token} for '${shown}', highest is ${highest}`);

@@ -3,6 +3,7 @@ import {
   type ClusterOption,
   closeLock,
   type Lease,
+  outliveLease,
   type Transaction,
 } from '@lockstep/state-machine';
 import type { RedisKeyspace, RedisRecord } from './value.ts';
@@ -84,6 +85,7 @@ function nobodys({ kind }: RedisValue): RedisValue {
 /** A connection ended without giving its SESSION locks back. */
 export function loseSessionLocks(tx: Transaction, { handle }: Lease): void {
   for (const { keyspace, key } of tx.leaseKeys(handle)) {
+    if (outliveLease(tx, keyspace, key, handle)) continue;
     loseLock(tx, keyspace, key, tx.get(keyspace, key)!);
   }
 }

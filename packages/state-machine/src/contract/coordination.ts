@@ -88,6 +88,18 @@ export interface LockNote {
   readonly sharers?: readonly Sharer[];
   /** Asked for or extended since the grant: a holder may know of it, whoever was told of that. */
   readonly askedAgain?: true;
+  /** Present once a second connection has asked for or extended the lock: the lifetimes promised
+   * beside the record's own. Since feature level 3. */
+  readonly lifetimes?: readonly Lifetime[];
+  /** Of a full shared lock: when the next share lapses and the queue is served again; 0 never.
+   * Since feature level 3. */
+  readonly wakeAt?: ClusterTimeMs;
+}
+
+/** How long a lock was promised: while `lease` lives (0: none) and until `deadline` (0: never). */
+export interface Lifetime {
+  readonly lease: LeaseHandle;
+  readonly deadline: ClusterTimeMs;
 }
 
 /** One holder of a shared lock: each has a time of its own. */

@@ -71,16 +71,24 @@ export interface StateReader {
     handle: LeaseHandle,
   ): readonly { readonly keyspace: AnyKeyspace; readonly key: ByteString }[];
 
-  /** Length of a key's queue, without listing it. */
+  /** Places in a key's queue, without listing it. */
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number;
   /** Queue of a key, oldest first. */
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[];
-  /** The oldest lock waiter of a key with that `claimantOf`; O(1). */
-  lockWaiter(keyspace: AnyKeyspace, key: ByteString, claimant: string): Waiter | undefined;
+  /** The oldest lock waiter of a key with that `claimantOf`, and an id above `after`. */
+  lockWaiter(
+    keyspace: AnyKeyspace,
+    key: ByteString,
+    claimant: string,
+    after?: number,
+  ): Waiter | undefined;
   /** High-water mark of a fenced resource; 0 when there is none. */
   fence(resource: ByteString): Token;
-  /** Every fenced resource in byte order, until `visit` returns false. */
-  fences(visit: (resource: ByteString, token: Token) => boolean | undefined): void;
+  /** Every fenced resource in byte order, starting at `from`, until `visit` returns false. */
+  fences(
+    visit: (resource: ByteString, token: Token) => boolean | undefined,
+    from?: ByteString,
+  ): void;
   /** Lock table's note on a record; undefined when it was not taken through the lock table. */
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined;
   /** Bytes counted against the quota: records, history, queues, notes and fences. Within a

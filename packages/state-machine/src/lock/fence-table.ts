@@ -51,7 +51,10 @@ export class FenceTable {
     this.liveBytes -= FENCE_OVERHEAD_BYTES + row.resource.length;
   }
 
-  visit(each: (resource: ByteString, token: Token) => boolean | undefined): void {
-    this.#ordered.scan('', undefined, (resource, row) => each(resource, row.token));
+  visit(
+    each: (resource: ByteString, token: Token) => boolean | undefined,
+    from: ByteString = '',
+  ): void {
+    this.#ordered.scan(from, undefined, (resource, row) => each(resource, row.token));
   }
 }

@@ -30,3 +30,13 @@ export function grantLock(
   });
   return record;
 }
+
+/** Members of the first release queue an owner as often as it asks, and note nothing of it. */
+export const ASKING_AGAIN_LEVEL = 2;
+
+/** Of a shared lock whoever asks counts: a share that ended comes again under the same token. */
+export function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
+  const note = tx.lockNote(keyspace, name);
+  if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;
+  tx.setLockNote(keyspace, name, { ...note, askedAgain: true });
+}

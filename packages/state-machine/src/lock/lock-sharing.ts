@@ -1,6 +1,14 @@
 import type { ByteString, MemberId } from '@lockstep/model';
-import type { AnyKeyspace, LiveRecord, Sharer, StateReader, Transaction } from '../contract.ts';
+import type {
+  AnyKeyspace,
+  LiveRecord,
+  LockNote,
+  Sharer,
+  StateReader,
+  Transaction,
+} from '../contract.ts';
 import { grantLock, lockFacet } from './lock-grant.ts';
+import { LATE_REQUESTS_LEVEL, mayBeLate } from './lock-lifetimes.ts';
 import type { LockClaim } from './lock-waiter.ts';
 
 /**
@@ -47,7 +55,21 @@ export function shareLock(
   // Somebody has it alone, or its end has closed it.
   if (present === undefined || present.length === 0) return undefined;
   const others = present.filter(({ owner }) => owner !== claim.owner);
-  return keepSharers(tx, keyspace, name, others.concat(sharer));
+  if (!mayBeLate(tx, keyspace, name, claim.sender)) {
+    return keepSharers(tx, keyspace, name, others.concat(sharer));
+  }
+  const former = present.find(({ owner }) => owner === claim.owner);
+  const longer = former !== undefined && former.deadline > sharer.deadline ? former : sharer;
+  return keepSharers(tx, keyspace, name, others.concat(longer), { lifetimes: [] });
+}
+
+/** The head of the queue found no room: has the queue served again when the next share lapses. */
+export function wakeAtNextLapse(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
+  const sharers = sharersOf(tx, keyspace, name) ?? [];
+  if (sharers.length === 0 || tx.featureLevel < LATE_REQUESTS_LEVEL) return;
+  const wakeAt = Math.min(...sharers.map(({ deadline }) => deadline));
+  const note = tx.lockNote(keyspace, name)!;
+  if (note.wakeAt !== wakeAt) tx.setLockNote(keyspace, name, { ...note, wakeAt });
 }
 
 /** Gives one share back; the lock is free with the last. False when `owner` has none. */
@@ -70,6 +92,7 @@ function keepSharers(
   keyspace: AnyKeyspace,
   name: ByteString,
   sharers: readonly Sharer[],
+  noted?: Pick<LockNote, 'lifetimes'>,
 ): LiveRecord | undefined {
   const owners = ownersOf(tx, keyspace, name, sharers);
   const isTooLong = sharers.length > 1 && owners.length > SHARERS_BYTES_MAX;
@@ -77,7 +100,7 @@ function keepSharers(
   const deadline = sharers.reduce((latest, one) => Math.max(latest, one.deadline), 0);
   const value = lockFacet(keyspace).valueOf(owners);
   const record = tx.put(keyspace, name, value, { deadline, token: 'keep' });
-  tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, sharers });
+  tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, ...noted, sharers });
   return record;
 }
 

@@ -9,8 +9,15 @@ import {
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
 import { LOCK_BARGING_OPTION } from '../system/option-table.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
-import { grantLock, lockFacet } from './lock-grant.ts';
-import { releaseShare, shareLock, sharersOf } from './lock-sharing.ts';
+import { ASKING_AGAIN_LEVEL, grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
+import {
+  addLifetime,
+  extendLifetimes,
+  LATE_REQUESTS_LEVEL,
+  mayBeLate,
+  type Sender,
+} from './lock-lifetimes.ts';
+import { releaseShare, shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 import {
   claimantOf,
   decodeClaim,
@@ -26,8 +33,8 @@ import {
  * the same transaction. All functions decide first, then write.
  */
 
-/** Members of the first release queue an owner as often as it asks, and note nothing of it. */
-const ASKING_AGAIN_LEVEL = 2;
+/** Requests of one owner that may wait in its place at a time. */
+export const REQUESTS_PER_PLACE_MAX = 16;
 
 export interface AcquireRequest extends LockClaim {
   /** Opens the lease to hang the lock on instead of `lease`. Called only once it is decided that
@@ -56,7 +63,8 @@ export type AcquireOutcome =
     }
   | { readonly kind: 'held'; readonly record: LiveRecord | undefined }
   | { readonly kind: 'queued'; readonly waiter: Waiter }
-  | { readonly kind: 'queue-full'; readonly length: number }
+  /** `ofOwner`: the owner's own place is full, not the queue. */
+  | { readonly kind: 'queue-full'; readonly length: number; readonly ofOwner?: true }
   /** The record is of a kind that cannot be a lock. */
   | { readonly kind: 'wrong-type' };
 
@@ -103,21 +111,34 @@ export function acquireLock(
   const isKnown = tx.featureLevel >= ASKING_AGAIN_LEVEL;
   const former = isKnown ? tx.lockWaiter(keyspace, name, claimantOf(request)) : undefined;
   if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
+  // Either request may be the one that was given up: both wait, and both are served.
+  const joins = former !== undefined && request.sender !== undefined;
+  if (joins && requestsOf(tx, keyspace, name, request) >= REQUESTS_PER_PLACE_MAX) {
+    return { kind: 'queue-full', length, ofOwner: true };
+  }
   const isShared = tx.lockNote(keyspace, name)?.sharers !== undefined;
   if (isShared && request.shared === true) noteAskedAgain(tx, keyspace, name);
+  if (isShared && request.shared === true) wakeAtNextLapse(tx, keyspace, name);
   const args = encodeClaim(leased(request));
   const waiter =
-    former === undefined
+    former === undefined || joins
       ? tx.enqueueWaiter(LOCK_WAITER_KIND, keyspace, [name], deadline, args)
       : tx.replaceWaiter(former.id, deadline, args);
   return { kind: 'queued', waiter };
 }
 
-/** Of a shared lock whoever asks counts: a share that ended comes again under the same token. */
-function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
-  const note = tx.lockNote(keyspace, name);
-  if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;
-  tx.setLockNote(keyspace, name, { ...note, askedAgain: true });
+function requestsOf(
+  tx: Transaction,
+  keyspace: AnyKeyspace,
+  name: ByteString,
+  claim: LockClaim,
+): number {
+  let count = 0;
+  const claimant = claimantOf(claim);
+  for (let at = tx.lockWaiter(keyspace, name, claimant); at !== undefined; count++) {
+    at = tx.lockWaiter(keyspace, name, claimant, at.id);
+  }
+  return count;
 }
 
 /** The request with its lease open: the first write of an acquisition. */
@@ -132,11 +153,15 @@ function reacquire(
   record: LiveRecord,
   request: AcquireRequest,
 ): AcquireOutcome {
+  const isUnordered = mayBeLate(tx, keyspace, name, request.sender);
+  const extended = isUnordered
+    ? addLifetime(tx, keyspace, name, request.lease, request.ttlMs)
+    : prolong(tx, keyspace, name, record, request.ttlMs, request.lease);
   const note = tx.lockNote(keyspace, name);
   const holds = (note?.holds ?? 1) + (request.reentrant === true ? 1 : 0);
-  const extended = prolong(tx, keyspace, name, record, request.ttlMs, request.lease);
   if (request.reentrant === true) {
     tx.setLockNote(keyspace, name, {
+      ...(isUnordered && { lifetimes: [] }),
       ...note,
       token: record.token,
       acquiredAt: note?.acquiredAt ?? tx.time,
@@ -188,32 +213,38 @@ export type ReleaseOutcome =
   | { readonly kind: 'not-held' };
 
 /** Frees a lock of `owner` (and under `token`, if given). The next in the queue gets it in this
- * transaction. */
+ * transaction. Given `keep`, it gives back all acquisitions beyond that many instead of one, so
+ * that a second copy of the request changes nothing. */
 export function releaseLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
   name: ByteString,
   owner: ByteString,
   token?: Token,
+  keep?: number,
 ): ReleaseOutcome {
   const record = heldBy(tx, keyspace, name, owner, token);
   if (record === undefined) return { kind: 'not-held' };
   const note = tx.lockNote(keyspace, name);
+  const held = note?.holds ?? 1;
+  const holds = keep ?? held - 1;
+  if (holds >= held) return { kind: 'still-held', holds: held };
   if (note?.sharers !== undefined) {
     releaseShare(tx, keyspace, name, owner);
     return { kind: 'released', token: record.token };
   }
-  if (note !== undefined && note.holds > 1) {
+  if (note !== undefined && holds > 0) {
     // A lock record changed, so a revision is taken even though only the note is rewritten.
     tx.takeRevision();
-    tx.setLockNote(keyspace, name, { ...note, holds: note.holds - 1 });
-    return { kind: 'still-held', holds: note.holds - 1 };
+    tx.setLockNote(keyspace, name, { ...note, holds });
+    return { kind: 'still-held', holds };
   }
   tx.delete(keyspace, name);
   return { kind: 'released', token: record.token };
 }
 
-/** Sets a held lock's lifetime to `ttlMs` from now. False when it is not held so. */
+/** Sets a held lock's lifetime to `ttlMs` from now; a request that may be late only lengthens it.
+ * False when it is not held so. */
 export function extendLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -221,15 +252,17 @@ export function extendLock(
   owner: ByteString,
   ttlMs: number,
   token?: Token,
+  sender?: Sender,
 ): boolean {
   const record = heldBy(tx, keyspace, name, owner, token);
   if (record === undefined) return false;
   noteAskedAgain(tx, keyspace, name);
   if (sharersOf(tx, keyspace, name) !== undefined) {
-    const claim = { owner, ttlMs, lease: record.lease, meta: EMPTY_BYTES };
+    const claim = { owner, ttlMs, lease: record.lease, meta: EMPTY_BYTES, sender };
     return shareLock(tx, keyspace, name, claim, tx.origin) !== undefined;
   }
-  prolong(tx, keyspace, name, record, ttlMs, record.lease);
+  if (mayBeLate(tx, keyspace, name, sender)) extendLifetimes(tx, keyspace, name, ttlMs);
+  else prolong(tx, keyspace, name, record, ttlMs, record.lease);
   return true;
 }
 
@@ -256,8 +289,11 @@ export function cancelLockWaiters(
   name: ByteString,
   owner: ByteString,
 ): boolean {
-  const mine = lockQueue(tx, keyspace, name).filter((entry) => entry.owner === owner);
-  for (const { waiter } of mine) tx.removeWaiter(waiter.id);
+  const mine = tx
+    .waiters(keyspace, name)
+    .filter(({ kind, args }) => kind === LOCK_WAITER_KIND && decodeClaim(args).owner === owner);
+  // Newest first: a later request of an owner takes the id of an earlier one that leaves.
+  for (const waiter of mine.reverse()) tx.removeWaiter(waiter.id);
   return mine.length > 0;
 }
 
@@ -327,7 +363,7 @@ export function lockInfo(
   };
 }
 
-/** Lock waiters of a name, oldest first. */
+/** Lock waiters of a name, oldest first; of several requests in one place, the oldest. */
 export function lockQueue(
   reader: StateReader,
   keyspace: AnyKeyspace,
@@ -338,8 +374,10 @@ export function lockQueue(
   readonly waiter: Waiter;
 }[] {
   const waiters = reader.waiters(keyspace, name).filter(({ kind }) => kind === LOCK_WAITER_KIND);
-  return waiters.map((waiter) => {
-    const { owner, meta } = decodeClaim(waiter.args);
-    return { owner, meta, waiter };
+  const sharesPlaces = reader.featureLevel >= LATE_REQUESTS_LEVEL;
+  return waiters.flatMap((waiter) => {
+    const claim = decodeClaim(waiter.args);
+    if (sharesPlaces && reader.lockWaiter(keyspace, name, claimantOf(claim)) !== waiter) return [];
+    return { owner: claim.owner, meta: claim.meta, waiter };
   });
 }

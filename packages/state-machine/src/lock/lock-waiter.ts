@@ -7,8 +7,10 @@ import {
   type Token,
 } from '@lockstep/model';
 import { type Transaction, WAITER_CANCELLED, type Waiter, type WaiterKind } from '../contract.ts';
-import { grantLock } from './lock-grant.ts';
-import { shareLock } from './lock-sharing.ts';
+import { isClosed } from './closed-lock.ts';
+import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
+import { addLifetime, LATE_REQUESTS_LEVEL, type Sender } from './lock-lifetimes.ts';
+import { shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 
 /** What a contender asks for; kept with its waiter until it is served. */
 export interface LockClaim {
@@ -20,6 +22,8 @@ export interface LockClaim {
   readonly meta: Uint8Array;
   /** Others may hold it as well, if they ask for it so. */
   readonly shared?: boolean;
+  /** Given when requests can arrive late; not kept with a waiter. Needs feature level 3. */
+  readonly sender?: Sender | undefined;
 }
 
 /** Result of a served lock waiter. */
@@ -63,11 +67,32 @@ export const LOCK_WAITER: WaiterKind = {
     const name = waiter.keys[0]!;
     const claim = decodeClaim(waiter.args);
     if (claim.lease !== 0 && tx.lease(claim.lease) === undefined) return WAITER_CANCELLED;
-    if (claim.shared === true) {
-      const record = shareLock(tx, keyspace, name, claim, waiter.origin);
-      return record && { token: record.token };
+    if (claim.shared === true) return serveShare(tx, waiter, claim);
+    if (tx.featureLevel >= LATE_REQUESTS_LEVEL && holdsAlone(tx, waiter, claim.owner)) {
+      const { token } = addLifetime(tx, keyspace, name, claim.lease, claim.ttlMs);
+      noteAskedAgain(tx, keyspace, name);
+      return { token };
     }
     if (tx.get(keyspace, name) !== undefined) return undefined;
     return { token: grantLock(tx, keyspace, name, claim, waiter.origin).token };
   },
 };
+
+function serveShare(tx: Transaction, waiter: Waiter, claim: LockClaim): LockGrant | undefined {
+  const { keyspace, origin } = waiter;
+  const name = waiter.keys[0]!;
+  const sender = tx.featureLevel >= LATE_REQUESTS_LEVEL ? 'other' : undefined;
+  const isRepeat = sender && sharersOf(tx, keyspace, name)?.some((s) => s.owner === claim.owner);
+  const record = shareLock(tx, keyspace, name, { ...claim, sender }, origin);
+  if (record === undefined) wakeAtNextLapse(tx, keyspace, name);
+  else if (isRepeat) noteAskedAgain(tx, keyspace, name);
+  return record && { token: record.token };
+}
+
+/** Whether the owner has the lock already, through another of its requests. */
+function holdsAlone(tx: Transaction, { keyspace, keys }: Waiter, owner: ByteString): boolean {
+  const name = keys[0]!;
+  const record = tx.get(keyspace, name);
+  if (record === undefined || lockFacet(keyspace).ownerOf(record.value) !== owner) return false;
+  return !isClosed(tx, keyspace, name) && tx.lockNote(keyspace, name)?.sharers === undefined;
+}

@@ -31,13 +31,21 @@ export function setLockNote(
   const before = present.note;
   const bytesBefore = noteBytes(present);
   present.note = kept;
+  tx.store.setNoteDeadline(present, kept.wakeAt);
   const grown = noteBytes(present) - bytesBefore;
   tx.store.noteBytes += grown;
   tx.touchRow(present);
   tx.undoWith(() => {
     tx.store.noteBytes -= grown;
     present.note = before;
+    tx.store.setNoteDeadline(present, before.wakeAt);
   });
+}
+
+/** A share of a full lock has lapsed: its queue is served at the end of this transaction. */
+export function wakeQueue(tx: MachineTransaction, { space, key, note }: LockNoteRow): void {
+  setLockNote(tx, space.definition, key, { ...note, wakeAt: 0 });
+  tx.touchKey(space, key);
 }
 
 /** A note goes with its record, or when that gets another token. */
@@ -55,10 +63,12 @@ export function dropStaleNote(
 function addNote(tx: MachineTransaction, table: KeyspaceTable, row: LockNoteRow): void {
   const { store } = tx;
   table.notes.set(row.key, row);
+  store.setNoteDeadline(row, row.note.wakeAt);
   store.noteBytes += noteBytes(row);
   tx.touchRow(row);
   tx.undoWith(() => {
     table.notes.delete(row.key);
+    store.setNoteDeadline(row, 0);
     store.noteBytes -= noteBytes(row);
   });
 }
@@ -68,12 +78,14 @@ function removeNote(tx: MachineTransaction, table: KeyspaceTable, key: ByteStrin
   const row = table.notes.get(key);
   if (row === undefined) return;
   table.notes.delete(key);
+  store.setNoteDeadline(row, 0);
   store.noteBytes -= noteBytes(row);
   row.removed = true;
   tx.touchRow(row);
   tx.undoWith(() => {
     row.removed = false;
     table.notes.set(key, row);
+    store.setNoteDeadline(row, row.note.wakeAt);
     store.noteBytes += noteBytes(row);
   });
 }

@@ -20,7 +20,8 @@ export class KeyQueue extends Map<number, WaiterRow> {
   /** How many waiters of each kind; counted exactly, so that it is the same after a reload. */
   readonly #kinds = new Map<string, number>();
 
-  /** Ids of lock waiters, ascending; more than one only from before feature level 2. */
+  /** Ids of lock waiters, ascending. From feature level 3 on those of one claimant share the
+   * place of the oldest. */
   readonly #claimants = new Map<string, Set<number>>();
 
   join(waiter: WaiterRow): void {
@@ -47,9 +48,15 @@ export class KeyQueue extends Map<number, WaiterRow> {
     return this.#kinds.size === 1 ? this.#kinds.keys().next().value : undefined;
   }
 
-  oldestOf(claimant: string): WaiterRow | undefined {
-    const [id] = this.#claimants.get(claimant) ?? [];
-    return id === undefined ? undefined : this.get(id);
+  /** Lock waiters that have an older one of the same claimant. */
+  get repeats(): number {
+    return (this.#kinds.get(LOCK_WAITER_KIND) ?? 0) - this.#claimants.size;
+  }
+
+  /** The oldest lock waiter of a claimant with an id above `after`. */
+  oldestOf(claimant: string, after = 0): WaiterRow | undefined {
+    for (const id of this.#claimants.get(claimant) ?? []) if (id > after) return this.get(id);
+    return undefined;
   }
 
   /** The oldest waiter. */
@@ -209,12 +216,13 @@ export class WaitQueues {
     return found.sort((x, y) => x.id - y.id);
   }
 
-  /** Waiters of a member's incarnations below `below`, oldest first. */
+  /** Waiters of a member's incarnations below `below`. Newest first, the order in which to remove
+   * them: a later request of an owner takes the id of an earlier one that leaves. */
   ofIncarnations(origin: MemberId, below: Incarnation): WaiterRow[] {
     const found: WaiterRow[] = [];
     for (const waiter of this.byId.values()) {
       if (waiter.origin === origin && waiter.incarnation < below) found.push(waiter);
     }
-    return found.sort((x, y) => x.id - y.id);
+    return found.sort((x, y) => y.id - x.id);
   }
 }

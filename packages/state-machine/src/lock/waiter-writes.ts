@@ -9,6 +9,7 @@ import {
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
 import type { MachineTransaction } from '../transaction.ts';
+import { LATE_REQUESTS_LEVEL } from './lock-lifetimes.ts';
 import { WaiterRow } from './wait-queue.ts';
 
 type TouchedKeys = Map<KeyspaceTable, NameMap<true>>;
@@ -65,6 +66,14 @@ export class WaiterWrites {
     tx.writing();
     const fields = { ...former, origin, incarnation, request, deadline, args };
     const waiter = new WaiterRow(former.space, fields);
+    this.#exchange(former, waiter);
+    tx.tell({ kind: 'waiter', waiter: former, outcome: 'replaced', result: undefined });
+    return waiter;
+  }
+
+  #exchange(former: WaiterRow, waiter: WaiterRow): void {
+    const tx = this.#tx;
+    const { store } = tx;
     const exchange = (from: WaiterRow, to: WaiterRow) => {
       store.queues.exchange(from, to);
       store.setWaiterDeadline(from, 0);
@@ -76,29 +85,44 @@ export class WaiterWrites {
     // Both have one key in the image: the one that stays is written last.
     tx.touchRow(former);
     tx.touchRow(waiter);
-    tx.tell({ kind: 'waiter', waiter: former, outcome: 'replaced', result: undefined });
     tx.undoWith(() => exchange(waiter, former));
-    return waiter;
   }
 
   remove(waiter: WaiterRow, outcome: 'served' | 'timed-out' | 'cancelled', result: unknown): void {
     const tx = this.#tx;
-    const { store } = tx;
     tx.writing();
-    store.queues.remove(waiter);
-    store.setWaiterDeadline(waiter, 0);
-    waiter.removed = true;
-    tx.touchRow(waiter);
+    // An owner keeps its place while any of its requests waits.
+    const heir = outcome === 'served' ? undefined : this.#repeatOf(waiter, waiter.id);
+    this.#drop(heir ?? waiter);
+    if (heir !== undefined) {
+      const { id, since } = waiter;
+      this.#exchange(waiter, new WaiterRow(heir.space, { ...heir, id, since }));
+    }
     tx.tell({ kind: 'waiter', waiter, outcome, result });
     // Whoever stands behind it on a key that is free already may have been waiting for it alone.
     if (tx.registry.waiterKind(waiter.kind).strict === true) {
       for (const key of waiter.keys) this.touch(waiter.space, key);
     }
+  }
+
+  #drop(waiter: WaiterRow): void {
+    const tx = this.#tx;
+    const { store } = tx;
+    store.queues.remove(waiter);
+    store.setWaiterDeadline(waiter, 0);
+    waiter.removed = true;
+    tx.touchRow(waiter);
     tx.undoWith(() => {
       waiter.removed = false;
       store.queues.restore(waiter);
       store.setWaiterDeadline(waiter, waiter.deadline);
     });
+  }
+
+  /** The oldest request of the same owner for the same lock, with an id above `after`. */
+  #repeatOf({ claimant, space, keys }: WaiterRow, after: number): WaiterRow | undefined {
+    if (claimant === undefined || this.#tx.featureLevel < LATE_REQUESTS_LEVEL) return undefined;
+    return space.queues.get(keys[0]!)?.oldestOf(claimant, after);
   }
 
   /** Ends a waiter whose time has run out. */
@@ -159,11 +183,21 @@ export class WaiterWrites {
     if (waiter.removed) return;
     const kind = tx.registry.waiterKind(waiter.kind);
     if (kind.strict === true && !isAhead(waiter, touched)) return;
-    const result = kind.serve(tx, waiter, touched.get(waiter.space)!);
-    if (result === undefined) return;
+    const changed = touched.get(waiter.space)!;
+    // The other requests of its owner have their turn with it, wherever they are stored.
+    let next: WaiterRow | undefined = waiter;
+    while (next !== undefined && this.#ask(next, changed)) next = this.#repeatOf(waiter, 0);
+  }
+
+  /** False when the waiter stays queued. */
+  #ask(waiter: WaiterRow, changed: NameMap<true>): boolean {
+    const tx = this.#tx;
+    const result = tx.registry.waiterKind(waiter.kind).serve(tx, waiter, changed);
+    if (result === undefined) return false;
     invariant(!waiter.removed, () => `waiter ${waiter.id} removed itself`);
     const cancelled = result === WAITER_CANCELLED;
     this.remove(waiter, cancelled ? 'cancelled' : 'served', cancelled ? undefined : result);
+    return true;
   }
 }
 

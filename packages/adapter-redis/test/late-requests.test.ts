@@ -1,0 +1,113 @@
+import { encodeSetOption } from '@lockstep/state-machine';
+import { afterEach, expect, it } from 'vitest';
+import { ManualClock } from './node-ports.ts';
+import { type OpenDoor, openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+let door: OpenDoor;
+const clients: RawClient[] = [];
+
+async function connect(): Promise<RawClient> {
+  clients.push(await RawClient.open(door.port));
+  return clients.at(-1)!;
+}
+
+afterEach(() => {
+  for (const client of clients.splice(0)) client.close();
+  return door.close();
+});
+
+const say = (client: RawClient, line: string) => client.call(...line.split(' '));
+const blocked = (client: RawClient, count: number) =>
+  expect.poll(() => say(client, 'INFO clients')).toContain(`blocked_clients:${count}\r`);
+
+function pass(ms: number): void {
+  door.clock.advance(ms);
+  door.replica.tick();
+}
+
+/** Time can also jump, as it does for a process that was stopped. */
+class StoppableClock extends ManualClock {
+  stoppedMs = 0;
+
+  override monotonicMs(): number {
+    return super.monotonicMs() + this.stoppedMs;
+  }
+}
+
+it.each([
+  'LOCK RELEASE l A',
+  'LOCK FORCE l',
+  'SET l A XX PX 1 FENCE',
+  'MULTI\r\nLOCK FORCE l\r\nEXEC',
+])('after a stall %j runs only for a client that is still connected', async (request) => {
+  const clock = new StoppableClock();
+  door = await openDoor({ clock });
+  const [live, late] = [await connect(), await connect()];
+  await say(live, 'LOCK ACQUIRE l A PX 9000');
+  clock.stoppedMs = 1000;
+  late.write(`${request}\r\n`);
+  late.end();
+  // Two round trips: the member has then read the request and the end of its connection.
+  for (const _ of [1, 2]) await say(live, 'PING');
+  clock.advance(10);
+  await late.whenClosed();
+  expect(await say(live, 'PTTL l')).toBe(':9000\r\n');
+  const released = say(live, 'LOCK RELEASE l A');
+  const other = await connect();
+  for (const _ of [1, 2]) await say(other, 'PING');
+  clock.advance(10);
+  expect(await released).toBe(':1\r\n');
+});
+
+it('a place in a queue takes a bounded number of requests', async () => {
+  door = await openDoor();
+  const holder = await connect();
+  await say(holder, 'LOCK ACQUIRE l A PX 9000');
+  const waiters = await Promise.all(Array.from({ length: 16 }, connect));
+  const tokens = waiters.map((waiter) => say(waiter, 'LOCK ACQUIRE l B PX 9000 BLOCK 0'));
+  await blocked(holder, 16);
+  expect(await say(holder, 'LOCK INFO l')).toContain('queue-length\r\n:1\r\n');
+  expect(await say(holder, 'LOCK ACQUIRE l B PX 9000 BLOCK 0')).toMatch(/^-QUEUEFULL 16 conn/);
+  expect(await say(holder, 'LOCK CANCEL l B')).toBe(':1\r\n');
+  expect(new Set(await Promise.all(tokens))).toEqual(new Set(['$-1\r\n']));
+});
+
+it('waiters for room in a full shared lock are served as its shares lapse', async () => {
+  door = await openDoor();
+  const [holder, first, second] = [await connect(), await connect(), await connect()];
+  // Three such names fill the lock.
+  const share = (name: string, ms: number) =>
+    `LOCK ACQUIRE l ${name.repeat(10_000)} PX ${ms} SHARED`;
+  const token = await say(holder, share('a', 60_000));
+  await say(holder, share('b', 1000));
+  await say(holder, share('c', 2000));
+  const served = [say(first, `${share('d', 60_000)} BLOCK 0`)];
+  await blocked(holder, 1);
+  served.push(say(second, `${share('e', 60_000)} BLOCK 0`));
+  await blocked(holder, 2);
+  await say(holder, `LOCK EXTEND l ${'b'.repeat(10_000)} PX 1500`);
+  pass(1499);
+  expect(await say(holder, 'LOCK QUEUE l')).toMatch(/^\*2/);
+  pass(1);
+  expect(await say(holder, 'LOCK QUEUE l')).toMatch(/^\*1/);
+  pass(500);
+  expect(await Promise.all(served)).toEqual([token, token]);
+});
+
+it("redis-future-tokens refuses tokens above the cluster's revision", async () => {
+  door = await openDoor();
+  const client = await connect();
+  door.replica.submit(encodeSetOption('redis-future-tokens', 'refuse'));
+  const token = Number((await say(client, 'LOCK ACQUIRE l A PX 9000')).slice(1));
+  const refusal = /FENCED Token \d+ for '.' is above the cluster's revision/;
+  expect(await say(client, `GUARD HIGH r ${token + 1} SET k v`)).toMatch(refusal);
+  expect(await say(client, `SET k v IFTOKEN ${token + 1}`)).toMatch(refusal);
+  const script = "return redis.call('SET', 'k', 'v', 'IFTOKEN', 1700000000000)";
+  expect(await client.call('EVAL', script, '0')).toMatch(refusal);
+  expect(await say(client, 'LOCK FENCES 0')).toBe('*2\r\n$1\r\n0\r\n*0\r\n');
+  expect(await say(client, `GUARD HIGH r ${token} SET k v`)).toBe('+OK\r\n');
+  const fresh =
+    "return redis.call('SET', 'k', 'v', 'IFTOKEN', redis.call('SET', 'm', 'A', 'FENCE'))";
+  expect(await client.call('EVAL', fresh, '0')).toBe('+OK\r\n');
+});
