@@ -7,9 +7,12 @@ const IN_CLONE = '../dist/main.js';
 const IN_TARBALL = '../../../dist/node_modules/lockstep/dist/main.js';
 
 const main = [IN_CLONE, IN_TARBALL].map((path) => new URL(path, import.meta.url)).find(existsSync);
-if (main !== undefined) {
-  await import(main.href);
-} else {
+if (main === undefined) {
   console.error('lockstep: not built yet; run `npm run build` in the repository first');
   process.exitCode = 1;
+} else if (process.argv[2] === 'serve') {
+  const { launchMember } = await import(new URL('member/launch.js', main).href);
+  await launchMember(main);
+} else {
+  await import(main.href);
 }

@@ -82,6 +82,7 @@ describe('a member reloaded from its image', () => {
     reloaded.loaded();
     expect(reloaded.stateHash()).toBe(door.replica.state.stateHash());
     expect(reloaded.liveBytes).toBe(door.replica.state.liveBytes);
+    expect(reloaded.memoryBytes).toBe(door.replica.state.memoryBytes);
     const second = await openDoor({}, reloaded);
     const again = await RawClient.open(second.port);
     const after: string[] = [];

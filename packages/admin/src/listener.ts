@@ -144,6 +144,10 @@ const PATHS = '/health /livez /readyz /status /locks /members /options /metrics 
 
 /** Healthy: a barrier, hence a majority, answers. */
 function sendHealth(replica: Replica, response: ServerResponse): void {
+  if (replica.status().diskFull) {
+    send(response, 503, { health: 'false', reason: 'no space left on the disk' });
+    return;
+  }
   replica.barrier({
     reached: () => send(response, 200, { health: 'true' }),
     failed: (error) => send(response, 503, { health: 'false', reason: error.message }),

@@ -16,6 +16,7 @@ export function sendReadiness(
 ): void {
   const refuse = (reason: string): void => send(response, 503, { ready: false, reason });
   if (isStopping()) refuse(STOPPING);
+  else if (replica.status().diskFull) refuse('no space left on the disk');
   // A read index would wait for the request timeout, which is longer than a probe's.
   else if (!replica.inContact) refuse('the member has no contact with a quorum');
   else {

@@ -10,6 +10,11 @@ export interface MemberStatus extends ReplicaStatus {
   /** What the cluster may write, as this member knows it. */
   readonly featureLevel: number;
   readonly liveBytes: number;
+  /** Estimated memory of the data, and the lowest limit among the voters (0: none). */
+  readonly memoryBytes?: number;
+  readonly memoryLimitBytes?: number;
+  /** Quota or memory limit is reached: writes that add data are refused. */
+  readonly outOfSpace?: boolean;
   readonly addresses: Readonly<Record<string, string>>;
 }
 
@@ -42,6 +47,9 @@ export function clusterStatus(replica: Replica, version: string): ClusterStatus 
       stateHash: state.stateHash(),
       featureLevel: state.featureLevel,
       liveBytes: state.liveBytes,
+      memoryBytes: state.memoryBytes ?? 0,
+      memoryLimitBytes: state.memoryLimitBytes ?? 0,
+      outOfSpace: state.outOfSpace,
       addresses: own?.addresses ?? {},
     },
     members: members.map(({ id, name, addresses, learner, ...record }) => ({

@@ -128,6 +128,8 @@ export interface ReplicaStatus {
   readonly pendingCommands: number;
   /** Healthy unless it says why not (`damaged log`, `out of space` …). */
   readonly health: 'ok' | string;
+  /** The log or the checkpoint cannot grow. */
+  readonly diskFull?: boolean;
   /** Rounds over log and image, bytes verified, damages found, in this life. */
   readonly scrub?: { readonly rounds: number; readonly bytes: number; readonly damages: number };
   /** Who votes and who learns, as applied here. */

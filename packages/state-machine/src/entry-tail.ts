@@ -76,7 +76,10 @@ export class EntryTail {
   /** Deletes some rows of generations swapped out, and lets their slots go. */
   #free(): void {
     const { garbage, image } = this.#store;
-    for (let left = FREED_ROWS_MAX; left > 0; left--) {
+    // Cleared records no longer count as memory in use, so freeing must outpace new writes.
+    const rows = FREED_ROWS_MAX + 2 * this.#store.changesInEntry;
+    this.#store.changesInEntry = 0;
+    for (let left = rows; left > 0; left--) {
       const first = garbage[0];
       if (first === undefined) return;
       const next = first.keys.next();
@@ -85,7 +88,10 @@ export class EntryTail {
         continue;
       }
       const slot = first.generation?.slots.get(next.value);
-      if (slot !== undefined) this.#store.setSlotDeadline(slot, 0);
+      if (slot !== undefined) {
+        this.#store.setSlotDeadline(slot, 0);
+        first.generation?.slots.delete(next.value);
+      }
       image.setRecord(first.prefix, next.value, undefined);
     }
   }

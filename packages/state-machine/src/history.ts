@@ -7,6 +7,7 @@ import {
 } from '@lockstep/model';
 import type { AnyKeyspace, HistoryReference } from './contract.ts';
 import { versionKey } from './image.ts';
+import { MEMORY_COST } from './memory-cost.ts';
 import { OrderedMap } from './ordered-map.ts';
 import { RevisionIndex } from './revision-index.ts';
 
@@ -74,6 +75,12 @@ export class KeyHistory {
   }
 }
 
+/** What a key takes in memory beyond what it would take with one version less. */
+function lastVersionMemory({ key, count }: KeyHistory): number {
+  if (count === 1) return MEMORY_COST.version + MEMORY_COST.historyKey + key.length;
+  return MEMORY_COST.version + (count === 2 ? MEMORY_COST.versionList : 0);
+}
+
 /** Told of each version that compaction drops. */
 export interface CompactionSink {
   dropped(revision: Revision, sub: number, sizeBytes: number): void;
@@ -90,6 +97,8 @@ export class HistoryTable {
   readonly #keys = new OrderedMap<KeyHistory>();
   readonly #index = new RevisionIndex();
   compacted: Revision = 0;
+  /** Estimated memory of all versions. */
+  memoryBytes = 0;
   /** True when the scan has reached `compacted`. */
   #scanned = true;
   /** Changes before this place are no longer in the index, though a version may be kept. */
@@ -123,12 +132,14 @@ export class HistoryTable {
     invariant(sizeBytes < SIZE_RANGE, () => `version of ${sizeBytes} bytes`);
     if (key.count === 0) this.#keys.set(key.key, key);
     key.push(revision, sub, live, sizeBytes);
+    this.memoryBytes += lastVersionMemory(key);
     this.#index.append(revision, sub, live, key);
   }
 
   /** As `append`, at load: what the scan has passed stays out of the index. */
   load(key: KeyHistory, revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
     key.push(revision, sub, live, sizeBytes);
+    this.memoryBytes += lastVersionMemory(key);
     if (revision < this.#scanRevision) return;
     if (revision === this.#scanRevision && sub < this.#scanSub) return;
     this.#index.append(revision, sub, live, key);
@@ -250,6 +261,7 @@ export class HistoryTable {
 
   #drop(history: KeyHistory, sink: CompactionSink): void {
     sink.dropped(history.revision(0), history.sub(0), history.sizeBytes(0));
+    this.memoryBytes -= lastVersionMemory(history);
     history.shift();
   }
 

@@ -14,6 +14,7 @@ import { decodeLease } from './lease/lease-table.ts';
 import { FenceRow } from './lock/fence-table.ts';
 import { decodeLockNote, LockNoteRow, noteBytes } from './lock/lock-note.ts';
 import { decodeWaiter } from './lock/wait-queue.ts';
+import { recordMemory } from './memory-cost.ts';
 import { decodeRecord } from './record.ts';
 import { recordBytes, setSlotHash } from './record-change.ts';
 import { hashText } from './state-hash.ts';
@@ -203,6 +204,7 @@ export class ImageLoader {
     for (const table of store.tables) {
       for (const slot of table.generation.slots.values()) {
         const record = slot.record!;
+        table.generation.memoryBytes += recordMemory(table.definition, slot.key, record);
         store.moveLease(slot, 0, record.lease);
         store.setSlotDeadline(slot, record.deadline);
         table.index?.changed(slot.key, undefined, record);

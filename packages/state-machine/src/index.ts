@@ -20,6 +20,7 @@ export {
 } from './lock/lock-table.ts';
 export { LOCK_WAITER_KIND, type LockClaim, type LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
+export { MEMORY_LIMIT_LEVEL } from './memory-cost.ts';
 export { RECORD_OVERHEAD_BYTES, withValue } from './record.ts';
 export { IMAGE_FORMAT } from './store.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from './system/feature-level.ts';
@@ -43,6 +44,7 @@ export {
   removeRefusal,
   updateRefusal,
 } from './system/membership-rules.ts';
+export { encodeSetMemoryLimit } from './system/memory-limit.ts';
 export { acceptedValues, acceptsOption } from './system/option-range.ts';
 export {
   ELECTION_TIMEOUT_OPTION,

@@ -73,6 +73,8 @@ export class Generation {
   /** Slots that hang on a lease: let go at once by a clear. */
   readonly attached = new Set<Slot>();
   liveBytes = 0;
+  /** Estimated memory of the live records. */
+  memoryBytes = 0;
 
   constructor(table: KeyspaceTable, number: number) {
     this.table = table;

@@ -13,6 +13,7 @@ import {
   type LogEntry,
   type MemberId,
   mark,
+  ProcedureFamily,
   type Run,
   type Sequence,
   type Term,
@@ -30,6 +31,7 @@ import {
   type VoidReason,
 } from './contract.ts';
 import { EntryTail } from './entry-tail.ts';
+import { fitsWhenFull } from './growth.ts';
 import { CHECK_BYTES } from './image.ts';
 import { ImageLoader } from './image-load.ts';
 import { Slot } from './keyspace.ts';
@@ -38,6 +40,7 @@ import { liftAfterElection, renewGroups } from './lease/renewal.ts';
 import { LockNoteRow } from './lock/lock-note.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
 import { wakeQueue } from './lock/note-writes.ts';
+import { MEMORY_LIMIT_LEVEL } from './memory-cost.ts';
 import { MachineRegistry } from './procedure.ts';
 import { decodeRecord } from './record.ts';
 import { hashText } from './state-hash.ts';
@@ -52,6 +55,11 @@ import { MachineTransaction, type TransactionHead } from './transaction.ts';
 
 /** Expiry transactions at the head of one entry; what is left over waits for the next. */
 const EXPIRY_PER_ENTRY_MAX = 1000;
+
+/** Short commands can write much: space is checked within an entry after so many bytes. */
+const UNCHECKED_BYTES_MAX = 64 * 1024;
+/** Rough memory per byte of a command for what it adds beside records: leases, waiters. */
+const COMMAND_COST_FACTOR = 16;
 
 /** Makes a state machine in its bootstrap state; `load` replaces that by an image. */
 export function createStateMachine(options: StateMachineOptions): StateMachine {
@@ -114,6 +122,14 @@ class Machine extends StoreReader implements StateMachine {
 
   get clusterId(): bigint {
     return this.store.meta.clusterId;
+  }
+
+  get memoryBytes(): number {
+    return this.store.memoryBytes;
+  }
+
+  get memoryLimitBytes(): number {
+    return this.store.memoryLimitBytes;
   }
 
   options(): readonly OptionSetting[] {
@@ -328,6 +344,7 @@ class Machine extends StoreReader implements StateMachine {
     head.sequence = sequence;
     head.readOnly = procedure.readOnly;
     head.budget = this.option(TRANSACTION_STEPS_OPTION);
+    const memoryBefore = this.#mustNotGrow(procedure, command) ? this.memoryBytes : undefined;
     const tx = this.#tx;
     tx.begin(head);
     let result: unknown;
@@ -339,8 +356,21 @@ class Machine extends StoreReader implements StateMachine {
       tx.undo();
       return voided('budget');
     }
+    if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) {
+      tx.undo();
+      return voided('no-space');
+    }
     const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence);
     return { kind: 'done', result, revision };
+  }
+
+  /** True when the store is full and the command is a client's. */
+  #mustNotGrow(procedure: AnyProcedure, command: Uint8Array): boolean {
+    const { store } = this;
+    if (store.meta.featureLevel < MEMORY_LIMIT_LEVEL || procedure.readOnly) return false;
+    if (store.uncheckedBytes >= UNCHECKED_BYTES_MAX) store.measure();
+    store.uncheckedBytes += COMMAND_COST_FACTOR * command.length;
+    return store.outOfSpace && procedure.id >= ProcedureFamily.Lock;
   }
 
   #sessionRefusal({ lease: handle, epoch }: CommandSession): VoidReason | undefined {

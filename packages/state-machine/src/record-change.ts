@@ -2,6 +2,7 @@ import type { ByteString, Revision } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent, LiveRecord } from './contract.ts';
 import type { HistoryTable } from './history.ts';
 import type { Slot, VersionedSlot } from './keyspace.ts';
+import { recordMemory } from './memory-cost.ts';
 import { encodeRecord, RECORD_OVERHEAD_BYTES } from './record.ts';
 import type { Store } from './store.ts';
 
@@ -42,6 +43,10 @@ export function commitChange(store: Store, change: RecordChange): void {
   const { generation } = slot;
   const { table } = generation;
   table.lastRevision = change.revision;
+  const memory = recordMemory(change.keyspace, slot.key, record);
+  generation.memoryBytes += memory - recordMemory(change.keyspace, slot.key, previous);
+  store.uncheckedBytes += memory;
+  store.changesInEntry++;
   if (table.history !== undefined) {
     commitVersion(store, table.history, change);
     return;

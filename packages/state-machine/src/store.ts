@@ -22,6 +22,7 @@ import { type LeaseRow, LeaseTable } from './lease/lease-table.ts';
 import { FenceTable } from './lock/fence-table.ts';
 import type { LockNoteRow } from './lock/lock-note.ts';
 import { type WaiterRow, WaitQueues } from './lock/wait-queue.ts';
+import { MEMORY_COST } from './memory-cost.ts';
 import { FEATURE_LEVEL } from './system/feature-level.ts';
 import { MemberRow, newMember } from './system/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION, OptionRow, QUOTA_OPTION } from './system/option-table.ts';
@@ -90,8 +91,12 @@ export class Store {
   duplicates = new DuplicateTable();
   /** Bytes of lock notes. */
   noteBytes = 0;
-  /** Whether the quota was used up when the last entry ended. */
+  /** Whether the quota or the memory limit was used up at the last `measure`. */
   outOfSpace = false;
+  /** Estimated memory of what was written since the last `measure`. */
+  uncheckedBytes = 0;
+  /** Records changed by the present entry. */
+  changesInEntry = 0;
   /** Generations swapped out, freed a little in each entry. */
   readonly garbage: Garbage[] = [];
   readonly #byId: (KeyspaceTable | undefined)[] = [];
@@ -187,11 +192,38 @@ export class Store {
     return bytes;
   }
 
-  /** Looks at the quota: once per entry, so that a transaction does not pay for it. */
+  /** Estimate of what the state takes in memory; see `MEMORY_COST`. */
+  get memoryBytes(): number {
+    const { leases, queues, fences } = this;
+    let bytes = fences.liveBytes + queues.liveBytes + this.noteBytes;
+    bytes += leases.size * MEMORY_COST.lease + fences.size * MEMORY_COST.fence;
+    bytes += queues.byId.size * MEMORY_COST.waiter + queues.places * MEMORY_COST.waitedKey;
+    for (const { generation, history, notes } of this.tables) {
+      bytes += generation.memoryBytes + (history?.memoryBytes ?? 0);
+      bytes += notes.size * MEMORY_COST.lockNote;
+    }
+    return bytes;
+  }
+
+  /** Lowest limit among the voters; 0 when none has one. A small learner must not stop writes. */
+  get memoryLimitBytes(): number {
+    let lowest = 0;
+    for (const { record } of this.members.values()) {
+      const limit = record.learner ? 0 : (record.memoryLimitBytes ?? 0);
+      if (limit > 0 && (lowest === 0 || limit < lowest)) lowest = limit;
+    }
+    return lowest;
+  }
+
+  /** Checks quota and memory limit: after each entry and within large ones, so that a small
+   * transaction does not pay for it. */
   measure(): void {
     const quota = Number(this.options.get(QUOTA_OPTION.name)?.value ?? 0) || QUOTA_OPTION.default;
     const applies = quota > 0 && this.meta.featureLevel >= (QUOTA_OPTION.since ?? 0);
-    this.outOfSpace = applies && this.liveBytes >= quota;
+    const limit = this.memoryLimitBytes;
+    this.outOfSpace =
+      (applies && this.liveBytes >= quota) || (limit > 0 && this.memoryBytes >= limit);
+    this.uncheckedBytes = 0;
   }
 
   setSlotDeadline(slot: Slot, deadline: ClusterTimeMs): void {

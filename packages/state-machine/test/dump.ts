@@ -13,6 +13,7 @@ export function dump(driver: Driver): unknown {
     index: machine.appliedIndex,
     revision: machine.revision,
     liveBytes: machine.liveBytes,
+    memoryBytes: machine.memoryBytes,
     nextDeadline: machine.nextDeadline,
     spaces: Object.values(SPACES).map((space) => ({
       size: machine.size(space),

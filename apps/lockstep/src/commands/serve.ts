@@ -35,6 +35,7 @@ import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
 import { restoredStart } from '../member/revision-floor.ts';
 import type { Door } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
+import { memoryLimitOf, SpaceMonitor } from '../member/space-monitor.ts';
 import { watchStanding } from '../member/standing.ts';
 import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
 import { formatAddress, parseAddress, parseDuration } from '../settings/option-value.ts';
@@ -57,6 +58,7 @@ export async function serve(
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
+  const memoryLimit = memoryLimitOf(settings, log);
   const security = openSecurity(settings, log);
   const [admin] = placesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
@@ -114,9 +116,10 @@ export async function serve(
     (reason) => die(reason, log),
   );
   const openness = watchUnprotectedPorts(adapters, context);
+  const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => data.release();
   stopOnSignal(
-    { doors: open, duties: [...background, seeding, standing, openness], replica, release },
+    { doors: open, duties: [...background, seeding, standing, openness, space], replica, release },
     log,
   );
   process.on('uncaughtException', (error) => die(error, log));

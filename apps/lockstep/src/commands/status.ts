@@ -45,6 +45,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   });
   console.log(table.toString());
   console.log(levelLine(self, members));
+  if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(self));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
 }
 
@@ -55,6 +56,15 @@ function levelLine(self: MemberStatus, members: ClusterStatus['members']): strin
   if (newest <= self.featureLevel) return line;
   const older = members.filter((member) => member.featureLevel < newest).map(({ name }) => name);
   return `${line}; ${newest} follows once ${older.join(', ') || 'the leader'} is upgraded`;
+}
+
+function spaceLine({ memoryBytes = 0, memoryLimitBytes, outOfSpace }: MemberStatus): string {
+  const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+  const limit = memoryLimitBytes ? ` of ${mebibytes(memoryLimitBytes)}` : '';
+  const line = `memory for data: ${mebibytes(memoryBytes)}${limit}`;
+  if (!outOfSpace) return line;
+  const cause = memoryLimitBytes && memoryBytes >= memoryLimitBytes ? 'memory limit' : 'quota';
+  return `${line}; ${colors.red(`${cause} reached, writes that add data are refused`)}`;
 }
 
 function statusRow(row: MemberStatus, version: string, part: string): string[] {

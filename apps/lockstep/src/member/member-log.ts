@@ -1,11 +1,18 @@
 import pino, { type Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';
+import { type LogOutput, openStandardOutput } from './log-output.ts';
 
 /** The member's log: one line of text for people, or JSON. Written synchronously: a member that
  * stops because of an invariant must not lose the line that says why. */
 export function openMemberLog(settings: Settings): Logger {
+  const output = openStandardOutput();
+  const log = formatLog(settings, output);
+  output.onDropped = (lines) => log.warn(`Dropped ${lines} log lines: stdout was full or closed.`);
+  return log;
+}
+
+function formatLog(settings: Settings, destination: LogOutput): Logger {
   const level = settings['log-level'];
-  const destination = pino.destination({ dest: 1, sync: true });
   if (settings['log-format'] === 'json') return pino({ level, name: settings.name }, destination);
   return pino(
     { level },

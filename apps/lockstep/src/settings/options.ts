@@ -260,6 +260,13 @@ export const OPTIONS = [
     doc: 'bytes that all doors may keep before only deletes pass; 0: 2 GiB, -1: no limit',
   },
   {
+    name: 'memory-limit-bytes',
+    type: { kind: 'integer', min: -1, max: Number.MAX_SAFE_INTEGER },
+    default: '0',
+    scope: 'member',
+    doc: 'memory for data; the lowest among the voters applies; 0: 40 % of the heap, -1: no limit',
+  },
+  {
     name: 'auto-compaction-mode',
     type: { kind: 'choice', choices: ['periodic', 'revision'] },
     default: 'periodic',

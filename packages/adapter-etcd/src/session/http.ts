@@ -105,6 +105,7 @@ function health({ door, url, response }: Exchange): void {
   const alarms = raisedAlarms(door.replica.state).map(({ alarm }) => ALARM_NAMES[alarm]);
   const alarm = alarms.find((name) => !excluded.includes(name));
   if (alarm !== undefined) answer(`ALARM ${alarm}`);
+  else if (door.replica.status().diskFull) answer('no space left on the disk');
   else check(door, url.searchParams.get('serializable') === 'true', answer);
 }
 

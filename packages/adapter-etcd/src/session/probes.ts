@@ -11,6 +11,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   serializable_read: (door, done) =>
     done(door.replica.serving ? undefined : ETCD_ERRORS.NO_LEADER.message),
   linearizable_read: (door, done) => {
+    if (door.replica.status().diskFull) return done('no space left on the disk');
     if (!door.hasLeader) return done(ETCD_ERRORS.NO_LEADER.message);
     return door.barrier(
       () => done(undefined),

@@ -41,6 +41,8 @@ export function etcdValue(bytes: Uint8Array, leaseId: bigint): EtcdValue {
 
 const PLAIN = 0;
 const LEASED = 1;
+/** A Buffer, and the lease id beside it. A change needs a new feature level. */
+const VALUE_MEMORY = 120;
 
 /** The keyspace of the etcd door: any bytes as key, every version until compaction. */
 export const ETCD: KeyspaceDefinition<EtcdValue> = {
@@ -61,6 +63,9 @@ export const ETCD: KeyspaceDefinition<EtcdValue> = {
     },
     sizeBytes(value: EtcdValue): number {
       return valueBytes(value).length + (value instanceof LeasedValue ? 8 : 0);
+    },
+    memoryBytes(value: EtcdValue): number {
+      return VALUE_MEMORY + valueBytes(value).length;
     },
   },
 };

@@ -8,6 +8,7 @@ import {
 } from '@lockstep/model';
 import {
   BudgetExceeded,
+  MEMORY_LIMIT_LEVEL,
   type StateReader,
   TRANSACTION_STEPS_OPTION,
   type Transaction,
@@ -25,6 +26,7 @@ import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/vir
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { type ErrorReply, error, type Reply } from '../wire/reply.ts';
+import { isRefusedWhenFull } from './out-of-space.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
 const BYTES_PER_STEP = 64;
@@ -75,6 +77,7 @@ export class CommandExecution implements Execution {
   readonly #called: ExecutionOptions['called'];
   /** A key was not found since the last look at that. */
   #hasMissed = false;
+  #hasWrittenWhenFull = false;
   #drawn = 0;
   /** Steps of a read behind a barrier, which has no transaction to count them. */
   #spent = 0;
@@ -128,7 +131,7 @@ export class CommandExecution implements Execution {
 
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     if (spec.run === undefined) throw new CommandError('ERR command has no place in a transaction');
-    if (this.tx?.outOfSpace === true && spec.flags.includes('denyoom')) return error(OUT_OF_MEMORY);
+    if (this.tx?.outOfSpace === true && this.#lacksSpace(spec, argv)) return error(OUT_OF_MEMORY);
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
     this.spend(cost(argv));
@@ -147,6 +150,15 @@ export class CommandExecution implements Execution {
       }
       return failure.reply;
     }
+  }
+
+  /** As in Redis, a script that has begun to write is not stopped halfway. */
+  #lacksSpace(spec: CommandSpec, argv: readonly ByteString[]): boolean {
+    if (this.#hasWrittenWhenFull) return false;
+    if (isRefusedWhenFull(this.reader, this.db, spec, argv)) return true;
+    const writes = spec.flags.includes('write') && !spec.flags.includes('noscript');
+    this.#hasWrittenWhenFull = writes && this.reader.featureLevel >= MEMORY_LIMIT_LEVEL;
+    return false;
   }
 
   /** Of a read in MULTI or a script; the door tells those of one that stands alone. */

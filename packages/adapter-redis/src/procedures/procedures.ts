@@ -45,6 +45,7 @@ import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { CommandExecution, runCommand } from './execution.ts';
+import { isRefusedWhenFull } from './out-of-space.ts';
 import {
   type QueuedCommand,
   readTurns,
@@ -230,9 +231,9 @@ const read: Procedure<CommandArguments, Reply> = {
   run: runOne,
 };
 
-function addsData(argv: readonly ByteString[], featureLevel: number): boolean {
-  const spec = resolveCommand(argv, featureLevel);
-  return 'flags' in spec && spec.flags.includes('denyoom');
+function addsData(tx: Transaction, { db, argv }: QueuedCommand): boolean {
+  const spec = resolveCommand(argv, tx.featureLevel);
+  return 'flags' in spec && isRefusedWhenFull(tx, db, spec, argv);
 }
 
 /** EXEC: void unless every watched key is as it was; then all commands, errors in their places. */
@@ -257,7 +258,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     for (const { db, key, revision } of watched) {
       if ((tx.get(keyspaceOf(db), key)?.modRevision ?? 0) !== revision) return NULL_ARRAY;
     }
-    if (tx.outOfSpace && commands.some(({ argv }) => addsData(argv, tx.featureLevel))) {
+    if (tx.outOfSpace && commands.some((queued) => addsData(tx, queued))) {
       return error(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
     }
     const { time, wall, principal } = tx;

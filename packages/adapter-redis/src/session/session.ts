@@ -21,7 +21,13 @@ import type { ClientIdentity, Refusal } from '../state/command.ts';
 import { monitorsOfProcess } from '../state/monitored.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
-import { LOGIN_LATER, OVER_BUDGET, replyOf, WRONG_PASSWORD } from '../wire/errors.ts';
+import {
+  LOGIN_LATER,
+  OUT_OF_MEMORY,
+  OVER_BUDGET,
+  replyOf,
+  WRONG_PASSWORD,
+} from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply, StatusReply } from '../wire/reply.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
@@ -604,6 +610,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     if (slot.tracked) this.#rememberLogged(slot);
     if (outcome.kind === 'void') {
       if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
+      else if (outcome.reason === 'no-space') this.#settle(slot, error(OUT_OF_MEMORY));
       else this.destroy();
       return;
     }

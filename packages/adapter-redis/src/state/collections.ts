@@ -1,5 +1,10 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import type { KeyspaceDefinition, StateReader, Transaction } from '@lockstep/state-machine';
+import {
+  type KeyspaceDefinition,
+  MEMORY_LIMIT_LEVEL,
+  type StateReader,
+  type Transaction,
+} from '@lockstep/state-machine';
 import {
   ElementIndex,
   type ElementNames,
@@ -28,6 +33,8 @@ const LARGE_READ_STEPS = 24;
 
 /** Elements freed in the transaction that drops their collection, and in each one after it. */
 const FREED_AT_ONCE = 100;
+/** Without further commands, so many times that are freed whenever time advances. */
+const ROUNDS_PER_EXPIRY = 10;
 
 /** `redis/N/elements`: the elements of the large collections of a database. */
 export const elementKeyspaces: readonly KeyspaceDefinition<ElementValue>[] = Array.from(
@@ -37,6 +44,7 @@ export const elementKeyspaces: readonly KeyspaceDefinition<ElementValue>[] = Arr
     name: `redis/${db}/elements`,
     // The revision is that of the collection's own record.
     unnumbered: true,
+    holdsElements: true,
     history: false,
     ordered: false,
     codec: elementCodec,
@@ -58,6 +66,14 @@ export const collectionKeyspace: KeyspaceDefinition<number> = {
     encode: (writer: BinaryWriter, value: number) => void writer.varint(value),
     decode: (reader: BinaryReader) => reader.varint(),
     sizeBytes: () => 8,
+  },
+  expired(tx, key, { value: db }): void {
+    for (let round = 0; round < ROUNDS_PER_EXPIRY; round++) {
+      if (!freeSome(tx, db, numberOf(key))) continue;
+      tx.delete(collectionKeyspace, key);
+      return;
+    }
+    noteDropped(tx, key, db);
   },
 };
 
@@ -155,7 +171,13 @@ export function dropElements(tx: Transaction, db: number, value: RedisValue): vo
   if (value.kind === 'string' || value.elements !== undefined) return;
   tx.spend(Math.min(value.size, FREED_AT_ONCE));
   if (freeSome(tx, db, value.number)) return;
-  tx.put(collectionKeyspace, numberKey(value.number), db);
+  noteDropped(tx, numberKey(value.number), db);
+}
+
+/** The deadline makes the memory return even if no Redis command follows. */
+function noteDropped(tx: Transaction, key: ByteString, db: number): void {
+  const isTimed = tx.featureLevel >= MEMORY_LIMIT_LEVEL;
+  tx.put(collectionKeyspace, key, db, isTimed ? { deadline: tx.time + 1 } : undefined);
 }
 
 /** Frees some of what was dropped before, oldest collection first. */

@@ -127,6 +127,26 @@ const IS_LARGE = 2;
 /** Fixed part of a record or an element beside its text, as the quota counts it. */
 const OVERHEAD_BYTES = 8;
 
+/** Memory beside the text, as the memory limit counts it. A change needs a new feature level. */
+const MEMORY = {
+  collection: 160,
+  marks: 160,
+  elementIndex: 1200,
+  smallElement: 96,
+  text: 48,
+  score: 96,
+} as const;
+
+function valueMemory(value: ElementValue): number {
+  if (value === null) return 0;
+  if (typeof value === 'number') return MEMORY.score;
+  if (typeof value === 'string') return MEMORY.text + value.length;
+  return value.reduce<number>(
+    (bytes, text) => bytes + MEMORY.text + text.length,
+    MEMORY.collection,
+  );
+}
+
 /** Image format of a value: kind, flags, what the kind holds, then what the flags announce; a
  * stream's marks stand between the two. */
 export const valueCodec: ValueCodec<RedisValue> = {
@@ -179,6 +199,16 @@ export const valueCodec: ValueCodec<RedisValue> = {
     const count = value.kind === 'string' ? 1 : (value.elements?.length ?? 0) + 1;
     return count * OVERHEAD_BYTES + writtenBytes(value);
   },
+
+  memoryBytes(value: RedisValue): number {
+    if (value.kind === 'string') return value.text.length;
+    let bytes = value.kind === 'stream' ? MEMORY.collection + MEMORY.marks : MEMORY.collection;
+    if (value.elements === undefined) return bytes + MEMORY.elementIndex;
+    for (const { name, value: held } of value.elements) {
+      bytes += MEMORY.smallElement + name.length + valueMemory(held);
+    }
+    return bytes;
+  },
 };
 
 function readCollection(reader: BinaryReader, kind: CollectionKind, isLarge: boolean): Collection {
@@ -226,4 +256,5 @@ export const elementCodec: ValueCodec<ElementValue> = {
   },
 
   sizeBytes: valueBytes,
+  memoryBytes: valueMemory,
 };

@@ -5,6 +5,8 @@ import type { Request } from '../requests/codec.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { Session } from './session.ts';
 
+const NO_SPACE = { error: ErrorCode.QuotaExceeded };
+
 /** A request as it came: what its reply needs of the frame. */
 export interface RequestHead {
   readonly xid: number;
@@ -49,6 +51,7 @@ export class Pending implements CommandWaiter, BarrierWaiter {
 
   applied(outcome: CommandOutcome): void {
     if (outcome.kind === 'done') this.session.settle(this, outcome.result);
+    else if (outcome.reason === 'no-space') this.session.settle(this, NO_SPACE);
     else if (outcome.reason === 'budget') this.session.settle(this, { error: ErrorCode.ApiError });
     else this.session.close();
   }

@@ -12,7 +12,7 @@ import {
   type WallTimeMs,
 } from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
-import { type Acl, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
+import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';
 import { smallest } from './fresh-node.ts';
 
@@ -135,9 +135,25 @@ export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
     sizeBytes(value) {
       return value.kind === 'data' ? (value.bytes?.length ?? 0) : 80 + (value.data?.length ?? 0);
     },
+    memoryBytes(value) {
+      if (value.kind === 'data') return MEMORY.data + (value.bytes?.length ?? 0);
+      const bytes = MEMORY.node + (value.data?.length ?? 0) + aclMemory(value.acl);
+      return value.children === 0 ? bytes : bytes + MEMORY.children;
+    },
   },
   index: () => new ChildrenIndex(SYSTEM_KEYS),
 };
+
+/** Memory beside the bytes, as the memory limit counts it. A change needs a new feature level. */
+const MEMORY = { node: 240, children: 500, data: 160, aclEntry: 128 } as const;
+
+/** The open ACL is one shared object. */
+function aclMemory(acl: Acl): number {
+  if (acl.length === 1 && acl[0]!.scheme === 'world' && acl[0]!.perms === OPEN_ACL[0]!.perms) {
+    return 0;
+  }
+  return (acl.length + 1) * MEMORY.aclEntry + identityBytes(acl);
+}
 
 function encodeNode(writer: BinaryWriter, node: NodeValue): void {
   const { mode, data } = node;

@@ -23,6 +23,7 @@ export function statusOf(loop: Loop): ReplicaStatus {
     imageBytes: machine.liveBytes,
     pendingCommands: forwarder.pending.count,
     health: healthOf(loop),
+    diskFull: loop.trust.outOfSpace,
     scrub: loop.scrubber.status,
     configuration: raft.configuration,
     peers: others.map((id) => ({

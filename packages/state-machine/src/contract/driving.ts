@@ -30,6 +30,8 @@ export type VoidReason =
   | 'session-moved'
   /** Its bytes are no command of that procedure: damaged on the way, or made by a faulty peer. */
   | 'malformed'
+  /** Undone, because it would have added to a full store. */
+  | 'no-space'
   | 'budget';
 
 /** Where apply reports; called synchronously, in log order. */

@@ -94,8 +94,8 @@ export interface StateReader {
   /** Bytes counted against the quota: records, history, queues, notes and fences. Within a
    * transaction: as it stood before. */
   readonly liveBytes: number;
-  /** True when the quota was used up at the end of the last entry: what would add to the state is
-   * refused by its procedure, before it writes; deletes pass. */
+  /** True when the quota or the memory limit was used up at the last check: what would add to the
+   * state is refused; deletes pass. */
   readonly outOfSpace: boolean;
   /** Replicated feature level. */
   readonly featureLevel: number;
@@ -157,6 +157,8 @@ export interface MemberRecord {
   readonly featureLevel: number;
   readonly incarnation: Incarnation;
   readonly dataDirectory: string;
+  /** Most `memoryBytes` that the member can hold; 0 or left out: any amount. */
+  readonly memoryLimitBytes?: number;
 }
 
 /** Tombstone of a member: neither its id nor its data directory is let in again. */
@@ -180,6 +182,10 @@ export interface StateView extends StateReader {
   /** State hash over all live records, as 16 hex digits. */
   stateHash(): string;
   readonly clusterId: bigint;
+  /** Estimate of what the state takes in memory; the same on every member. */
+  readonly memoryBytes?: number;
+  /** Lowest memory limit among the voters; 0 when none has one. */
+  readonly memoryLimitBytes?: number;
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];
 }

@@ -36,6 +36,9 @@ export interface ValueCodec<V> {
   decode(reader: BinaryReader): V;
   /** Bytes that count against the quota, key and fixed fields excluded. */
   sizeBytes(value: V): number;
+  /** Upper estimate of what the value takes in memory, where that is more than `sizeBytes`. It
+   * must be the same for a decoded copy. */
+  memoryBytes?(value: V): number;
   /** Given where many values are a text and no more: a record keeps the text alone, and makes the
    * value anew for whoever reads it. */
   readonly plain?: {
@@ -56,6 +59,9 @@ export interface KeyspaceDefinition<V = unknown> {
   /** True when its changes take no revision (scripts): records carry the present one
    * and no token of theirs fences anything. */
   readonly unnumbered?: boolean;
+  /** True for an unnumbered keyspace that holds parts of users' values: a full store refuses them
+   * like keys, while it keeps a reserve for other unnumbered records. */
+  readonly holdsElements?: boolean;
   /** True when a cluster made from a backup begins without its records: logins. */
   readonly leftByRestore?: boolean;
   /** Ordered keyspaces answer `range`; the others only exact keys (and `scan`). */

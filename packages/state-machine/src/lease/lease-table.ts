@@ -127,6 +127,10 @@ export class LeaseTable {
   readonly #byHandle = new Map<LeaseHandle, LeaseRow>();
   readonly #byId = new Map<LeaseKind, Map<bigint, LeaseRow>>();
 
+  get size(): number {
+    return this.#byHandle.size;
+  }
+
   get(handle: LeaseHandle): LeaseRow | undefined {
     return this.#byHandle.get(handle);
   }

@@ -35,6 +35,10 @@ export class FenceTable {
   readonly #ordered = new OrderedMap<FenceRow>();
   liveBytes = 0;
 
+  get size(): number {
+    return this.#rows.size;
+  }
+
   get(resource: ByteString): FenceRow | undefined {
     return this.#rows.get(resource);
   }

@@ -151,10 +151,13 @@ export class WaitQueues {
   /** By the number of the command that queued them; members count alike, so some share it. */
   readonly #byRequest = new Map<Sequence, Set<WaiterRow>>();
   liveBytes = 0;
+  /** Places in queues: a waiter has one for each of its keys. */
+  places = 0;
 
   #enter(waiter: WaiterRow): void {
     this.byId.set(waiter.id, waiter);
     this.liveBytes += waiter.sizeBytes;
+    this.places += waiter.keys.length;
     const same = this.#byRequest.get(waiter.request);
     if (same === undefined) this.#byRequest.set(waiter.request, new Set([waiter]));
     else same.add(waiter);
@@ -175,6 +178,7 @@ export class WaitQueues {
   #exit(waiter: WaiterRow): void {
     this.byId.delete(waiter.id);
     this.liveBytes -= waiter.sizeBytes;
+    this.places -= waiter.keys.length;
     const same = this.#byRequest.get(waiter.request);
     same?.delete(waiter);
     if (same?.size === 0) this.#byRequest.delete(waiter.request);

@@ -36,6 +36,9 @@ export class MemberRow extends SystemRow {
       .varint(featureLevel);
     writer.varint(this.record.incarnation).bytes(utf8Bytes(this.record.dataDirectory));
     encodeAddresses(writer, this.record.addresses);
+    // Feature level 3.
+    const { memoryLimitBytes } = this.record;
+    if (memoryLimitBytes !== undefined) writer.varint(memoryLimitBytes);
   }
 }
 
@@ -52,6 +55,7 @@ export function decodeMember(id: MemberId, reader: BinaryReader): MemberRow {
     incarnation: reader.varint(),
     dataDirectory: text(),
     addresses: decodeAddresses(reader),
+    ...(reader.remaining > 0 && { memoryLimitBytes: reader.varint() }),
   });
 }
 

@@ -16,6 +16,7 @@ import type { HashRing } from './hash-ring.ts';
 import { helloProcedure } from './hello.ts';
 import { importProcedure } from './import.ts';
 import { MEMBERSHIP_PROCEDURES } from './membership.ts';
+import { setMemoryLimit } from './memory-limit.ts';
 import { acceptsOption } from './option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from './option-table.ts';
 import { refoundProcedure } from './refound.ts';
@@ -198,5 +199,6 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     refoundProcedure,
     restoredProcedure,
     importProcedure,
+    setMemoryLimit,
   ];
 }

@@ -169,7 +169,8 @@ export class Commands {
 
   #acknowledge(submission: Submission, outcome: CommandOutcome): void {
     const { key, floor } = submission;
-    if (outcome.kind === 'void' && outcome.reason !== 'budget') return;
+    if (outcome.kind === 'void' && outcome.reason !== 'budget' && outcome.reason !== 'no-space')
+      return;
     const at = this.#history.resultOf(key);
     if (at === undefined) {
       this.#world.fail('NoAckedLoss', `command ${key} is acknowledged but not applied`);

@@ -159,7 +159,8 @@ export class History {
     entry.results += 1;
     this.#results.push(line);
     const place = { index: cursor.index, ordinal };
-    if (outcome.kind === 'done' || outcome.reason === 'budget') this.#byKey.set(key, place);
+    if (outcome.kind === 'done' || outcome.reason === 'budget' || outcome.reason === 'no-space')
+      this.#byKey.set(key, place);
     for (const listener of this.listeners) listener.result?.(key, outcome, place);
   }
 

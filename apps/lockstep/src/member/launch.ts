@@ -1,0 +1,63 @@
+import { constants } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
+
+/** As for any fault that stops a member. */
+const EXIT_FATAL = 70;
+
+type Execve = (file: string, args: readonly string[]) => never;
+
+/**
+ * Runs the program `main` with a heap that fits the machine. V8 fixes a heap's limit when it
+ * creates the heap, so a larger one takes a new Node: by `execve` where Node has it (22.15 and
+ * later), otherwise in a worker thread. Either way the process and its id stay the same.
+ */
+export async function launchMember(main: URL): Promise<void> {
+  // An IPC channel would survive neither way.
+  const bytes = process.send === undefined ? largerHeapBytes(readMemoryFacts()) : undefined;
+  if (bytes === undefined) {
+    await import(main.href);
+    return;
+  }
+  const mebibytes = Math.floor(bytes / MIB);
+  const { execve } = process as { execve?: Execve };
+  if (execve !== undefined && process.platform !== 'win32') {
+    const { execPath, execArgv, argv } = process;
+    const heap = `--max-old-space-size=${mebibytes}`;
+    execve(execPath, [execPath, heap, ...execArgv, ...argv.slice(1)]);
+  }
+  runInWorker(main, mebibytes);
+}
+
+function runInWorker(main: URL, maxOldGenerationSizeMb: number): void {
+  const worker = new Worker(fileURLToPath(import.meta.url), {
+    argv: process.argv.slice(2),
+    workerData: { lockstepMain: main.href },
+    resourceLimits: { maxOldGenerationSizeMb },
+  });
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+  worker.on('message', (signal: NodeJS.Signals) => {
+    if (process.listenerCount(signal) === 0) process.on(signal, () => worker.postMessage(signal));
+  });
+  let hasFailed = false;
+  worker.on('error', (error: Error) => {
+    hasFailed = true;
+    console.error(`lockstep: stopped: ${error.stack ?? error.message}`);
+  });
+  worker.on('exit', (code) => process.exit(hasFailed ? EXIT_FATAL : code));
+}
+
+/** Only the main thread receives signals: the worker asks it for those that it listens to. */
+function receiveSignals(port: NonNullable<typeof parentPort>): void {
+  process.on('newListener', (event: string | symbol) => {
+    if (event in constants.signals) port.postMessage(event);
+  });
+  port.on('message', (signal: NodeJS.Signals) => process.emit(signal, signal));
+  port.unref();
+}
+
+if (!isMainThread && parentPort !== null && workerData?.lockstepMain !== undefined) {
+  receiveSignals(parentPort);
+  await import(workerData.lockstepMain);
+}

@@ -1,0 +1,63 @@
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import { resourceLimits } from 'node:worker_threads';
+
+export const MIB = 1024 * 1024;
+
+/** The rest is for what lies outside the heap: log entries, LevelDB, sockets, the page cache. */
+const HEAP_SHARE = 0.5;
+/** What an explicit heap size must leave for those. */
+const OUTSIDE_HEAP_BYTES = 256 * MIB;
+/** Code, connections and requests in flight. */
+const HEAP_WITHOUT_DATA_BYTES = 40 * MIB;
+/** A member that installs a snapshot holds its old and its new state at once. */
+const DATA_SHARE = 0.4;
+const DATA_BYTES_MIN = 2 * MIB;
+/** V8 reports one limit for both generations; by default the young one takes under a tenth. */
+const OLD_GENERATION_SHARE = 0.9;
+
+/** What a process may use. */
+export interface MemoryFacts {
+  /** Of the container, or of the machine. */
+  readonly totalBytes: number;
+  /** V8's limit for long-lived objects. */
+  readonly heapBytes: number;
+  /** The operator chose the heap size with an option of Node. */
+  readonly isExplicit: boolean;
+}
+
+export function readMemoryFacts(): MemoryFacts {
+  // Without a cgroup limit this is undefined, 0 or 2^64, depending on Node's version.
+  const totalBytes = Math.min(totalmem(), process.constrainedMemory() || totalmem());
+  const options = `${process.env.NODE_OPTIONS ?? ''} ${process.execArgv.join(' ')}`;
+  const mebibytes = oldSpaceOption(options) ?? resourceLimits.maxOldGenerationSizeMb;
+  const reported = getHeapStatistics().heap_size_limit;
+  return {
+    totalBytes,
+    heapBytes: mebibytes ? Math.min(mebibytes * MIB, reported) : reported * OLD_GENERATION_SHARE,
+    isExplicit: /--max[-_](old[-_]space|heap)[-_]size/.test(options),
+  };
+}
+
+/** The MiB of the last --max-old-space-size, which is the one that V8 uses. */
+export function oldSpaceOption(options: string): number | undefined {
+  const last = [...options.matchAll(/--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g)].at(-1);
+  return last === undefined ? undefined : Number(last[1]);
+}
+
+/**
+ * The heap that a member should be restarted with; undefined when the present one will do. Node
+ * takes half of the memory by itself, but never more than 2 or 4 GiB.
+ */
+export function largerHeapBytes(facts: MemoryFacts): number | undefined {
+  const wanted = facts.totalBytes * HEAP_SHARE;
+  return !facts.isExplicit && wanted > 1.25 * facts.heapBytes ? wanted : undefined;
+}
+
+/** How much state, by the state machine's estimate, a member can hold safely. */
+export function dataLimitBytes({ totalBytes, heapBytes, isExplicit }: MemoryFacts): number {
+  const share = totalBytes * HEAP_SHARE;
+  const available = isExplicit ? Math.max(share, totalBytes - OUTSIDE_HEAP_BYTES) : share;
+  const bytes = (Math.min(heapBytes, available) - HEAP_WITHOUT_DATA_BYTES) * DATA_SHARE;
+  return Math.max(DATA_BYTES_MIN, Math.floor(bytes / MIB) * MIB);
+}

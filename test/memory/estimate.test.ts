@@ -1,0 +1,52 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { Cluster, type Member } from '../support/cluster.ts';
+import { isLong } from '../support/rounds.ts';
+import { pass, until } from '../support/until.ts';
+import { Clients, FILLERS, range } from './fillers.ts';
+
+/** Enough to fill the member's bounded caches, such as that of LOCK HISTORY. */
+const warmUpOf = (kind: string): number => (/lock/i.test(kind) ? 25_000 : 5000);
+const ITEMS = 20_000;
+const BATCH = 500;
+
+/** Loaded into the member: on SIGUSR2 it collects garbage and prints its heap. */
+const REPORTER = encodeURIComponent(
+  "process.on('SIGUSR2',()=>{gc();gc();console.log('heap',process.memoryUsage().heapUsed,'.')})",
+).replaceAll("'", '%27');
+const NODE_OPTIONS = `--expose-gc --import=data:text/javascript,${REPORTER}`;
+
+async function measure(member: Member): Promise<{ heap: number; estimate: number }> {
+  // Until the checkpoint has taken the last changes.
+  await pass(400);
+  member.output = '';
+  member.signal('SIGUSR2');
+  const printed = () => /heap (\d+) \./.exec(member.output)?.[1];
+  await until(async () => printed() !== undefined, 30_000);
+  return { heap: Number(printed()), estimate: (await member.status())!.self.memoryBytes! };
+}
+
+describe.runIf(isLong)('the estimate by which writes are refused', () => {
+  let cluster: Cluster;
+  afterEach(() => cluster?.stop());
+
+  it.each(Object.entries(FILLERS))('covers the heap of a %s', async (kind, fill) => {
+    cluster = await Cluster.start(1, [], { env: () => ({ NODE_OPTIONS }) });
+    const member = cluster.members[0]!;
+    await until(async () => (await member.status())!.self.memoryLimitBytes! > 0, 30_000);
+    const clients = await Clients.open(member.ports);
+    const write = async (from: number, to: number) => {
+      for (let first = from; first < to; first += BATCH) {
+        expect(await fill(clients, range(first, BATCH))).toBeUndefined();
+      }
+      return measure(member);
+    };
+    const warmUp = warmUpOf(kind);
+    const before = await write(0, warmUp);
+    const after = await write(warmUp, warmUp + ITEMS);
+    clients.close();
+    const heap = Math.round((after.heap - before.heap) / ITEMS);
+    const estimate = Math.round((after.estimate - before.estimate) / ITEMS);
+    console.log(`${kind}: ${heap} bytes of heap, ${estimate} estimated`);
+    expect(heap).toBeLessThan(estimate);
+  });
+});
