@@ -57,6 +57,12 @@ export function checkBoundaries(graph: Graph): Finding[] {
       findings.push({ where: name, why: 'has no layer: tag in its package.json' });
     }
     const allowed = ALLOWED[short(name)];
+    if (allowed === undefined && !node.data.tags?.some((tag) => CLOSED_LAYERS.has(tag))) {
+      findings.push({
+        where: name,
+        why: 'is missing from the table in tools/tidy/src/boundaries.ts',
+      });
+    }
     for (const { target } of graph.dependencies[name] ?? []) {
       const tags = graph.nodes[target]?.data.tags ?? [];
       const closed = tags.find((tag) => CLOSED_LAYERS.has(tag));

@@ -1,3 +1,4 @@
 export * from './boundaries.ts';
 export * from './finding.ts';
 export * from './sources.ts';
+export * from './structure.ts';

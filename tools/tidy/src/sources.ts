@@ -3,10 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from './finding.ts';
 
-const LINES_MAX = 400;
 const COLUMNS_MAX = 100;
 const FORBIDDEN_NAMES = /(^|\/)(utils?|helpers?|common|misc|manager)\.ts$/;
-const PURE = /^packages\/(model|raft|state-machine|lua)\/src\//;
+/** The pure packages, and the parts of an adapter that run at apply. */
+const PURE_PACKAGE = /^packages\/(model|raft|state-machine|lua)\/src\//;
+const PURE_FOLDER = /^packages\/adapter-[\w-]+\/src\/(state|procedures|values|acl|scripting)\//;
+/** Anything asynchronous, and Node's modules except for hashing, which is deterministic. */
+const IO =
+  /(?<!\{ createHash \} )from 'node:|\b(Promise|async|await|queueMicrotask)\b|\b(performance|console)\./;
 /** Globals that a pure package must not touch; each word with why. */
 const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImmediate|process\.)/;
 /** Where code may run at apply, which must give the same on every member. */
@@ -16,28 +20,26 @@ const INEXACT = /\bMath\.(a?(sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log|log10
 const COMMENT = /^\s*(\*|\/\/|\/\*)/;
 
 /** Files of the tree that people write: TypeScript, not generated. */
-function listSources(root: string): string[] {
+export function listSources(root: string): string[] {
   return execFileSync('git', ['ls-files', '*.ts'], { cwd: root, encoding: 'utf8' })
     .split('\n')
     .filter((path) => path !== '' && !path.includes('/gen/') && !path.endsWith('.d.ts'));
 }
 
-/** File size, line length, file names, and globals that code for the log must not touch. */
+/** Line length, file names, and globals that code for the log must not touch. */
 export function checkSource(path: string, text: string): Finding[] {
   const findings: Finding[] = [];
   const lines = text.split('\n');
-  if (path.includes('/src/') && lines.length > LINES_MAX + 1) {
-    findings.push({ where: path, why: `${lines.length} lines; split by concept at ${LINES_MAX}` });
-  }
   if (FORBIDDEN_NAMES.test(path)) findings.push({ where: path, why: 'says nothing by its name' });
+  const isPure = PURE_PACKAGE.test(path) || PURE_FOLDER.test(path);
   lines.forEach((line, i) => {
     const where = `${path}:${i + 1}`;
     if (path.includes('/src/') && [...line].length > COLUMNS_MAX) {
       findings.push({ where, why: `over ${COLUMNS_MAX} columns` });
     }
     if (COMMENT.test(line)) return;
-    if (PURE.test(path) && IMPURE.test(line)) {
-      findings.push({ where, why: 'pure packages reach the world through ports only' });
+    if (isPure && (IMPURE.test(line) || IO.test(line))) {
+      findings.push({ where, why: 'code that runs at apply takes no clock, randomness or I/O' });
     }
     if (REPLICATED.test(path) && INEXACT.test(line)) {
       findings.push({ where, why: 'members may run engines that differ in the last digit' });

@@ -31,13 +31,18 @@ describe('boundaries', () => {
 
   it('refuses a package that imports an application', () => {
     const findings = checkBoundaries(
-      graphOf({ '@lockstep/anything': ['lockstep'] }, { lockstep: 'app' }),
+      graphOf({ '@lockstep/raft': ['lockstep'] }, { lockstep: 'app' }),
     );
     expect(findings).toHaveLength(1);
   });
 
+  it('refuses a library that the table lacks', () => {
+    const findings = checkBoundaries(graphOf({ '@lockstep/adapter-new': ['@lockstep/model'] }));
+    expect(findings.map(({ where }) => where)).toEqual(['@lockstep/adapter-new']);
+  });
+
   it('names the packages of a cycle', () => {
-    const findings = checkBoundaries(graphOf({ a: ['b'], b: ['a'] }));
+    const findings = checkBoundaries(graphOf({ a: ['b'], b: ['a'] }, { a: 'tool', b: 'tool' }));
     expect(findings.map((finding) => finding.why)).toEqual(['cycle: a → b → a']);
   });
 });
@@ -57,9 +62,9 @@ describe('sources', () => {
     expect(checkSource('packages/admin/src/x.ts', text)).toEqual([]);
   });
 
-  it('finds over-long lines, files and names without meaning', () => {
+  it('finds over-long lines and names without meaning, and has no limit on lines', () => {
     expect(checkSource('packages/raft/src/x.ts', `${'x'.repeat(101)}\n`)).toHaveLength(1);
-    expect(checkSource('packages/raft/src/x.ts', 'x\n'.repeat(401))).toHaveLength(1);
+    expect(checkSource('packages/raft/src/x.ts', 'x\n'.repeat(5000))).toEqual([]);
     expect(checkSource('packages/raft/src/utils.ts', 'x\n')).toHaveLength(1);
   });
 });

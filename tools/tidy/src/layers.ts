@@ -1,0 +1,35 @@
+/**
+ * The entries of each package's `src/`, lowest layer first. An entry imports only from itself and
+ * from those before it, types included. Files at the root that are not listed may import anything.
+ */
+export const LAYERS: Readonly<Record<string, string>> = {
+  'packages/adapter-etcd': 'gen wire http2 state procedures backup local services session',
+  'packages/adapter-redis': 'wire state values acl scripting local commands procedures session',
+  'packages/adapter-zookeeper': 'wire state procedures local requests session admin',
+  'packages/lua': 'runtime syntax compiler library',
+  'packages/replica':
+    'contract.ts options.ts adapter.ts image log requests membership leader recovery snapshot ' +
+    'backup loop replica.ts node testing',
+  'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands',
+};
+
+export const LOOP = 'packages/replica/src/loop/loop.ts';
+
+/**
+ * The one exception: these parts of the replica import the type `Loop` from a higher layer. The
+ * list may only shrink. A new part declares what it needs, as `PeerInput` does.
+ */
+export const LOOP_IMPORTERS: readonly string[] = [
+  'image/image-views',
+  'leader/fitness',
+  'leader/gatherer',
+  'membership/catch-up',
+  'membership/incarnation',
+  'membership/membership',
+  'recovery/hash-checks',
+  'recovery/log-repair',
+  'recovery/scrubber',
+  'requests/apply-sink',
+  'snapshot/snapshot-install',
+  'snapshot/snapshot-transfer',
+].map((name) => `packages/replica/src/${name}.ts`);
