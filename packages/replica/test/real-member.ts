@@ -9,12 +9,9 @@ import {
 } from '@lockstep/state-machine';
 import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
 import { type Mesh, openMesh } from '@lockstep/transport';
-import {
-  nodeClock,
-  nodeRandom,
-  nodeScheduler,
-} from '../../../apps/lockstep/src/member/node-ports.ts';
 import { type MemberReplica, openReplica, type Tuning } from '../src/index.ts';
+import { memberDirectoryOf } from '../src/node/member-directory.ts';
+import { nodeClock, nodeRandom, nodeScheduler } from '../src/node/ports.ts';
 import { journalExtension } from './journal-extension.ts';
 
 const CLUSTER = '00000000000000ee';
@@ -74,13 +71,7 @@ export function open(
         network: mesh,
         openLog: openWal(new NodeFileSystem(path), { scheduler: nodeScheduler, clock: nodeClock }),
         images: new LevelImageDirectory(join(path, 'images')),
-        directory: {
-          get image() {
-            return directory.image;
-          },
-          nextIncarnation: (next) => directory.nextIncarnation(next),
-          switchImage: (name, switched) => directory.setImage(name, switched),
-        },
+        directory: memberDirectoryOf(directory),
         createStateMachine: (image) =>
           createStateMachine({
             extensions: [journalExtension, ...(options.extensions ?? [])],

@@ -41,9 +41,8 @@ export function watchUnprotectedPorts(
     const strict = adapters.find((one) => one.requiresAuthentication?.(settings, state));
     const open = strict === undefined ? '' : unprotectedPorts(adapters, settings, state).join(', ');
     if (open !== '' && !warned) {
-      log.warn(
-        `${strict?.adapter.name} clients must authenticate, but these ports accept any client: ${open}`,
-      );
+      const { name } = strict!.adapter;
+      log.warn(`${name} clients must authenticate, but these ports accept any client: ${open}`);
     }
     warned = open !== '';
   };

@@ -1,18 +1,4 @@
-/** Node fires a timer with a longer delay at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-
-/** `setTimeout` for delays of any length. Returns the function that cancels it. */
-export function setLongTimer(delayMs: number, callback: () => void): () => void {
-  let timer: NodeJS.Timeout;
-  const wait = (ms: number): void => {
-    timer =
-      ms > TIMER_MS_MAX
-        ? setTimeout(wait, TIMER_MS_MAX, ms - TIMER_MS_MAX)
-        : setTimeout(callback, Math.max(0, ms));
-  };
-  wait(delayMs);
-  return () => clearTimeout(timer);
-}
+import { setLongTimer } from '@lockstep/replica/node/ports';
 
 /** The system's monotonic clock, which all processes of a machine share. */
 export const monotonicMs = (): number => Number(process.hrtime.bigint() / 1000n) / 1000;

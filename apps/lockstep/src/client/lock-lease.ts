@@ -4,7 +4,8 @@
 // lock is certainly held until `sentAt + ttl`, where `sentAt` belongs to the last confirmed request.
 // The lock is not a SESSION lock, because a lost connection must not free it under a running command.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { monotonicMs, setLongTimer } from './deadline.ts';
+import { setLongTimer } from '@lockstep/replica/node/ports';
+import { monotonicMs } from './deadline.ts';
 import {
   describeFailure,
   isFinal,

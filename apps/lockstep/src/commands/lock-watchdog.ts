@@ -4,7 +4,8 @@
 // Its argument is the command's environment marker. Each line on stdin is `PID KILL_AT_MS`, where
 // the time is of `monotonicMs`. The end of stdin means that `lockstep lock` has died.
 import { createInterface } from 'node:readline';
-import { monotonicMs, setLongTimer } from '../client/deadline.ts';
+import { setLongTimer } from '@lockstep/replica/node/ports';
+import { monotonicMs } from '../client/deadline.ts';
 import { ProcessTree } from './process-tree.ts';
 
 const GRACE_MS_MAX = 10_000;

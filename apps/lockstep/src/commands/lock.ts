@@ -4,7 +4,8 @@ import { constants, hostname } from 'node:os';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 import { printable } from '@lockstep/model';
-import { monotonicMs, setLongTimer } from '../client/deadline.ts';
+import { setLongTimer } from '@lockstep/replica/node/ports';
+import { monotonicMs } from '../client/deadline.ts';
 import { LockLease, type LockOptions } from '../client/lock-lease.ts';
 import { hasTerminal, isInForeground, ProcessTree } from './process-tree.ts';
 

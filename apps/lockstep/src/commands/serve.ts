@@ -8,6 +8,7 @@ import {
   peerRefusal,
   type ReplicaObserver,
 } from '@lockstep/replica';
+import { memberDirectoryOf } from '@lockstep/replica/node';
 import {
   createStateMachine,
   ELECTION_TIMEOUT_OPTION,
@@ -26,7 +27,7 @@ import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { exitCodeOf } from '../exit-code.ts';
-import { type MemberData, memberDirectoryOf, openMemberData } from '../member/data.ts';
+import { type MemberData, openMemberData } from '../member/data.ts';
 import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';

@@ -4,7 +4,6 @@ import { dirname, join, resolve } from 'node:path';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
 import { type FileError, type Incarnation, LockstepError } from '@lockstep/model';
-import type { MemberDirectory } from '@lockstep/replica';
 import {
   DataDirectory,
   type DataIdentity,
@@ -154,17 +153,6 @@ function knownFormation(path: string, identity: DataIdentity, settings: Settings
   if (member === id && cluster === expectedCluster) return expected;
   const other = `member ${id} (${expected.self.name}) of cluster ${expectedCluster}`;
   throw new LockstepError('DATA_DIRECTORY_MISMATCH', path, own, other);
-}
-
-/** The part of the data directory that the replica uses. */
-export function memberDirectoryOf(directory: DataDirectory): MemberDirectory {
-  return {
-    get image() {
-      return directory.image;
-    },
-    nextIncarnation: (done) => directory.nextIncarnation(done),
-    switchImage: (name, done) => directory.setImage(name, done),
-  };
 }
 
 function call<T>(

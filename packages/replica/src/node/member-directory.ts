@@ -1,0 +1,13 @@
+import type { DataDirectory } from '@lockstep/storage';
+import type { MemberDirectory } from '../options.ts';
+
+/** The part of the data directory that the replica uses. */
+export function memberDirectoryOf(directory: DataDirectory): MemberDirectory {
+  return {
+    get image() {
+      return directory.image;
+    },
+    nextIncarnation: (done) => directory.nextIncarnation(done),
+    switchImage: (name, done) => directory.setImage(name, done),
+  };
+}

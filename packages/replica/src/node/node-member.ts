@@ -1,0 +1,187 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { FileError, Incarnation, MemberId } from '@lockstep/model';
+import {
+  createStateMachine,
+  type Extension,
+  encodeCheckHash,
+  encodeHello,
+  FEATURE_LEVEL,
+  FEATURE_LEVEL_OLDEST,
+} from '@lockstep/state-machine';
+import {
+  DataDirectory,
+  type DataIdentity,
+  LevelImageDirectory,
+  lockDirectory,
+  NodeFileSystem,
+  openWal,
+} from '@lockstep/storage';
+import { type Mesh, openMesh } from '@lockstep/transport';
+import { isLedByAnother, levelRefusal, peerRefusal } from '../membership/peer-identity.ts';
+import { type MemberReplica, openReplica } from '../replica.ts';
+import { memberDirectoryOf } from './member-directory.ts';
+import { nodeClock, nodeRandom, nodeScheduler } from './ports.ts';
+
+export interface NodeMemberOptions {
+  /** The cluster's name. Members refuse peers of another cluster. */
+  readonly cluster: string;
+  /** `host:port` of every member's peer port, in the same order at all members. */
+  readonly peers: readonly string[];
+  /** This member's position in `peers`, from 1. */
+  readonly member: MemberId;
+  /** Holds this member's log and checkpoints; created when missing. */
+  readonly directory: string;
+  readonly extensions: readonly Extension[];
+  /** The member has stopped itself, for example after a disk error. */
+  readonly onFatal: (error: Error) => void;
+  readonly log?: (text: string) => void;
+}
+
+export interface NodeMember {
+  readonly replica: MemberReplica;
+  /** Stops the member in order and unlocks its directory. */
+  close(): Promise<void>;
+}
+
+const ELECTION_MS = 1000;
+
+/**
+ * Opens one member of a fixed cluster on this machine's disk and network, for programs that embed
+ * the engine. Peer connections are plain TCP. For TLS or joining members, use `openReplica`.
+ */
+export async function openNodeMember(options: NodeMemberOptions): Promise<NodeMember> {
+  const { member, peers, directory: path } = options;
+  if (peers[member - 1] === undefined) {
+    throw new RangeError(`member must be a position in peers, from 1 to ${peers.length}`);
+  }
+  mkdirSync(join(path, 'images'), { recursive: true });
+  const release = await call<(done: () => void) => void>((done) => lockDirectory(path, done));
+  const unlock = (): Promise<void> => new Promise((resolve) => release(() => resolve()));
+  try {
+    const replica = await openLocked(options);
+    return { replica, close: () => new Promise<void>((done) => replica.close(done)).then(unlock) };
+  } catch (error) {
+    await unlock();
+    throw error;
+  }
+}
+
+async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
+  const { member, extensions, directory: path } = options;
+  const cluster = createHash('sha256').update(options.cluster).digest('hex').slice(0, 16);
+  const name = `n${member}`;
+  const files = new NodeFileSystem(path);
+  const directory = await openDirectory(files, path, { uuid: randomUUID(), name, member, cluster });
+  const incarnation = await call<Incarnation>((done) => directory.nextIncarnation(done));
+  const dataDirectory = directory.identity.uuid;
+  let replica: MemberReplica | undefined;
+  const mesh = await call<Mesh>((done) =>
+    openMesh(
+      {
+        listen: options.peers[member - 1]!,
+        cluster,
+        member,
+        incarnation,
+        dataDirectory,
+        levels: { oldest: FEATURE_LEVEL_OLDEST, newest: FEATURE_LEVEL },
+        verify: (theirs, isPeer) =>
+          replica &&
+          (levelRefusal(replica.state.featureLevel, theirs) ??
+            peerRefusal(replica.state, theirs, isPeer, isLedByAnother(replica, theirs.member))),
+      },
+      done,
+    ),
+  );
+  const members = options.peers.map((peerAddress, i) => ({
+    id: i + 1,
+    name: `n${i + 1}`,
+    etcdId: BigInt(i + 1),
+    peerAddress,
+  }));
+  const voters = members.map(({ id }) => id);
+  const bootstrap = {
+    clusterId: BigInt(`0x${cluster}`),
+    members,
+    options: {},
+    electionTimeoutMs: ELECTION_MS,
+  };
+  try {
+    replica = await call<MemberReplica>((done) =>
+      openReplica(
+        {
+          identity: { cluster, member },
+          incarnation,
+          bootstrap: {
+            voters,
+            votersOutgoing: [],
+            learners: [],
+            learnersNext: [],
+            autoLeave: false,
+          },
+          peers: members
+            .filter(({ id }) => id !== member)
+            .map(({ id, peerAddress }) => ({ id, address: peerAddress })),
+          clock: nodeClock,
+          random: nodeRandom,
+          scheduler: nodeScheduler,
+          network: mesh,
+          openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock }),
+          images: new LevelImageDirectory(join(path, 'images')),
+          directory: memberDirectoryOf(directory),
+          createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),
+          hello: (next) =>
+            encodeHello({
+              member,
+              incarnation: next,
+              name,
+              version: '',
+              featureLevel: FEATURE_LEVEL,
+              dataDirectory,
+              addresses: {},
+            }),
+          hashCheck: encodeCheckHash,
+          electionMs: ELECTION_MS,
+          onFatal: options.onFatal,
+          log: options.log ?? (() => {}),
+        },
+        done,
+      ),
+    );
+    return replica;
+  } catch (error) {
+    await new Promise<void>((resolve) => mesh.close(resolve));
+    throw error;
+  }
+}
+
+/** Opens the directory's identity, or creates it; throws when it is another member's. */
+async function openDirectory(
+  files: NodeFileSystem,
+  path: string,
+  identity: DataIdentity,
+): Promise<DataDirectory> {
+  const directory = await call<DataDirectory>((done) =>
+    DataDirectory.open(files, (error, found) => {
+      if (error?.code === 'ENOENT') DataDirectory.create(files, identity, done);
+      else done(error, found);
+    }),
+  );
+  const { member, cluster } = directory.identity;
+  if (member === identity.member && cluster === identity.cluster) return directory;
+  throw new Error(
+    `${path} belongs to member ${member} of cluster ${cluster}; use another directory`,
+  );
+}
+
+function call<T>(
+  run: (done: (error: Error | FileError | undefined, value: T) => void) => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    run((error, value) => {
+      if (error === undefined) resolve(value);
+      else reject(error instanceof Error ? error : new Error(`${error.code}: ${error.message}`));
+    });
+  });
+}
