@@ -18,9 +18,10 @@ export function spawnTied(
 }
 
 /** What only tests read: a member would warn that they are no options. */
-const OF_TESTS = /^LOCKSTEP_/;
+const OF_TESTS = /^LOCKSTEP_(?!ETCD_GRPC$)/;
 
-/** This environment as a member finds it where nobody tests. */
+/** This environment as a member finds it where nobody tests. LOCKSTEP_ETCD_GRPC passes, so that any
+ * test can run over either gRPC server. */
 export function memberEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name)));
 }

@@ -17,6 +17,7 @@ export { ProcedureId } from './procedures/outcome.ts';
 export { etcdExtension } from './procedures/procedures.ts';
 export { routes } from './services/routes.ts';
 export { refusal } from './session/admission.ts';
+export { isLateGrpcJsResponse } from './session/grpc-js/late-response.ts';
 export type { MetricsSource } from './session/http.ts';
 export { isEtcdAuthEnabled } from './state/auth/keyspaces.ts';
 export {

@@ -11,6 +11,8 @@ import { LeaderMonitor } from './local/leader-monitor.ts';
 import { routes } from './services/routes.ts';
 import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';
+import { GrpcMethods, type GrpcTransport } from './session/grpc/methods.ts';
+import { createShared, type Shared } from './session/grpc/peer.ts';
 import { GrpcServer } from './session/grpc-server.ts';
 import { createHttpServer, type MetricsSource } from './session/http.ts';
 import { type DoorPorts, rpcError } from './wire/call.ts';
@@ -32,6 +34,8 @@ export interface EtcdDoorOptions {
   /** Where metrics and health are answered, and nothing else. */
   readonly metricsAddresses?: readonly EtcdAddress[];
   readonly settings?: Partial<EtcdDoorSettings>;
+  /** The server behind gRPC; default: `builtin`. */
+  readonly grpc?: 'builtin' | 'grpc-js' | undefined;
   /** Signed tokens instead of simple ones. */
   readonly jwt?: JwtOptions | undefined;
   /** Text of /metrics; left out, the path is not found. */
@@ -66,6 +70,23 @@ export function startEtcdDoor(
   options: EtcdDoorOptions,
   done: (error: LockstepError | Error | undefined, handle?: EtcdDoorHandle) => void,
 ): void {
+  if (options.grpc !== 'grpc-js') {
+    start(options, GrpcServer, done);
+    return;
+  }
+  // Loaded only when selected. The callback leaves the promise, so that its errors are thrown.
+  import('./session/grpc-js/server.ts').then(
+    ({ GrpcJsServer }) => queueMicrotask(() => start(options, GrpcJsServer, done)),
+    (error: Error) =>
+      done(new Error(`Cannot load @grpc/grpc-js for --etcd-grpc: ${error.message}`)),
+  );
+}
+
+function start(
+  options: EtcdDoorOptions,
+  Transport: new (methods: GrpcMethods, shared: Shared) => GrpcTransport,
+  done: Parameters<typeof startEtcdDoor>[1],
+): void {
   const hub = new WatchHub(options.replica);
   const settings = { ...DEFAULT_SETTINGS, ...options.settings };
   const { replica, ports, jwt } = options;
@@ -76,7 +97,7 @@ export function startEtcdDoor(
   const served = settings.timesCalls
     ? all.map((route) => timed(route, ports.clock, door.callTimes))
     : all;
-  const grpc = new GrpcServer(door, monitor, served);
+  const grpc = new Transport(new GrpcMethods(door, monitor, served), createShared(ports));
   const gateway = new Gateway(door, served);
   const http = createHttpServer(door, gateway, options.metrics);
   const webSocket = createHttpServer(door, gateway, options.metrics);
@@ -112,12 +133,12 @@ interface HttpServers extends Readonly<Record<Exclude<Protocol, 'http2'>, HttpSe
 
 /** Gives each connection to the server of its protocol. */
 class Connections {
-  readonly #grpc: GrpcServer;
+  readonly #grpc: GrpcTransport;
   readonly #servers: HttpServers;
   readonly #sockets = new Set<Socket>();
   #listener: Listener | undefined;
 
-  constructor(grpc: GrpcServer, servers: HttpServers) {
+  constructor(grpc: GrpcTransport, servers: HttpServers) {
     this.#grpc = grpc;
     this.#servers = servers;
   }

@@ -42,6 +42,9 @@ class TestClock implements Clock {
   }
 }
 
+/** The gRPC server of the fixtures that are opened next; `grpc-js.test.ts` changes it. */
+export const transport: { grpc: 'builtin' | 'grpc-js' } = { grpc: 'builtin' };
+
 /** One member without a log, its etcd door on a free port, and a client of the same messages. */
 export class DoorFixture {
   readonly image: LocalImage;
@@ -104,7 +107,7 @@ export class DoorFixture {
     });
     const replica = createLocalReplica({ stateMachine, image, hello, ...ports });
     return new Promise((resolve, reject) => {
-      startEtcdDoor({ replica, ports, ...options, address }, (error, handle) => {
+      startEtcdDoor({ replica, ports, ...transport, ...options, address }, (error, handle) => {
         if (error !== undefined) reject(error);
         else resolve(new DoorFixture(image, replica, handle!, clock));
       });
@@ -216,3 +219,7 @@ export const createWatch = (fields: Partial<WatchCreateRequest>): WatchRequest =
     ...fields,
   },
 });
+
+/** What the selected server does, where grpc-js decides it and not the adapter. */
+export const per = <T>(builtin: T, grpcJs: T): T =>
+  transport.grpc === 'builtin' ? builtin : grpcJs;

@@ -5,8 +5,9 @@ import { nodeClock } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { ErrorCode } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import { Unfinished } from '../src/http2/unfinished.ts';
-import { GrpcCall, type Method } from '../src/session/grpc/grpc-call.ts';
+import { GrpcCall } from '../src/session/grpc/grpc-call.ts';
 import { MessageReader } from '../src/session/grpc/message-reader.ts';
+import type { Method } from '../src/session/grpc/methods.ts';
 import type { Peer } from '../src/session/grpc/peer.ts';
 import { framed } from './raw-call.ts';
 

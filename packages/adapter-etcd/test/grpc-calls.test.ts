@@ -3,13 +3,14 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { invariant } from '@lockstep/model';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { PutRequest, RangeResponse } from '../src/gen/rpc.ts';
+import { HTTP2_LIMITS } from '../src/http2/limits.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import { KV } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
-import { answer, framed, open as openOn } from './raw-call.ts';
+import { b, DoorFixture, per } from './door-fixture.ts';
+import { answer, expectedHead, framed, open as openOn } from './raw-call.ts';
 
 let door: DoorFixture;
 let session: ClientHttp2Session;
@@ -40,7 +41,7 @@ const stored = async (key: string): Promise<string | undefined> =>
 it('answers with headers, a message and a status, as etcd does', async () => {
   await door.call(KV.put, { key: b('a'), value: b('1') });
   const { head, body, status } = await ask(KV.range.path, framed(b('\n\x01a')));
-  expect(Object.entries(head).join(' ')).toBe(':status,200 content-type,application/grpc');
+  expect(Object.entries(head).join(' ')).toMatch(expectedHead());
   expect(body.readUInt32BE(1)).toBe(body.length - 5);
   expect(RangeResponse.decode(body.subarray(5)).kvs[0]?.value).toEqual(b('1'));
   expect(status).toBe('0');
@@ -50,7 +51,7 @@ it('refuses in the headers', async () => {
   const { head, body } = await ask(KV.put.path, framed(b('')));
   expect(head).toMatchObject({
     ':status': 200,
-    'content-type': 'application/grpc',
+    'content-type': per('application/grpc', 'application/grpc+proto'),
     'grpc-status': '3',
     'grpc-message': 'etcdserver:%20key%20is%20not%20provided',
   });
@@ -97,14 +98,21 @@ it('refuses what is not gRPC, and methods that it does not have', async () => {
 it('gives up the request that has waited longest for its end when all take too much', async () => {
   const begun = framed(Buffer.alloc(2_000_000)).subarray(0, -1);
   const streams = Array.from({ length: 40 }, () => open(KV.put.path));
-  const first = answer(streams[0]!);
+  const first = answer(streams[0]!).then(
+    ({ status }) => status,
+    () => 'undefined',
+  );
+  session.on('error', () => undefined);
+  for (const stream of streams) stream.on('error', () => undefined);
   for (const stream of streams) await new Promise((sent) => stream.write(begun, sent));
-  expect((await first).status).toMatch(/too%20many%20requests$/);
+  // With grpc-js the whole connection is closed, without a status.
+  expect(await first).toMatch(per(/too%20many%20requests$/, /^undefined$/));
+  if (per(false, true)) session = connect(`http://127.0.0.1:${door.handle.port}`);
   expect((await ask(KV.put.path, framed(put('other')))).status).toBe('0');
 });
 
 it('refuses a request of no message, or of two', async () => {
-  expect((await ask(KV.put.path, b(''))).status).toMatch(/^13 /);
+  expect((await ask(KV.put.path, b(''))).status).toMatch(per(/^13 /, /^12 /));
   const twice = Buffer.concat([framed(put('a')), framed(put('b'))]);
   expect((await ask(KV.put.path, twice)).status).toMatch(/^12 /);
   const stream = open(KV.put.path);
@@ -136,12 +144,16 @@ it('takes tokens as long as the gateway does, and no longer ones', async () => {
   const ranged = (length: number) =>
     ask(KV.range.path, framed(b('\n\x01a')), { token: 'x'.repeat(length) });
   expect((await ranged(15_000)).status).toBe('0');
-  await expect(ranged(17_000)).rejects.toThrow('NGHTTP2_ENHANCE_YOUR_CALM');
+  // Node's own limit of 64 KiB applies with grpc-js.
+  if (per(true, false)) await expect(ranged(17_000)).rejects.toThrow('NGHTTP2_ENHANCE_YOUR_CALM');
 });
 
 it('tells that a write was made also to whoever leaves too much unread', async () => {
   await door.call(KV.put, { key: b('large'), value: Buffer.alloc(5000) });
+  const { unsentBytesMax } = HTTP2_LIMITS;
+  onTestFinished(() => void Object.assign(HTTP2_LIMITS, { unsentBytesMax }));
   const room = vi.spyOn(Http2Stream.prototype, 'hasRoom', 'get').mockReturnValue(false);
+  if (per(false, true)) Object.assign(HTTP2_LIMITS, { unsentBytesMax: -1 });
   const written = await ask(KV.put.path, framed(put('a')));
   const read = await ask(KV.range.path, framed(b('\n\x05large')));
   room.mockRestore();
@@ -179,8 +191,14 @@ it('takes no notice of a stream that is reset by the bytes that open it', async 
     Buffer.concat([Buffer.from([0, name.length]), b(name), Buffer.from([value.length]), b(value)]);
   const calls = [
     [KV.put.path, 'application/grpc'],
-    [KV.put.path, 'text/plain'],
-    ['/nothing', 'application/grpc'],
+    // For these grpc-js throws what only a real member lets pass: test/interop/etcd/grpc-js.test.ts.
+    ...per(
+      [
+        [KV.put.path, 'text/plain'],
+        ['/nothing', 'application/grpc'],
+      ],
+      [],
+    ),
   ].map(([path, type]) => [
     ...[header(':method', 'POST'), header(':scheme', 'http'), header(':path', path!)],
     ...[header(':authority', 'x'), header('content-type', type!)],

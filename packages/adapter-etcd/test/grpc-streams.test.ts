@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../src/gen/rpc.ts';
 import { LEASE, REFLECTION, WATCH } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
-import { answer, framed, open } from './raw-call.ts';
+import { b, DoorFixture, per } from './door-fixture.ts';
+import { answer, expectedHead, framed, open } from './raw-call.ts';
 
 let door: DoorFixture;
 let session: ClientHttp2Session;
@@ -46,7 +46,7 @@ it('takes requests in parts and several at once', async () => {
   }
   call.end();
   const { head, body, status } = await answered;
-  expect(Object.entries(head).join(' ')).toBe(':status,200 content-type,application/grpc');
+  expect(Object.entries(head).join(' ')).toMatch(expectedHead());
   expect([leasesIn(body), status]).toEqual([[1, 2, 3, 4], '0']);
 });
 
@@ -58,20 +58,27 @@ it('takes compressed requests', async () => {
 });
 
 it.each([
-  ['is no message of its kind', framed(b('\xff')), /^13 /],
-  ['says that it is compressed where nothing is', framed(keepAlive(1), 1), /^13 /],
+  ['is no message of its kind', framed(b('\xff')), /^13 /, /^13 /],
   [
     'is larger than any may be, before it is all there',
     b('\0\x7f\xff\xff\xff'),
     /^8 grpc:%20received/,
+    /^8 Received%20message%20larger/,
   ],
-])('ends with a status when a request %s', async (_, frame, status) => {
+])('ends with a status when a request %s', async (_, frame, builtin, grpcJs) => {
+  const status = per(builtin, grpcJs);
   const call = stream();
   call.write(Buffer.concat([framed(keepAlive(5)), frame, framed(keepAlive(6))]));
   const ended = await answer(call);
   expect(ended.status).toMatch(status);
   expect(leasesIn(ended.body)).not.toContain(6);
   call.end();
+});
+
+it('takes a message that only claims to be compressed as its server does', async () => {
+  const call = stream();
+  call.end(framed(keepAlive(1), 1));
+  expect((await answer(call)).status).toMatch(per(/^13 /, /^0$/));
 });
 
 it('does not answer more than may wait for a client that reads nothing', async () => {

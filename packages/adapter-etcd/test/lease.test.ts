@@ -98,7 +98,7 @@ describe('keep-alive', () => {
       [1n, 60],
     ]);
     stream.raw.end();
-    expect(await stream.ended).toBe('0 ');
+    expect(await stream.ended).toMatch(/^0 (OK)?$/);
   });
 });
 

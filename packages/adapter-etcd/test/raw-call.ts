@@ -1,4 +1,5 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
+import { per } from './door-fixture.ts';
 
 /** A message as it stands in a call. */
 export const framed = (message: Buffer, compressed = 0): Buffer => {
@@ -36,8 +37,18 @@ export function answer(stream: ClientHttp2Stream) {
     stream.on('data', (chunk: Buffer) => chunks.push(chunk));
     stream.on('error', reject);
     stream.on('end', () => {
-      const status = `${last['grpc-status']} ${last['grpc-message'] ?? ''}`.trim();
+      // grpc-js adds the message OK to status 0.
+      const status = `${last['grpc-status']} ${last['grpc-message'] ?? ''}`
+        .replace(/^0 OK$/, '0')
+        .trim();
       resolve({ head, body: Buffer.concat(chunks), status });
     });
   });
 }
+
+/** Response headers of the selected server. */
+export const expectedHead = (): RegExp =>
+  per(
+    /^:status,200 content-type,application\/grpc$/,
+    /^:status,200 content-type,application\/grpc\+proto /,
+  );

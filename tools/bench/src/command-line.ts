@@ -12,6 +12,7 @@ const USAGE = `npm run bench -- [options] [PART …]
   --leases N        leases kept alive by the etcd part (default 100000)
   --one-member      clients talk to one member only; default: spread over all three
   --node-args TEXT  options of Node.js for our members
+  --etcd-grpc NAME  gRPC server of our members: builtin (default) or grpc-js
   --no-rival        leave out the originals
   --history FILE    records what clients of our door see, for npm run check-history; one part only
 `;
@@ -26,6 +27,7 @@ const OPTIONS = {
   leases: { type: 'string', default: '100000' },
   'one-member': { type: 'boolean', default: false },
   'node-args': { type: 'string', default: '' },
+  'etcd-grpc': { type: 'string', default: 'builtin' },
   'no-rival': { type: 'boolean', default: false },
   /** Costs the load generator. */
   history: { type: 'string' },
@@ -51,6 +53,9 @@ export function readCommandLine() {
     for (const [name, given] of Object.entries(numbers)) {
       const wrong = [given].flat().find((text) => !/^\d+(\.\d+)?$/.test(text));
       if (wrong !== undefined) throw new Error(`--${name}: '${wrong}' is no number`);
+    }
+    if (!['builtin', 'grpc-js'].includes(values['etcd-grpc'])) {
+      throw new Error('--etcd-grpc is builtin or grpc-js');
     }
     // Each part has servers of its own, and with them a history of its own.
     if (values.history !== undefined && parts.length !== 1) {

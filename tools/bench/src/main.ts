@@ -300,7 +300,7 @@ const doors = [
 ] as const;
 for (const [part, bench] of doors) {
   if (!wants(part)) continue;
-  const ours = await startLockstep(24_000, nodeArgs);
+  const ours = await startLockstep(24_000, nodeArgs, ['--etcd-grpc', values['etcd-grpc']]);
   await bench(ours);
   await ours.stop();
 }

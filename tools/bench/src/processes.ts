@@ -104,7 +104,11 @@ export interface LockstepServers extends Servers {
 }
 
 /** Three members with data on disk. Extra node flags (`--cpu-prof`) go to every member. */
-export async function startLockstep(base: number, nodeArgs: string[]): Promise<LockstepServers> {
+export async function startLockstep(
+  base: number,
+  nodeArgs: string[],
+  flags: readonly string[] = [],
+): Promise<LockstepServers> {
   const group = new ServerGroup();
   const port = (member: number, door: number): number => base + member * 10 + door;
   const members = [0, 1, 2];
@@ -118,7 +122,7 @@ export async function startLockstep(base: number, nodeArgs: string[]): Promise<L
     const where = ['--name', name, '--data-dir', join(group.directory, name)];
     group.start(process.execPath, [
       ...[...nodeArgs, LOCKSTEP, 'serve', ...where, '--initial-cluster', cluster, ...doors],
-      ...['--log-level', 'warn'],
+      ...['--log-level', 'warn', ...flags],
     ]);
   }
   const portsOf = (door: number): number[] => members.map((m) => port(m, door));

@@ -29,10 +29,19 @@ async function open({
   security,
   replica,
   metrics,
+  log,
 }: MemberContext): Promise<OpenAdapter | undefined> {
   const [first, ...others] = placesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
+  const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
+  if (grpc === 'grpc-js' && Number.parseInt(process.versions.node, 10) < 22) {
+    log.warn(
+      `With --etcd-grpc grpc-js, malformed HTTP/2 frames can crash Node.js ${process.version}. ` +
+        'Use Node.js 22 or later.',
+    );
+  }
   return openWith(etcdAdapter, {
+    grpc,
     replica,
     ports: ADAPTER_PORTS,
     ...first,

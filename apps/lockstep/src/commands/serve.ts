@@ -1,3 +1,4 @@
+import { isLateGrpcJsResponse } from '@lockstep/adapter-etcd';
 import { Instruments, Metrics, serveStartupProbes } from '@lockstep/admin';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
@@ -123,7 +124,9 @@ export async function serve(
     { doors: open, duties: [...background, seeding, standing, openness, space], replica, release },
     log,
   );
-  process.on('uncaughtException', (error) => die(error, log));
+  process.on('uncaughtException', (error) => {
+    if (!isLateGrpcJsResponse(error)) die(error, log);
+  });
   announceWhenReady(settings, formation, portsOf(settings, adapters), replica, log);
 }
 

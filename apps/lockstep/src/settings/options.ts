@@ -185,6 +185,13 @@ export const OPTIONS = [
     doc: 'extensive: /metrics of the etcd port also tells how long each kind of call takes',
   },
   {
+    name: 'etcd-grpc',
+    type: { kind: 'choice', choices: ['builtin', 'grpc-js'] },
+    default: 'builtin',
+    scope: 'member',
+    doc: 'gRPC server of the etcd port: the faster built-in one, or @grpc/grpc-js',
+  },
+  {
     name: 'cors',
     type: { kind: 'list' },
     default: '',

@@ -26,6 +26,14 @@ type Labels = Readonly<Record<string, string>>;
 /** The suffix tells the parts of a histogram. */
 type Sample = readonly [value: number, labels?: Labels, suffix?: string];
 
+export interface MetricFamily {
+  readonly name: string;
+  readonly help: string;
+  readonly type: string;
+  readonly aggregator: 'first';
+  readonly values: readonly { metricName: string; labels: Labels; value: number }[];
+}
+
 /** Names of gRPC status codes, in their order. */
 const CODES = (
   'OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ' +
@@ -38,8 +46,12 @@ const KINDS = { unary: 'unary', 'server-stream': 'server_stream', bidi: 'bidi_st
 /** RPCs whose failure is that of a proposal. */
 const WRITES: ReadonlySet<string> = new Set(
   [
-    ...[api.KV.put, api.KV.deleteRange, api.KV.txn, api.KV.compact],
-    ...[api.LEASE.grant, api.LEASE.revoke],
+    api.KV.put,
+    api.KV.deleteRange,
+    api.KV.txn,
+    api.KV.compact,
+    api.LEASE.grant,
+    api.LEASE.revoke,
   ].map(({ path }) => path),
 );
 
@@ -62,20 +74,29 @@ export class EtcdMetrics {
     this.#leaderChanges += 1;
   }
 
-  /** In the text format of Prometheus. */
-  text(): string {
-    const lines: string[] = [];
-    const write = (type: string, name: string, ...samples: readonly Sample[]): void => {
-      lines.push(`# TYPE ${name} ${type}`);
-      for (const [value, labels, suffix = ''] of samples) {
-        lines.push(`${name}${suffix}${labelText(labels)} ${value}`);
-      }
+  /** The current values, in the form of prom-client's `getMetricsAsJSON`. */
+  families(): MetricFamily[] {
+    const families: MetricFamily[] = [];
+    const write: Write = (type, name, ...samples) => {
+      const values = samples.map(([value, labels = {}, suffix = '']) => {
+        return { metricName: name + suffix, labels, value };
+      });
+      families.push({ name, help: name, type, aggregator: 'first', values });
     };
     this.#writeServer(write);
     this.#writeHealth(write);
     this.#writeStore(write);
     this.#writeRpcs(write);
-    return `${lines.join('\n')}\n`;
+    return families;
+  }
+
+  /** @deprecated For programs that need the text synchronously; /metrics renders `families`. */
+  text(): string {
+    const lines = this.families().flatMap(({ name, type, values }) => [
+      `# TYPE ${name} ${type}\n`,
+      ...values.map((one) => `${one.metricName}${labelText(one.labels)} ${one.value}\n`),
+    ]);
+    return lines.join('');
   }
 
   #writeServer(write: Write): void {
@@ -186,7 +207,7 @@ function labelsOf({ path, kind }: Rpc<unknown, unknown>): Labels {
   return { grpc_type: KINDS[kind], grpc_service, grpc_method };
 }
 
-function labelText(labels: Labels | undefined): string {
-  if (labels === undefined) return '';
+function labelText(labels: Labels): string {
+  if (Object.keys(labels).length === 0) return '';
   return `{${Object.entries(labels).map(([name, value]) => `${name}="${value}"`)}}`;
 }

@@ -1,4 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { AggregatorRegistry } from 'prom-client';
 import type { Door } from '../local/door.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
@@ -133,8 +134,11 @@ function metricsText({ door, metrics, response }: Exchange): void {
   }
   metrics((error, others) => {
     if (error !== undefined) return text(response, 500, `${error.message}\n`);
-    const body = door.metrics.text() + others;
-    response.writeHead(200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' });
-    response.end(body);
+    // `aggregate` is prom-client's way to make a registry of values that were counted elsewhere.
+    const registry = AggregatorRegistry.aggregate([door.metrics.families()]);
+    void registry.metrics().then(
+      (own) => response.writeHead(200, { 'Content-Type': registry.contentType }).end(own + others),
+      (failure: Error) => text(response, 500, `${failure.message}\n`),
+    );
   });
 }

@@ -3,11 +3,13 @@ import { LockstepError } from '@lockstep/model';
 import type { HostPort } from '../local/settings.ts';
 import type { Door } from '../session/door.ts';
 import { ADMIN_COMMANDS, answerCommand } from './admin-commands.ts';
-import { prometheusText } from './measures.ts';
-import { runtimeText } from './runtime-measures.ts';
+import { metricFamilies } from './measures.ts';
+import { prometheusText } from './prometheus.ts';
+import { runtimeFamilies } from './runtime-measures.ts';
 
 const PREFIX = '/commands';
 const METRICS = '/metrics';
+const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
  * What ZooKeeper answers over HTTP, the same on each port: AdminServer's commands below
@@ -28,16 +30,10 @@ export function startAdminServers(
     }
     const server = createServer({ requestTimeout: 10_000 }, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
-      const { status, type, text } = answer(door, request.method, path, query);
-      response.writeHead(status, { 'content-type': type });
-      const more = path === METRICS && status === 200 ? door.settings.memberMetrics : undefined;
-      if (more === undefined) response.end(text);
-      else {
-        void more().then(
-          (behind) => response.end(text + runtimeText(behind) + behind),
-          () => response.end(text),
-        );
-      }
+      const send = ({ status, type, text }: Page): void =>
+        void response.writeHead(status, { 'content-type': type }).end(text);
+      if (request.method === 'GET' && path === METRICS) void metricsPage(door).then(send);
+      else send(answer(door, request.method, path, query));
     });
     server.once('error', (error: NodeJS.ErrnoException) => {
       for (const open of servers) open.close();
@@ -64,15 +60,21 @@ interface Page {
   readonly text: string;
 }
 
+async function metricsPage(door: Door): Promise<Page> {
+  const own = metricFamilies(door);
+  const member = await door.settings.memberMetrics?.().catch(() => undefined);
+  const runtime = member === undefined ? [] : runtimeFamilies(member);
+  const text = await prometheusText([...own, ...runtime]);
+  return { status: 200, type: PLAIN, text: text + (member ?? '') };
+}
+
 function answer(door: Door, method: string | undefined, path: string, query?: string): Page {
-  const plain = 'text/plain; version=0.0.4; charset=utf-8';
-  if (method !== 'GET') return { status: 405, type: plain, text: 'only GET is answered here\n' };
-  if (path === METRICS) return { status: 200, type: plain, text: prometheusText(door) };
+  if (method !== 'GET') return { status: 405, type: PLAIN, text: 'only GET is answered here\n' };
   if (path === PREFIX || path === `${PREFIX}/`) {
     return { status: 200, type: 'text/html;charset=utf-8', text: INDEX };
   }
   if (!path.startsWith(`${PREFIX}/`)) {
-    return { status: 404, type: plain, text: `there are ${PREFIX} and ${METRICS}\n` };
+    return { status: 404, type: PLAIN, text: `there are ${PREFIX} and ${METRICS}\n` };
   }
   const name = path.slice(PREFIX.length + 1);
   const text = `${answerCommand(name, door, new URLSearchParams(query))}\n`;

@@ -4,6 +4,7 @@ import type { Distribution } from '../local/distribution.ts';
 import type { Door } from '../session/door.ts';
 import { childrenIndex, nodeCount } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
+import type { MetricFamily } from './prometheus.ts';
 import { peerState, serverMode } from './server-mode.ts';
 
 /** One thing that is measured, under ZooKeeper's own name; `mntr` puts `zk_` before it. */
@@ -197,23 +198,18 @@ export function flatMeasures(door: Door): [string, string | number][] {
 const quantileName = (share: number, name: string): string =>
   `p${String(share * 100).replace('.', '')}_${name}`;
 
-/** The text that Prometheus scrapes, under the names of ZooKeeper's own exporter. */
-export function prometheusText(door: Door): string {
-  const lines: string[] = [];
-  for (const measure of measuresOf(door)) {
-    if (measure.kind === 'text') continue;
-    const { name, kind } = measure;
-    lines.push(`# HELP ${name} ${name}`, `# TYPE ${name} ${kind}`);
-    if (measure.kind !== 'summary') {
-      lines.push(`${name} ${measure.value}`);
-      continue;
-    }
+/** What Prometheus scrapes, under the names of ZooKeeper's own exporter. */
+export function metricFamilies(door: Door): MetricFamily[] {
+  return measuresOf(door).flatMap((measure): MetricFamily[] => {
+    if (measure.kind === 'text') return [];
+    const { name, kind: type } = measure;
+    if (measure.kind !== 'summary') return [{ name, type, samples: [{ value: measure.value }] }];
     const { values, isLatency } = measure;
-    for (const share of isLatency ? [0.5, 0.9, 0.99] : [0.5]) {
-      const value = values.count === 0 ? 'NaN' : values.quantile(share);
-      lines.push(`${name}{quantile="${share}"} ${value}`);
-    }
-    lines.push(`${name}_count ${values.count}`, `${name}_sum ${values.sum}`);
-  }
-  return `${lines.join('\n')}\n`;
+    const quantiles = (isLatency ? [0.5, 0.9, 0.99] : [0.5]).map((quantile) => ({
+      labels: { quantile },
+      value: values.count === 0 ? Number.NaN : values.quantile(quantile),
+    }));
+    const count = { suffix: '_count', value: values.count };
+    return [{ name, type, samples: [...quantiles, count, { suffix: '_sum', value: values.sum }] }];
+  });
 }

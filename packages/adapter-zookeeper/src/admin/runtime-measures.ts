@@ -1,34 +1,35 @@
 import { existsSync, readdirSync } from 'node:fs';
+import type { MetricFamily, Sample } from './prometheus.ts';
 
-/** Each family of a JVM's, and how the samples that tell the same of Node.js are renamed. */
-const FAMILIES: readonly [name: string, type: string, ...samples: [RegExp, string][]][] = [
-  [
-    'jvm_memory_bytes_used',
-    'gauge',
-    [/^nodejs_heap_size_used_bytes/, '{area="heap"}'],
-    [/^nodejs_external_memory_bytes/, '{area="nonheap"}'],
-  ],
-  ['jvm_memory_pool_bytes_used', 'gauge', [/^nodejs_heap_space_size_used_bytes\{space/, '{pool']],
-  [
-    'jvm_gc_collection_seconds',
-    'summary',
-    [/^nodejs_gc_duration_seconds(_sum|_count)\{kind/, '$1{gc'],
-  ],
-];
 const THREADS = '/proc/self/task';
+/** A sample of Node.js with at most one label: name, label value, value. */
+const NODE_SAMPLE = /^(nodejs_\w+)(?:\{\w+="([^"]*)"\})? (\S+)$/gm;
 
 /** Heap, collections and threads where dashboards look for a JVM's, from the member's metrics. */
-export function runtimeText(memberMetrics: string): string {
-  const own = memberMetrics.split('\n');
-  const lines = FAMILIES.flatMap(([name, type, ...samples]) => [
-    `# TYPE ${name} ${type}`,
-    ...samples.flatMap(([from, to]) =>
-      own.filter((line) => from.test(line)).map((line) => name + line.replace(from, to)),
-    ),
-  ]);
+export function runtimeFamilies(memberMetrics: string): MetricFamily[] {
+  const lines = [...memberMetrics.matchAll(NODE_SAMPLE)];
+  const renamed = (from: string, label: string, fixed?: string, suffix = ''): Sample[] =>
+    lines
+      .filter(([, name]) => name === from + suffix)
+      .map(([, , own = '', value]) => {
+        return { suffix, labels: { [label]: fixed ?? own }, value: Number(value) };
+      });
+  const memory = [
+    ...renamed('nodejs_heap_size_used_bytes', 'area', 'heap'),
+    ...renamed('nodejs_external_memory_bytes', 'area', 'nonheap'),
+  ];
+  const pools = renamed('nodejs_heap_space_size_used_bytes', 'pool');
+  const collections = ['_sum', '_count'].flatMap((suffix) =>
+    renamed('nodejs_gc_duration_seconds', 'gc', undefined, suffix),
+  );
+  const families: MetricFamily[] = [
+    { name: 'jvm_memory_bytes_used', type: 'gauge', samples: memory },
+    { name: 'jvm_memory_pool_bytes_used', type: 'gauge', samples: pools },
+    { name: 'jvm_gc_collection_seconds', type: 'summary', samples: collections },
+  ];
   if (existsSync(THREADS)) {
-    const threads = readdirSync(THREADS).length;
-    lines.push('# TYPE jvm_threads_current gauge', `jvm_threads_current ${threads}`);
+    const samples = [{ value: readdirSync(THREADS).length }];
+    families.push({ name: 'jvm_threads_current', type: 'gauge', samples });
   }
-  return `${lines.join('\n')}\n`;
+  return families;
 }

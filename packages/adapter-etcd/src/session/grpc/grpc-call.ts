@@ -4,21 +4,13 @@ import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
 import type { Holder } from '../../http2/unfinished.ts';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
-import { type Carrier, PREFIX_BYTES } from '../message-stream.ts';
+import { PREFIX_BYTES } from '../message-stream.ts';
 import { MessageReader } from './message-reader.ts';
+import type { Method, MethodCall } from './methods.ts';
 import type { Peer } from './peer.ts';
-import { HEAD, OK, REFUSALS, refusalBlock, refusals } from './status.ts';
+import { HEAD, OK, REFUSALS, refusalBlock, refusals, SMALL_RESPONSE_BYTES } from './status.ts';
 import { timeoutMs } from './timeout.ts';
 import { unpack } from './unpack.ts';
-
-/** What answers the calls of one path. */
-export interface Method {
-  readonly requestBytesMax: number;
-  /** Runs with its one request; others run at once and get requests as they come. */
-  readonly takesOne: boolean;
-  decode(message: Buffer): unknown;
-  run(call: GrpcCall, request: unknown): void;
-}
 
 /** Answers calls that are refused whatever they ask for. */
 export const refusing = (error: RpcError): Method => ({
@@ -31,12 +23,10 @@ export const refusing = (error: RpcError): Method => ({
 /** One frame may hold thousands of requests; then others have a turn. A compressed one takes a turn
  * for itself: few bytes may stand for the largest request there is. */
 const REQUESTS_PER_TURN = 100;
-/** Answers that take no more than a refusal would: whoever wrote something must hear that. */
-const SMALL_BYTES = 1024;
 const REFUSED = Symbol('refused');
 
 /** One gRPC call, from its headers to its status, whatever kind it is. */
-export class GrpcCall implements Carrier, StreamListener, Holder {
+export class GrpcCall implements MethodCall, StreamListener, Holder {
   readonly #stream: Http2Stream;
   readonly #headers: Headers;
   #method: Method;
@@ -123,14 +113,14 @@ export class GrpcCall implements Carrier, StreamListener, Holder {
   /** The one response of a call, with its prefix. */
   answer(frame: Buffer): void {
     if (this.cancelled) return;
-    if (frame.length > SMALL_BYTES && !this.#stream.hasRoom) {
+    if (frame.length > SMALL_RESPONSE_BYTES && !this.#stream.hasRoom) {
       this.end(rpcError('TOO_MANY_REQUESTS'));
       return;
     }
     this.open();
     this.#stream.write(frame);
     this.end();
-    if (frame.length <= SMALL_BYTES) return;
+    if (frame.length <= SMALL_RESPONSE_BYTES) return;
     this.#isLarge = true;
     this.#peer.shared.unread.hold(this, frame.length);
   }

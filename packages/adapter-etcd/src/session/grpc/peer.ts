@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { commonNameOf, type Turns } from '@lockstep/listener';
+import { commonNameOf, Turns } from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
-import type { Unfinished } from '../../http2/unfinished.ts';
+import { HTTP2_LIMITS } from '../../http2/limits.ts';
+import { Unfinished } from '../../http2/unfinished.ts';
+import type { DoorPorts } from '../../wire/call.ts';
 
 /** What all connections of a door share. */
 export interface Shared {
@@ -12,6 +14,15 @@ export interface Shared {
   readonly unfinished: Unfinished;
   /** Answers whose clients have not taken them. */
   readonly unread: Unfinished;
+}
+
+export function createShared(ports: DoorPorts): Shared {
+  return {
+    scheduler: ports.scheduler,
+    turns: new Turns(ports),
+    unfinished: new Unfinished(HTTP2_LIMITS.unfinishedBytesMax),
+    unread: new Unfinished(HTTP2_LIMITS.unreadBytesMax),
+  };
 }
 
 /** A client as its calls see it. */

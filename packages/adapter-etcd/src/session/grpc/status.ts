@@ -46,6 +46,9 @@ export const refusals = {
   }),
 };
 
+/** No larger than a refusal, so always sent: a client must learn that its write succeeded. */
+export const SMALL_RESPONSE_BYTES = 1024;
+
 const HEAD_FIELDS = [
   [':status', '200'],
   ['content-type', 'application/grpc'],

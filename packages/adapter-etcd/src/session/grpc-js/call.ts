@@ -1,0 +1,214 @@
+import {
+  Metadata,
+  type ServerDuplexStream,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type sendUnaryData,
+} from '@grpc/grpc-js';
+import { type RpcError, rpcError } from '../../wire/call.ts';
+import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
+import type { Method, MethodCall } from '../grpc/methods.ts';
+import type { Peer } from '../grpc/peer.ts';
+import { REFUSALS, refusals } from '../grpc/status.ts';
+import { PREFIX_BYTES } from '../message-stream.ts';
+import type { ConnectionMemory } from './connection-memory.ts';
+
+type Stream = ServerWritableStream<Buffer, Buffer> | ServerDuplexStream<Buffer, Buffer>;
+
+/** The part of a grpc-js call that every kind of RPC has. */
+interface Surface {
+  readonly cancelled: boolean;
+  readonly metadata: Metadata;
+  /** grpc-js emits `cancelled` at the end of every call, also after a response. */
+  once(event: 'cancelled', listener: () => void): unknown;
+}
+
+/** What a call needs from its connection. */
+export interface CallContext {
+  readonly peer: Peer;
+  readonly memory: ConnectionMemory;
+}
+
+const REQUESTS_PER_TURN = 100;
+/** Longer status messages exceed the header limits of clients. */
+const DETAILS_LENGTH_MAX = 1000;
+
+/** The round trip through bytes replaces a cut surrogate pair, which grpc-js cannot encode. */
+const statusOf = ({ code, message }: RpcError): { code: number; details: string } => ({
+  code,
+  details: Buffer.from(message.slice(0, DETAILS_LENGTH_MAX)).toString(),
+});
+
+/** One call of grpc-js as the methods see it. Messages pass through grpc-js as bytes. */
+export class GrpcJsCall implements MethodCall {
+  readonly #surface: Surface;
+  readonly #method: Method;
+  readonly #context: CallContext;
+  /** A unary call has a callback, every other call a stream. */
+  #respond: sendUnaryData<Buffer> | undefined;
+  #stream: Stream | undefined;
+  /** Of a bidirectional stream, until the client half-closes it. */
+  #requests: ServerDuplexStream<Buffer, Buffer> | undefined;
+  readonly #cancelListeners: (() => void)[] = [];
+  #request: ((request: unknown) => void) | undefined;
+  #halfClose: (() => void) | undefined;
+  #isEnded = false;
+  #isPaused = false;
+  #isReadScheduled = false;
+
+  constructor(surface: Surface, method: Method, context: CallContext) {
+    this.#surface = surface;
+    this.#method = method;
+    this.#context = context;
+    context.memory.callStarted();
+    surface.once('cancelled', () => {
+      for (const listener of this.#cancelListeners) listener();
+    });
+  }
+
+  runUnary({ request }: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>): void {
+    this.#respond = respond;
+    this.#runWith(request);
+  }
+
+  runServerStream(stream: ServerWritableStream<Buffer, Buffer>): void {
+    this.#stream = stream;
+    this.#runWith(stream.request);
+  }
+
+  runBidi(stream: ServerDuplexStream<Buffer, Buffer>): void {
+    this.#stream = stream;
+    this.#requests = stream;
+    this.#inTurn(() => this.#method.run(this, undefined));
+    stream.on('readable', () => this.#scheduleRead());
+    stream.on('end', () => this.#scheduleRead());
+  }
+
+  #runWith(bytes: Buffer): void {
+    this.#inTurn(() => this.#decode(bytes, (request) => this.#method.run(this, request)));
+  }
+
+  #scheduleRead(): void {
+    if (this.#isReadScheduled) return;
+    this.#isReadScheduled = true;
+    this.#inTurn(() => {
+      this.#isReadScheduled = false;
+      this.#read();
+    });
+  }
+
+  /** Takes requests only while the handler wants them, so that flow control stops the client. */
+  #read(): void {
+    const requests = this.#requests;
+    for (let count = 0; requests !== undefined && !this.#isPaused && !this.cancelled; count++) {
+      if (count === REQUESTS_PER_TURN) {
+        this.#context.peer.shared.scheduler.post(() => this.#scheduleRead());
+        return;
+      }
+      const bytes: Buffer | null = requests.read();
+      if (bytes === null) {
+        if (!requests.readableEnded) return;
+        this.#requests = undefined;
+        this.#halfClose?.();
+        return;
+      }
+      this.#decode(bytes, (request) => this.#request?.(request));
+    }
+  }
+
+  #decode(bytes: Buffer, handle: (request: unknown) => void): void {
+    const { requestBytesMax } = this.#method;
+    if (bytes.length > requestBytesMax) {
+      this.end(refusals.size(bytes.length, requestBytesMax));
+      return;
+    }
+    let request: unknown;
+    try {
+      request = this.#method.decode(bytes);
+    } catch {
+      this.end(REFUSALS.notDecoded);
+      return;
+    }
+    handle(request);
+  }
+
+  /** Runs in order, in time slices that all connections share, unless the call has ended. */
+  #inTurn(work: () => void): void {
+    this.#context.peer.shared.turns.run(() => {
+      if (this.cancelled) return;
+      try {
+        work();
+      } catch (error) {
+        this.end(REFUSALS.failed);
+        stopIfWrong(error);
+      }
+    });
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#surface.metadata.get(name)[0]?.toString();
+  }
+
+  get certificateName(): string | undefined {
+    return this.#context.peer.certificateName;
+  }
+
+  get cancelled(): boolean {
+    return this.#isEnded || this.#surface.cancelled;
+  }
+
+  onCancelled(listener: () => void): void {
+    if (this.cancelled) listener();
+    else this.#cancelListeners.push(listener);
+  }
+
+  onRequest(listener: (request: unknown) => void): void {
+    this.#request = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfClose = listener;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#scheduleRead();
+  }
+
+  open(): void {
+    if (!this.cancelled) this.#stream?.sendMetadata(new Metadata());
+  }
+
+  write(frame: Buffer, sent: () => void): void {
+    if (this.cancelled) return;
+    this.#context.memory.messageSent(frame.length);
+    this.#stream?.write(frame.subarray(PREFIX_BYTES), (error?: Error | null) => {
+      if (!error) sent();
+    });
+  }
+
+  answer(frame: Buffer): void {
+    if (this.cancelled) return;
+    const release = this.#context.memory.holdResponse(frame.length);
+    if (release === undefined) {
+      this.end(rpcError('TOO_MANY_REQUESTS'));
+      return;
+    }
+    this.#cancelListeners.push(release);
+    this.#isEnded = true;
+    this.#respond?.(null, frame.subarray(PREFIX_BYTES));
+  }
+
+  end(error?: RpcError): void {
+    if (this.cancelled) return;
+    this.#isEnded = true;
+    if (this.#stream === undefined) this.#respond?.(statusOf(error ?? REFUSALS.failed));
+    else if (error === undefined) this.#stream.end();
+    else this.#stream.emit('error', statusOf(error));
+  }
+}

@@ -1,0 +1,143 @@
+import type { Socket } from 'node:net';
+import type { Door } from '../../local/door.ts';
+import type { LeaderMonitor } from '../../local/leader-monitor.ts';
+import { RpcCount } from '../../local/rpc-counts.ts';
+import { type Call, type RpcError, rpcError } from '../../wire/call.ts';
+import type { Route } from '../../wire/route.ts';
+import { decodeRequest, encodeMessage, partsMax, TooManyParts } from '../../wire/rpc.ts';
+import { refusal } from '../admission.ts';
+import { type Carrier, MessageStream, PREFIX, PREFIX_BYTES } from '../message-stream.ts';
+import { REFUSALS } from './status.ts';
+
+/** Serves gRPC on connections that the listener accepted. */
+export interface GrpcTransport {
+  accept(socket: Socket): void;
+  /** Takes no new streams; a connection ends when its calls are answered. */
+  drain(): void;
+}
+
+/** One call, as a transport gives it to a method. */
+export interface MethodCall extends Carrier {
+  /** Sends the response headers of a stream. */
+  open(): void;
+  /** Sends the only response, which has its prefix, and ends the call. */
+  answer(frame: Buffer): void;
+}
+
+/** What answers the calls of one path. */
+export interface Method {
+  readonly requestBytesMax: number;
+  /** Runs with its one request; others run at once and get requests as they come. */
+  readonly takesOne: boolean;
+  decode(message: Buffer): unknown;
+  run(call: MethodCall, request: unknown): void;
+}
+
+/** A request of too many parts; only transactions may have many. */
+const NOT_READ = {};
+
+const wantsLeader = (call: Call): boolean => call.metadata('hasleader') === 'true';
+
+/** The routes as gRPC methods: decoding, admission and counting, the same for every transport. */
+export class GrpcMethods {
+  /** The request limit plus room for the fields around a key and its value. */
+  readonly requestBytesMax: number;
+  /** Set by the transport; new streams are then refused. */
+  isDraining = false;
+  readonly #door: Door;
+  readonly #monitor: LeaderMonitor;
+  readonly #byPath = new Map<string, { readonly route: Route; readonly method: Method }>();
+
+  constructor(door: Door, monitor: LeaderMonitor, routes: readonly Route[]) {
+    this.#door = door;
+    this.#monitor = monitor;
+    this.requestBytesMax = door.settings.requestBytesMax + 512 * 1024;
+    for (const route of routes) {
+      this.#byPath.set(route.rpc.path, { route, method: this.#method(route) });
+    }
+  }
+
+  get(path: string): Method | undefined {
+    return this.#byPath.get(path)?.method;
+  }
+
+  all(): Iterable<{ readonly route: Route; readonly method: Method }> {
+    return this.#byPath.values();
+  }
+
+  #method(route: Route): Method {
+    const { rpc } = route;
+    const { txnOperationsMax } = this.#door.settings;
+    const count = new RpcCount(rpc);
+    this.#door.rpcCounts.set(rpc.path, count);
+    const decode = (bytes: Buffer): unknown => {
+      count.receivedBytes += bytes.length;
+      return decodeRequest(rpc.request, bytes, partsMax(txnOperationsMax));
+    };
+    return {
+      requestBytesMax: this.requestBytesMax,
+      takesOne: route.kind !== 'bidi',
+      decode: route.kind === 'unary' ? readable(rpc.path, decode) : decode,
+      run: route.kind === 'unary' ? this.#unary(route, count) : this.#stream(route, count),
+    };
+  }
+
+  #unary(route: Extract<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
+    return (call, request) => {
+      count.started += 1;
+      const done = (error: RpcError | undefined, response?: unknown): void => {
+        count.ended(error?.code);
+        if (error !== undefined) call.end(error);
+        else if (!call.cancelled) answer(call, count, response);
+      };
+      const refused =
+        request === NOT_READ
+          ? rpcError('TOO_MANY_OPERATIONS')
+          : refusal(this.#door, route, wantsLeader(call), request);
+      if (refused === undefined) route.handler(request, call, done);
+      else done(refused);
+    };
+  }
+
+  #stream(route: Exclude<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
+    return (call, request) => {
+      call.open();
+      const stream = new MessageStream(call, count, this.#door.streams);
+      const refused = this.isDraining
+        ? rpcError('SERVER_STOPPED')
+        : refusal(this.#door, route, wantsLeader(call), request);
+      if (refused !== undefined) return stream.end(refused);
+      if (wantsLeader(call)) stream.cutWithoutLeader(this.#monitor);
+      if (route.kind === 'bidi') return route.handler(stream);
+      return route.handler(request, stream);
+    };
+  }
+}
+
+function answer(call: MethodCall, count: RpcCount, response: unknown): void {
+  let frame: Buffer;
+  try {
+    frame = encodeMessage(count.rpc.response, response, PREFIX);
+  } catch {
+    call.end(REFUSALS.notEncoded);
+    return;
+  }
+  const bytes = frame.length - PREFIX_BYTES;
+  frame.writeUInt32BE(bytes, 1);
+  count.sentBytes += bytes;
+  call.answer(frame);
+}
+
+/** Reads requests that may have too many parts, and such that may have to wait long, for a lock:
+ * those get bytes of their own, since messages are views of what was received with them. */
+function readable(path: string, decode: Method['decode']): Method['decode'] {
+  const isQuick = path.startsWith('/etcdserverpb.');
+  return (bytes) => {
+    try {
+      return decode(isQuick ? bytes : Buffer.from(bytes));
+    } catch (error) {
+      if (error instanceof TooManyParts) return NOT_READ;
+      throw error;
+    }
+  };
+}
