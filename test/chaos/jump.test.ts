@@ -190,7 +190,7 @@ describe('a follower that slept past the end of the log', () => {
         () => `silent: ${audience.silent().join(', ')}; ${follower.output}`,
       );
       await until(
-        () => /the state received at \d+ is in force/.test(follower.output),
+        () => /installed snapshot at index \d+/.test(follower.output),
         60_000,
         () => follower.output,
       );

@@ -93,10 +93,10 @@ describe('strangers at the peer port', () => {
     expect(await dial(hello({ cluster: '00000000000000bb' }))).toContain('4001 cluster');
     expect(await dial(hello({ protocol: 7 }))).toContain('4001 peer protocol 7');
     expect(await dial(hello({ member: 77 }))).toContain('4001 member 77 is not known here');
-    expect(await dial(hello({ target: 99 }))).toContain('4001 member 99 was wanted');
+    expect(await dial(hello({ target: 99 }))).toContain('4001 expected member 99');
     expect(await dial(hello({ member: id() }))).toContain('is this member');
     expect(await dial(hello({}))).toContain('is bound to another data directory');
-    expect(await dial('hello')).toContain('4001 text frames are not spoken here');
+    expect(await dial('hello')).toContain('4001 text frames are not supported');
     expect(await dial(randomBytes(200))).toMatch(/^4001 /);
     expect(await dial(new Uint8Array(8 * 1024 * 1024))).not.toContain('4001');
     await nothingHappened();
@@ -104,11 +104,11 @@ describe('strangers at the peer port', () => {
       'cluster 00000000000000bb is not',
       'peer protocol 7 is not',
       'member 77 is not known here',
-      'member 99 was wanted',
+      'expected member 99',
       'is this member: check addresses',
       'is bound to another data directory',
-      'text frames are not spoken here',
-      'more came than a handshake',
+      'text frames are not supported',
+      'data arrived before the handshake finished',
     ]) {
       expect(lines(cause), cause).toBe(1);
     }

@@ -20,19 +20,19 @@ export class Instruments {
   onImageCommit: (seconds: number) => void = () => {};
   readonly #logSync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
-    help: 'making a record of the log durable',
+    help: 'Time to write and sync a log record.',
     buckets: DISK_BUCKETS,
     registers: [],
   });
   readonly #imageCommit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
-    help: 'writing a batch to the state image',
+    help: 'Time to write a batch to the checkpoint.',
     buckets: DISK_BUCKETS,
     registers: [],
   });
   readonly #roundTrip = new Histogram({
     name: 'etcd_network_peer_round_trip_time_seconds',
-    help: 'to a peer and back',
+    help: 'Round-trip time to a peer.',
     labelNames: ['To'],
     buckets: NETWORK_BUCKETS,
     registers: [],
@@ -100,7 +100,7 @@ export class Instruments {
     const instruments = this;
     new Counter({
       name: `etcd_network_peer_${name}_total`,
-      help: `${name.replace('_', ' ')}, by peer`,
+      help: `Total ${name.replace('_', ' ')}, by peer.`,
       labelNames: [label],
       registers: [registry],
       collect() {

@@ -100,7 +100,7 @@ function answer(
     return;
   }
   if (request.method !== 'GET' && request.method !== 'HEAD') {
-    reply(405, { error: 'only GET is answered here, and POST /options and /members' });
+    reply(405, { error: 'method not allowed; use GET, or POST for /options and /members' });
     return;
   }
   switch (path) {
@@ -135,7 +135,7 @@ function answer(
       );
       return;
     default:
-      send(response, 404, { error: `no ${path}; there are ${PATHS}` });
+      send(response, 404, { error: `${path} not found; available paths: ${PATHS}` });
   }
 }
 

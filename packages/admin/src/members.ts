@@ -56,13 +56,13 @@ interface Surroundings {
 
 const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
   'unknown-member': 'there is no such member',
-  'no-learner': 'it is no learner: it votes already',
+  'no-learner': 'the member is already a voter',
   'address-taken':
     'another member has this peer address; choose another, or remove that member first',
   'id-taken': 'another member has this id; try again',
-  'too-many-learners': 'there is a learner already; promote or remove it first',
-  'too-few-started': 'too few voters would be left that have started; start those added before',
-  'not-in-sync': 'it has not caught up with the leader yet; try again when it has',
+  'too-many-learners': 'the cluster already has a learner; promote or remove it first',
+  'too-few-started': 'too few started voters would remain; start the members added earlier',
+  'not-in-sync': 'the learner has not caught up with the leader yet; try again later',
   unhealthy: 'too few voters can be reached; bring them back, or remove them first',
 };
 
@@ -84,7 +84,7 @@ export function changeMembers(
   readJsonBody(request, answer, (body) => {
     const change = changeOf(body, ports.random);
     if (change === undefined) {
-      answer(400, { error: 'no such action, or a part of it is missing' });
+      answer(400, { error: 'unknown action or missing field' });
       return;
     }
     changeMembership(replica, ports.clock, change, (result) => {

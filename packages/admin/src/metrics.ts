@@ -28,27 +28,27 @@ export class Metrics {
     this.#gauge('process_open_fds', 'Number of open file descriptors.', () => openFiles() ?? 0);
     instruments?.register(this.#registry);
     this.#loop.enable();
-    this.#gauge('lockstep_is_leader', '1 on the leader', () =>
+    this.#gauge('lockstep_is_leader', '1 if this member is the leader.', () =>
       replica.status().role === 'leader' ? 1 : 0,
     );
-    this.#gauge('lockstep_has_leader', '1 while a leader is known', () =>
+    this.#gauge('lockstep_has_leader', '1 if this member knows a leader.', () =>
       replica.status().leader === 0 ? 0 : 1,
     );
-    this.#gauge('lockstep_term', 'Raft term', () => replica.status().term);
+    this.#gauge('lockstep_term', 'Current Raft term.', () => replica.status().term);
     this.#gauge(
       'lockstep_commit_index',
-      'highest committed log index',
+      'Highest committed log index.',
       () => replica.status().commitIndex,
     );
     this.#gauge(
       'lockstep_applied_index',
-      'highest applied log index',
+      'Highest applied log index.',
       () => replica.status().appliedIndex,
     );
-    this.#gauge('lockstep_revision', 'current revision', () => replica.state.revision);
+    this.#gauge('lockstep_revision', 'Current revision.', () => replica.state.revision);
     this.#gauge(
       'lockstep_live_bytes',
-      'bytes counted against the quota',
+      'Bytes counted against the quota.',
       () => replica.state.liveBytes,
     );
     this.#gauge(
@@ -67,25 +67,25 @@ export class Metrics {
     this.#gauge('lockstep_disk_full', '1 while the disk of the data directory is full', () =>
       replica.status().diskFull ? 1 : 0,
     );
-    this.#gauge('lockstep_log_bytes', 'bytes of log on disk', () => replica.status().logBytes);
+    this.#gauge('lockstep_log_bytes', 'Size of the log on disk.', () => replica.status().logBytes);
     this.#gauge(
       'lockstep_scrub_bytes',
-      'bytes of log and image read again and verified since the start',
+      'Bytes of log and checkpoint verified in the background since startup.',
       () => replica.status().scrub?.bytes ?? 0,
     );
     this.#gauge(
       'lockstep_scrub_damages',
-      'damages found by reading log and image again since the start',
+      'Damaged files found by background verification since startup.',
       () => replica.status().scrub?.damages ?? 0,
     );
     this.#gauge(
       'lockstep_pending_commands',
-      'commands waiting for the log',
+      'Commands waiting for the log.',
       () => replica.status().pendingCommands,
     );
     this.#gauge(
       'lockstep_event_loop_delay_max_seconds',
-      'longest stall since the last scrape',
+      'Longest event-loop stall since the last scrape.',
       () => {
         // From one look to the next.
         const betweenMs = this.#loop.max / 1e6;

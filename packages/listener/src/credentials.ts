@@ -55,7 +55,7 @@ export class Credentials {
       this.#secrets = this.#read();
       log(`the certificate of ${certFile} was renewed`);
     } catch (error) {
-      log(`the former certificate stays in force: ${(error as Error).message}`);
+      log(`keeping the previous certificate: ${(error as Error).message}`);
     }
     return this.#secrets;
   }
@@ -89,7 +89,7 @@ export class Credentials {
     const named = allowedNames.length === 0 || allowedNames.includes(name);
     const isFor = (host: string): boolean => checkServerIdentity(host, certificate) === undefined;
     if (named && (allowedHosts.length === 0 || allowedHosts.some(isFor))) return undefined;
-    return `the certificate of '${name}' is none of those allowed`;
+    return `the certificate of '${name}' is not in the allowed list`;
   }
 
   get #files(): readonly string[] {

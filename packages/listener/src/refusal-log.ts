@@ -38,7 +38,7 @@ export class RefusalLog {
       return;
     }
     const times = known?.times ?? 0;
-    this.#say(times === 0 ? text : `${text} (and ${times} times since the last line)`);
+    this.#say(times === 0 ? text : `${text} (repeated ${times} times)`);
     this.#reasons.delete(text);
     this.#reasons.set(text, { saidMs: nowMs, times: 0 });
     if (this.#reasons.size <= REASONS_MAX) return;

@@ -121,7 +121,7 @@ describe('a listener with a certificate', () => {
     const allowed = await authority.issue('bob', ['web.example', 'db.example']);
     expect((await visit(allowed)).answer).toBe('bob CN=bob');
     expect(lines).toEqual([
-      "127.0.0.1 was refused: the certificate of 'ada' is none of those allowed",
+      "127.0.0.1 was refused: the certificate of 'ada' is not in the allowed list",
     ]);
   });
 
@@ -164,7 +164,7 @@ describe('a listener with a certificate', () => {
     writeFileSync(server.key, good);
     expect((await visit(client)).answer).toBe('ada CN=ada');
     expect(lines).toEqual([
-      expect.stringMatching(/^the former certificate stays in force: .*key values mismatch$/),
+      expect.stringMatching(/^keeping the previous certificate: .*key values mismatch$/),
       `the certificate of ${server.cert} was renewed`,
     ]);
   });

@@ -14,7 +14,7 @@ describe('the log of refused connections', () => {
     expect(lines).toEqual(['another cluster', 'another version']);
     nowMs = 60_000;
     log.add('another cluster');
-    expect(lines.at(-1)).toBe('another cluster (and 4 times since the last line)');
+    expect(lines.at(-1)).toBe('another cluster (repeated 4 times)');
   });
 
   it('is not filled by ever new reasons', () => {

@@ -10,7 +10,7 @@ const ERRORS = {
   },
   UNKNOWN_OUTCOME: {
     outcome: 'unknown',
-    message: 'the answer did not come in time; the command may or may not have been applied',
+    message: 'the request timed out; the command may or may not have been applied',
     hint: 'read the state back before retrying anything that must not happen twice',
   },
   OVERLOADED: {
@@ -45,7 +45,7 @@ const ERRORS = {
   },
   NO_SPACE: {
     outcome: 'failed',
-    message: 'the quota of {} bytes is used up',
+    message: 'the quota of {} bytes is exhausted',
     hint: 'delete keys or compact; deletes are always accepted',
   },
   BUDGET_EXCEEDED: {
@@ -56,27 +56,27 @@ const ERRORS = {
   FENCED: {
     outcome: 'failed',
     message: "stale token {} for '{}', current is {}",
-    hint: 'the lock moved on; stop writing and take it again',
+    hint: 'you no longer hold the lock; stop writing and acquire it again',
   },
   COMPACTED: {
     outcome: 'failed',
     message: 'revision {} has been compacted; the oldest kept is {}',
-    hint: 'read the present state and watch from there',
+    hint: 'read the current state and watch from its revision',
   },
   FUTURE_REVISION: {
     outcome: 'failed',
     message: 'revision {} is in the future; the current one is {}',
-    hint: 'do not ask beyond the revision of a header',
+    hint: 'request a revision that a response has already reported',
   },
   FEATURE_LEVEL: {
     outcome: 'failed',
     message: 'this needs feature level {}, the cluster is at {}',
-    hint: 'upgrade every member; the level follows by itself (`lockstep status` shows it)',
+    hint: 'upgrade every member; the level then rises automatically (see `lockstep status`)',
   },
   NOT_ON_RECORD: {
     outcome: 'failed',
-    message: 'member {} is not among the members of its own state',
-    hint: 'it was removed from the cluster before: recover another member',
+    message: 'member {} is not in its own member list',
+    hint: 'this member was removed from the cluster; recover another member',
   },
   INVALID_OPTION: {
     outcome: 'failed',
@@ -101,27 +101,27 @@ const ERRORS = {
   DATA_DIRECTORY_UNUSABLE: {
     outcome: 'failed',
     message: 'data directory {} cannot be used: {}',
-    hint: 'make it a directory that this user may write to, or choose another with --data-dir',
+    hint: 'make the directory writable for this user, or choose another with --data-dir',
   },
   DATA_DIRECTORY_MISMATCH: {
     outcome: 'failed',
     message: 'data directory {} belongs to {}, not to {}',
-    hint: 'use the right one; if this is it, give --initial-cluster as at first, or leave it out',
+    hint: 'check --data-dir and --name; pass the original --initial-cluster, or omit it',
   },
   MEMBER_REMOVED: {
     outcome: 'failed',
-    message: 'this member was removed from the cluster; its data directory is of no further use',
-    hint: 'to take it in again: `lockstep member add`, and start it with an empty data directory',
+    message: 'this member was removed from the cluster; its data directory cannot be reused',
+    hint: 'to rejoin, run `lockstep member add` and start with an empty data directory',
   },
   MEMBER_HAS_OTHER_DIRECTORY: {
     outcome: 'failed',
-    message: 'this member has run with another data directory; its votes would count twice',
-    hint: 'if that is lost: `lockstep member remove`, `lockstep member add` and what it prints',
+    message: 'this member has run with another data directory and could vote twice',
+    hint: 'if that directory is lost, run `lockstep member remove`, then `lockstep member add`',
   },
   CLUSTER_EXISTS: {
     outcome: 'failed',
-    message: '{} belongs to cluster {} already, not to a new one',
-    hint: '`lockstep member add` lets a member in; start it with --initial-cluster-state existing',
+    message: '{} already belongs to cluster {}',
+    hint: 'to join it, run `lockstep member add` and start with --initial-cluster-state existing',
   },
   NOT_ADDED: {
     outcome: 'failed',
@@ -130,13 +130,13 @@ const ERRORS = {
   },
   NO_PEER_ANSWERS: {
     outcome: 'failed',
-    message: 'none of {} answers, so there is no cluster to join',
-    hint: 'check --initial-cluster: it names the peer listeners of the members that run',
+    message: 'cannot join the cluster: no answer from {}',
+    hint: 'check that --initial-cluster lists the peer addresses of running members',
   },
   SOFTWARE_TOO_OLD: {
     outcome: 'failed',
     message: 'this software does not support the feature level of the cluster',
-    hint: 'upgrade it',
+    hint: 'upgrade Lockstep on this member',
   },
 } as const satisfies Record<string, ErrorRow>;
 

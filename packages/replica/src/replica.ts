@@ -296,7 +296,7 @@ class Member implements MemberReplica {
     loop.meter?.afterTurn();
     const { featureLevel } = loop.machine;
     if (featureLevel !== this.#featureLevel) {
-      if (this.#featureLevel !== 0) loop.options.log?.(`feature level is ${featureLevel} now`);
+      if (this.#featureLevel !== 0) loop.options.log?.(`feature level raised to ${featureLevel}`);
       this.#featureLevel = featureLevel;
     }
     if (!this.#serving && !loop.imageLost) {

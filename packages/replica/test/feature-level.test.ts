@@ -33,7 +33,7 @@ describe('the feature level', () => {
     expect(refusal(1, 1, 1)).toBe(undefined);
     expect(refusal(1, 1, 2)).toBe(undefined);
     expect(refusal(2, 1, 1)).toBe(
-      'member 3 knows feature level 1, the cluster is at 2: upgrade it',
+      'member 3 supports feature level 1, the cluster is at 2: upgrade it',
     );
     expect(refusal(1, 2, 3)).toBe(
       'member 3 needs feature level 2, the cluster is at 1: upgrade the others first',

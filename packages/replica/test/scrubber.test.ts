@@ -91,7 +91,7 @@ describe('scrubbing', () => {
     const only = world.member(1);
     damageImage(only);
     world.time.until('it is found', () => scrubOf(only).damages > 0);
-    expect(only.replica.status().health).toMatch(/^damaged image: image row of table/);
+    expect(only.replica.status().health).toMatch(/^damaged image: checkpoint row of table/);
     only.write('goes on');
     world.time.until('it does', () => only.has('goes on'));
   });

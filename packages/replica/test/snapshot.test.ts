@@ -218,7 +218,7 @@ describe('a member whose image is damaged', () => {
     world.time.until('writes go on', () => victim.has('after'));
   });
 
-  it('refuses to start when there is no peer to ask', () => {
+  it('refuses to start when there is no peer can replace it', () => {
     const world = new World({ members: 1, tuning });
     const only = world.elect();
     only.write('w');
@@ -228,7 +228,7 @@ describe('a member whose image is damaged', () => {
     for (const [key, value] of image.records) {
       if (key.length > 10) image.records.set(key, value.subarray(1));
     }
-    expect(() => world.start(only)).toThrow(/image-1 cannot be used.*no peer to ask/);
+    expect(() => world.start(only)).toThrow(/image-1 cannot be used.*no peer can replace it/);
   });
 });
 

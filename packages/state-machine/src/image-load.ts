@@ -136,7 +136,7 @@ export class ImageLoader {
         return row;
       }
       default:
-        throw new UnknownFormatError(`image table ${table} is unknown`);
+        throw new UnknownFormatError(`checkpoint table ${table} is unknown`);
     }
   }
 
@@ -217,7 +217,7 @@ export class ImageLoader {
     const { sumA, sumB } = store.meta;
     if (a === sumA && b === sumB) return;
     throw new InvariantError(
-      `image at index ${store.meta.appliedIndex} adds up to ${hashText(a, b)}, ` +
+      `checkpoint at index ${store.meta.appliedIndex} adds up to ${hashText(a, b)}, ` +
         `its hash is ${hashText(sumA, sumB)}`,
     );
   }
@@ -249,7 +249,8 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
 
 function decodeMeta(meta: MetaRow, reader: BinaryReader): void {
   const format = reader.u8();
-  if (format !== IMAGE_FORMAT) throw new UnknownFormatError(`image format ${format} is unknown`);
+  if (format !== IMAGE_FORMAT)
+    throw new UnknownFormatError(`checkpoint format ${format} is unknown`);
   meta.clusterId = BigInt.asUintN(64, reader.i64());
   meta.appliedIndex = reader.f64();
   meta.appliedTerm = reader.f64();

@@ -150,13 +150,13 @@ export class ImageWriter {
    * Throws InvariantError naming table and key.
    */
   open(table: number, key: ByteString, value: Uint8Array): BinaryReader {
-    invariant(value.length >= CHECK_BYTES, () => `image row of table ${table} is cut`);
+    invariant(value.length >= CHECK_BYTES, () => `checkpoint row of table ${table} is cut`);
     const { a } = this.hasher.start(table).text(key).finish(value, CHECK_BYTES);
     const check = value[0]! | (value[1]! << 8) | (value[2]! << 16) | (value[3]! << 24);
     if (check !== a) {
       const hex = Buffer.from(key, 'latin1').toString('hex');
       throw new InvariantError(
-        `image row of table ${table}, key ${hex}: check ${check} is not ${a}`,
+        `checkpoint row of table ${table}, key ${hex}: check ${check} is not ${a}`,
       );
     }
     return new BinaryReader(value, CHECK_BYTES);

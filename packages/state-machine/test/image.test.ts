@@ -42,7 +42,7 @@ describe('the image', () => {
     const bytes = Uint8Array.from(meta.image.get('\0\0')!);
     bytes[CHECK_BYTES] = 2;
     meta.image.set('\0\0', sealed(Table.Meta, '', bytes));
-    expect(() => meta.reloaded()).toThrow(new UnknownFormatError('image format 2 is unknown'));
+    expect(() => meta.reloaded()).toThrow(new UnknownFormatError('checkpoint format 2 is unknown'));
     const record = new Driver();
     fill(record);
     const key = [...record.image.keys()].find((name) => name.startsWith('\0\x11'))!;

@@ -60,7 +60,7 @@ export class LevelImageDirectory implements ImageDirectory {
     settlePromise(damagedTable(location), (_error, damaged) => {
       if (damaged === undefined) openLevel(location, this.#options, done);
       else {
-        const message = `image files are damaged: ${join(location, damaged)}`;
+        const message = `checkpoint files are damaged: ${join(location, damaged)}`;
         done({ code: IMAGE_DAMAGED, message }, undefined as never);
       }
     });

@@ -131,7 +131,7 @@ export class LevelImageStore implements ImageStore {
 
 /** Nothing can be read while the database is being opened again. */
 const NO_SNAPSHOT: ImageSnapshot = {
-  next: (_bytes, done) => done({ code: 'EBUSY', message: 'the image has no space' }, []),
+  next: (_bytes, done) => done({ code: 'EBUSY', message: 'no disk space for the checkpoint' }, []),
   seek: () => {},
   close: () => {},
 };

@@ -29,7 +29,7 @@ function levelError(error: unknown): FileError {
   // A file that is gone, or shorter than another file says, is met as an error of the system.
   const isWrongFile = code === 'LEVEL_IO_ERROR' && /No such file|Invalid argument/.test(message);
   if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND' || isWrongFile) {
-    return { code: IMAGE_DAMAGED, message: `image files are damaged: ${message}` };
+    return { code: IMAGE_DAMAGED, message: `checkpoint files are damaged: ${message}` };
   }
   return { code, message };
 }

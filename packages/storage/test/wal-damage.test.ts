@@ -84,7 +84,7 @@ describe('write-ahead log and damage', () => {
     world.turns.drain();
     expect(opened.error).toEqual({
       code: 'EFORMAT',
-      message: 'wal/00000001.wal: segment format 2 is unknown: newer software wrote this log',
+      message: 'wal/00000001.wal: segment format 2 is unknown: a newer version wrote this log',
     });
     expect(world.disk.names.list('wal')).toEqual(names);
     // A flipped bit in that field is damage.

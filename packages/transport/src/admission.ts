@@ -41,20 +41,20 @@ export class Admission {
     const why = gone ? unknownRefusal(theirs, false) : this.#verify(theirs, isPeer);
     if (why !== undefined) return why;
     if (this.restMs(member) > 0) {
-      return `frames of member ${member} were malformed a moment ago`;
+      return `member ${member} recently sent a malformed frame`;
     }
     const newest = this.#newest.get(`${member} ${theirs.channel}`);
     const last = newest?.incarnation ?? incarnation;
     if (incarnation < last) {
-      return `incarnation ${incarnation} of member ${member} is over, ${last} was here`;
+      return `incarnation ${incarnation} of member ${member} is older than ${last}`;
     }
     // Of two links at a time that of the smaller id stays, else each side could end the other's.
     // A new process proves that the present link is none any more.
     if (holdsOwn && !dialled && member > this.#member && incarnation === last) {
-      return `member ${this.#member} holds a link that it dialled`;
+      return `member ${this.#member} already has an outgoing connection`;
     }
     if (newest === undefined || incarnation > last || link > newest.link) return undefined;
-    return 'a newer link is up';
+    return 'a newer connection is open';
   }
 
   /** A handshake is done. */

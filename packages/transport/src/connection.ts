@@ -50,7 +50,7 @@ export class Connection {
       this.#reason ||= error.message;
     });
     socket.on('close', (code, reason) => {
-      this.#closeOnce(this.#reason || reason.toString() || `the other side went away (${code})`);
+      this.#closeOnce(this.#reason || reason.toString() || `the peer disconnected (${code})`);
     });
     if (dialled) this.#socket.send(encodeHandshake(own));
   }
@@ -105,7 +105,7 @@ export class Connection {
     if (this.#closed) return;
     this.#heard = true;
     if (!isBinary || !(data instanceof Uint8Array)) {
-      this.#refuse('text frames are not spoken here');
+      this.#refuse('text frames are not supported');
       return;
     }
     if (this.#theirs !== undefined) this.#events.frame(this, data);

@@ -84,10 +84,10 @@ export function refusal(own: Handshake, theirs: Handshake): string | undefined {
   }
   if (theirs.member === own.member) return `member ${own.member} is this member: check addresses`;
   if (theirs.target !== own.member) {
-    return `member ${theirs.target} was wanted, this is ${own.member}: check addresses`;
+    return `expected member ${theirs.target}, found ${own.member}: check addresses`;
   }
   if (own.target !== 0 && theirs.member !== own.target) {
-    return `member ${own.target} was wanted, this is ${theirs.member}: check addresses`;
+    return `expected member ${own.target}, found ${theirs.member}: check addresses`;
   }
   return undefined;
 }

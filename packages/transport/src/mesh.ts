@@ -116,7 +116,7 @@ class WebSocketMesh implements Mesh {
     const places = new Places(SOCKETS_MAX, SOCKETS_MAX_EACH);
     limitConnections(this.#server, places, (reason) => this.#refusals.add(reason));
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
-      this.#refusals.add(`no link with ${originOf(socket)}: no request: ${error.code}`);
+      this.#refusals.add(`no peer connection with ${originOf(socket)}: no request: ${error.code}`);
       if (socket.writable) socket.write('HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n');
       socket.destroySoon();
     });
@@ -264,7 +264,7 @@ class WebSocketMesh implements Mesh {
     const from = originOf(tcp);
     const place = this.#strangers.take(from);
     if (place === undefined) {
-      this.#refusals.add(`no link with ${from}: too many connections wait already`);
+      this.#refusals.add(`no peer connection with ${from}: too many pending handshakes`);
       socket.terminate();
       return;
     }
@@ -275,7 +275,7 @@ class WebSocketMesh implements Mesh {
     });
     const look = (): void => {
       if (tcp.bytesRead - begunBytes <= HANDSHAKE_BYTES_MAX) return;
-      connection.end('more came than a handshake');
+      connection.end('data arrived before the handshake finished');
     };
     tcp.on('data', look);
   }
@@ -337,12 +337,12 @@ class WebSocketMesh implements Mesh {
     const peer = this.#peers.get(member) ?? newPeer(member);
     this.#peers.set(member, peer);
     peer.diallers[channel]?.settled();
-    peer.connections[channel]?.end('replaced by a newer link');
+    peer.connections[channel]?.end('replaced by a newer connection');
     peer.connections[channel] = connection;
     if (channel === 'bulk') return;
     const info: LinkInfo = { member, incarnation, link: ++this.#links };
     peer.info = info;
-    this.#log(`link ${info.link} with member ${member} is up`);
+    this.#log(`peer connection ${info.link} with member ${member} is up`);
     this.#handler?.linkUp(info);
   }
 
@@ -357,7 +357,7 @@ class WebSocketMesh implements Mesh {
   #lost(connection: Connection, reason: string, who: string): void {
     const theirs = connection.theirs;
     if (theirs === undefined) {
-      if (!this.#closed) this.#refusals.add(`no link with ${who}: ${reason}`);
+      if (!this.#closed) this.#refusals.add(`no peer connection with ${who}: ${reason}`);
       return;
     }
     const peer = this.#peers.get(theirs.member);
@@ -367,7 +367,7 @@ class WebSocketMesh implements Mesh {
     if (theirs.channel === 'bulk' || peer.info === undefined) return;
     const { info } = peer;
     peer.info = undefined;
-    this.#log(`link ${info.link} with member ${info.member} is down: ${reason}`);
+    this.#log(`peer connection ${info.link} with member ${info.member} is down: ${reason}`);
     this.#handler?.linkDown(info);
   }
 

@@ -99,7 +99,7 @@ describe('a peer that is none', () => {
     ['another protocol', { protocol: 99 }, 'peer protocol 99 is not 1: upgrade the older member'],
     ['the id of the member itself', { member: 2 }, 'member 2 is this member: check addresses'],
     ['an id nobody has', { member: 9 }, 'member 9 is not known here'],
-    ['another target', { target: 3 }, 'member 3 was wanted, this is 2: check addresses'],
+    ['another target', { target: 3 }, 'expected member 3, found 2: check addresses'],
   ])('with %s is refused, and the log says why', async (_, change, reason) => {
     const { mesh, handled } = await openMember();
     expect(await dial(mesh, hello(change)).closed).toContain(`4001 ${reason}`);
@@ -113,7 +113,7 @@ describe('a peer that is none', () => {
     await real.answered;
     expect(await dial(mesh, hello({ incarnation: 3, link: 7 })).closed).toContain('newer link');
     expect(await dial(mesh, hello({ incarnation: 2, link: 99 })).closed).toContain(
-      'incarnation 2 of member 1 is over, 3 was here',
+      'incarnation 2 of member 1 is older than 3',
     );
     real.socket.terminate();
     await expect.poll(() => handled.told).toEqual(['up 1/3', 'down 1/3']);
@@ -127,7 +127,9 @@ describe('a peer that is none', () => {
     const { closed } = dial(mesh, new Uint8Array(32 * 1024 * 1024));
     await closed;
     // A busy machine may be five seconds late.
-    expect(lines.join()).toMatch(/^no link with .*: (more came than a|no) handshake/);
+    expect(lines.join()).toMatch(
+      /^no peer connection with .*: (data arrived before the|no) handshake/,
+    );
   });
 
   it('whose frames make no sense is not listened to for a while', async () => {
@@ -136,7 +138,9 @@ describe('a peer that is none', () => {
     await real.answered;
     mesh.reset(handled.links[0]!, 'frame of member 1 is malformed: tag 9');
     await real.closed;
-    expect(await dial(mesh, hello({ link: 8 })).closed).toContain('malformed a moment ago');
+    expect(await dial(mesh, hello({ link: 8 })).closed).toContain(
+      'recently sent a malformed frame',
+    );
     expect(lines[0]).toBe('frame of member 1 is malformed: tag 9');
   });
 
@@ -155,9 +159,11 @@ describe('a peer that is none', () => {
         socket.write(text);
       });
     expect(await raw('\u0001\u0002rubbish\r\n\r\n')).toContain('400 Bad Request');
-    expect(lines).toEqual(['no link with 127.0.0.1: no request: HPE_INVALID_METHOD']);
+    expect(lines).toEqual(['no peer connection with 127.0.0.1: no request: HPE_INVALID_METHOD']);
     expect(await raw('GET /peer HTTP/1.1\r\nHost:')).toContain('400 Bad Request');
-    expect(lines.at(-1)).toBe('no link with 127.0.0.1: no request: ERR_HTTP_REQUEST_TIMEOUT');
+    expect(lines.at(-1)).toBe(
+      'no peer connection with 127.0.0.1: no request: ERR_HTTP_REQUEST_TIMEOUT',
+    );
   });
 
   it.each([
@@ -178,7 +184,7 @@ describe('a peer that is none', () => {
     await Promise.race(flood.map(({ closed }) => closed));
     await dial(mesh, hello()).answered;
     await expect.poll(() => handled.told).toEqual(['up 1/3']);
-    expect(lines[0]).toBe('no link with 127.0.0.2: too many connections wait already');
+    expect(lines[0]).toBe('no peer connection with 127.0.0.2: too many pending handshakes');
     expect(lines.length).toBeLessThan(5);
   });
 });

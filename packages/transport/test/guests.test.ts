@@ -71,7 +71,7 @@ describe('a member that is not known here', () => {
     expect(one.told).toEqual(['up 4/1', 'down 4/1']);
     await expect
       .poll(() => four.logs.join())
-      .toContain('no link with member 1: member 4 was removed');
+      .toContain('no peer connection with member 1: member 4 was removed');
     expect(one.told.length).toBe(2);
   });
 

@@ -113,7 +113,7 @@ describe('a mesh', () => {
     const others = [
       [undefined, 'http request'],
       [await credentialsOf(stranger, 'member'), 'UNABLE_TO_VERIFY_LEAF_SIGNATURE'],
-      [await credentialsOf(authority, 'client'), "'client' is none of those allowed"],
+      [await credentialsOf(authority, 'client'), "'client' is not in the allowed list"],
     ] as const;
     stranger.remove();
     const a = await open({ member: 2, credentials: member });

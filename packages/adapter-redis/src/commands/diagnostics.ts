@@ -84,9 +84,9 @@ function doctor({ door }: DoorSession): Reply {
     `Commands that took ${spikeMs} ms or more: in ${spikes.length} of the last seconds, ` +
     `at most ${Math.round(worst)} ms.\n`;
   const advice = Number.isFinite(spikeMs)
-    ? `${seen}SLOWLOG GET shows which they were. The time includes the commit: see the disks ` +
+    ? `${seen}SLOWLOG GET shows which they were. The time includes the commit: check the disks ` +
       'and the network between the members.\n'
-    : 'Nothing is watched. CONFIG SET latency-monitor-threshold 100 keeps what takes 100 ms.\n';
+    : 'Latency monitoring is off. Enable it with CONFIG SET latency-monitor-threshold 100.\n';
   return { kind: 'verbatim', format: 'txt', text: advice };
 }
 

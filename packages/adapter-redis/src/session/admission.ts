@@ -35,7 +35,7 @@ const RUNS_SUBSCRIBED: ReadonlySet<string> = new Set([
   'lock|watch',
 ]);
 
-const NO_INSTANCES = error('ERR this port opens once every member runs this version');
+const NO_INSTANCES = error('ERR this port is unavailable until every member is upgraded');
 
 /** Refused inside MULTI without spoiling it. */
 const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');

@@ -26,8 +26,8 @@ interface Wait {
 
 const UNBLOCKED = error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 const REPLACED = error(
-  'UNBLOCKED another connection asked as the same owner and has its place in the queue: ' +
-    'give each contender an owner of its own',
+  'UNBLOCKED another connection with the same owner took this place in the queue: ' +
+    'give each contender its own owner name',
 );
 /** Nothing that waits wraps another command. */
 const NO_WRAPPERS = () => UNBLOCKED;

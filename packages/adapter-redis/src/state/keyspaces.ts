@@ -123,7 +123,7 @@ export const databaseOf: ReadonlyMap<unknown, number> = new Map(
 export const evaluatedScriptsMax: ClusterOption<number> = {
   name: 'redis-evaluated-scripts-max',
   default: 500,
-  doc: 'scripts kept because EVAL brought them; SCRIPT LOAD is not limited by it',
+  doc: 'Number of scripts that EVAL caches. Scripts from SCRIPT LOAD do not count.',
   min: 0,
   max: 1_000_000,
 };
@@ -132,7 +132,7 @@ export const evaluatedScriptsMax: ClusterOption<number> = {
 export const lockQueueMax: ClusterOption<number> = {
   name: 'redis-lock-queue-max',
   default: 10_000,
-  doc: 'clients that may wait for one lock with LOCK ACQUIRE … BLOCK; more get QUEUEFULL',
+  doc: 'Maximum number of waiters for one lock. Further clients get QUEUEFULL.',
   min: 0,
   max: 1_000_000,
 };

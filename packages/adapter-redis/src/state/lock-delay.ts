@@ -13,7 +13,7 @@ import { ownerOf, type RedisValue, stringValue } from './value.ts';
 export const lockDelay: ClusterOption<string> = {
   name: 'redis-lock-delay',
   default: '',
-  doc: 'how long locks stay closed whose holder was lost, in ms by prefix: `15000:report: 500:`',
+  doc: 'How long a lock stays closed after its holder is lost, by prefix: `15000:report: 500:`.',
   since: 2,
   form: {
     fits: (text) => parseDelays(text) !== undefined,

@@ -13,7 +13,7 @@ import type { ClientIdentity } from './command.ts';
 export const sessionLockTtl: ClusterOption<number> = {
   name: 'redis-session-lock-ttl',
   default: 10_000,
-  doc: 'milliseconds after which SESSION locks of a connection end when nobody renews them',
+  doc: 'Milliseconds until SESSION locks expire after their member stops renewing them.',
   min: 1000,
   max: 3_600_000,
 };

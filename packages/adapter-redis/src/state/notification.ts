@@ -101,7 +101,7 @@ const KNOWN = `${ALL_CLASSES}KEAmn`;
 export const notifyKeyspaceEvents: ClusterOption<string> = {
   name: 'redis-notify-keyspace-events',
   default: '',
-  doc: 'keyspace notifications, as letters of the Redis directive notify-keyspace-events',
+  doc: 'Keyspace notifications to send, in the format of notify-keyspace-events in Redis.',
   alphabet: KNOWN,
 };
 

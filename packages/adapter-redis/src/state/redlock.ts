@@ -53,5 +53,5 @@ export class RedlockDetector {
 }
 
 export const REDLOCK_WARNING =
-  'a client asks several members of this cluster for one lock, as Redlock does: it will never ' +
-  'get it, since they are one store. Give it one address, or see --listen-redis-redlock';
+  'a Redlock client is requesting one lock from several members. It cannot succeed, because ' +
+  'they share one store. Give it one address, or see --listen-redis-redlock';

@@ -6,7 +6,7 @@ export const REPORTED_VERSION = '7.2.4';
 export const reportedVersion: ClusterOption<string> = {
   name: 'redis-reported-version',
   default: REPORTED_VERSION,
-  doc: 'version of Redis that INFO and HELLO report',
+  doc: 'Redis version that INFO and HELLO report.',
   since: 2,
   form: { fits: (text) => /^\d{1,3}(\.\d{1,3}){2}$/.test(text), words: 'three numbers: 8.4.0' },
 };

@@ -9,7 +9,7 @@ import type { RedisRecord } from './value.ts';
 export const fenceKeySuffix: ClusterOption<string> = {
   name: 'redis-fence-key-suffix',
   default: '',
-  doc: 'with `:fence`, the key `NAME:fence` shows the fencing token of the key NAME; empty: none',
+  doc: 'If set to `:fence`, reading `NAME:fence` returns the fencing token of NAME.',
   since: 2,
 };
 

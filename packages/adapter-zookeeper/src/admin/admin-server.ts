@@ -69,12 +69,16 @@ async function metricsPage(door: Door): Promise<Page> {
 }
 
 function answer(door: Door, method: string | undefined, path: string, query?: string): Page {
-  if (method !== 'GET') return { status: 405, type: PLAIN, text: 'only GET is answered here\n' };
+  if (method !== 'GET') return { status: 405, type: PLAIN, text: 'method not allowed; use GET\n' };
   if (path === PREFIX || path === `${PREFIX}/`) {
     return { status: 200, type: 'text/html;charset=utf-8', text: INDEX };
   }
   if (!path.startsWith(`${PREFIX}/`)) {
-    return { status: 404, type: PLAIN, text: `there are ${PREFIX} and ${METRICS}\n` };
+    return {
+      status: 404,
+      type: PLAIN,
+      text: `not found; available paths: ${PREFIX} and ${METRICS}\n`,
+    };
   }
   const name = path.slice(PREFIX.length + 1);
   const text = `${answerCommand(name, door, new URLSearchParams(query))}\n`;

@@ -7,7 +7,7 @@ import { childrenIndex, findNode, type NodeValue, nodeKey } from './tree.ts';
 export const enforceQuota: ClusterOption<boolean> = {
   name: 'zookeeper-enforce-quota',
   default: false,
-  doc: 'whether the hard limits of ZooKeeper quotas refuse what would exceed them',
+  doc: 'Refuse ZooKeeper writes that would exceed a hard quota.',
   since: 2,
 };
 

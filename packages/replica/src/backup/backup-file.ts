@@ -58,13 +58,13 @@ function chunkAt(read: (offset: number, length: number) => Buffer, at: number): 
   const head = read(at, 4);
   const length = head.length < 4 ? 0 : head.readUInt32LE();
   const chunk = read(at + 4, length);
-  if (head.length < 4 || chunk.length < length) throw new Error('the snapshot is cut');
+  if (head.length < 4 || chunk.length < length) throw new Error('the snapshot is truncated');
   return chunk;
 }
 
 function verify(read: (offset: number, length: number) => Buffer): void {
   const head = read(0, BACKUP_HEAD.length);
-  if (!head.equals(BACKUP_HEAD)) throw new Error('it is no snapshot of lockstep');
+  if (!head.equals(BACKUP_HEAD)) throw new Error('the file is not a Lockstep snapshot');
   const hash = createHash('sha256').update(head);
   for (let at = head.length; ; ) {
     const chunk = chunkAt(read, at);
@@ -72,6 +72,6 @@ function verify(read: (offset: number, length: number) => Buffer): void {
     at += 4 + chunk.length;
     if (chunk.length > 0) continue;
     if (read(at, HASH_BYTES).equals(hash.digest())) return;
-    throw new Error('the snapshot is damaged: it does not fit its hash');
+    throw new Error('the snapshot is damaged: its hash does not match');
   }
 }

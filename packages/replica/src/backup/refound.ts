@@ -145,7 +145,7 @@ async function replay(
   const { firstIndex, lastIndex } = state;
   const from = founding.machine.appliedIndex + 1;
   if (from <= lastIndex && from < firstIndex) {
-    throw new Error(`the image is at ${from - 1}, the log begins at ${firstIndex}`);
+    throw new Error(`the checkpoint is at index ${from - 1}, but the log begins at ${firstIndex}`);
   }
   const { configuration } = position ?? state;
   for (let next = from; next <= lastIndex; ) {

@@ -82,7 +82,7 @@ function verify(machine: StateMachine, position: ImagePosition | undefined): Loa
 /** What damaged or newer records make the decoders throw; anything else is a mistake of ours. */
 function judge(thrown: unknown): LoadOutcome {
   if (thrown instanceof UnknownFormatError) {
-    const message = `${thrown.message}: newer software wrote this image`;
+    const message = `${thrown.message}: a newer version wrote this checkpoint`;
     return { kind: 'failed', error: { code: 'EFORMAT', message } };
   }
   if (thrown instanceof InvariantError || thrown instanceof BinaryFormatError) {

@@ -53,7 +53,7 @@ export function decodePosition(bytes: Uint8Array): ImagePosition {
   const format = reader.u8();
   if (format !== POSITION_FORMAT) {
     verifyChecksum(bytes);
-    throw new UnknownFormatError(`image position format ${format} is unknown`);
+    throw new UnknownFormatError(`checkpoint position format ${format} is unknown`);
   }
   const [index, term] = [reader.varint(), reader.varint()];
   const configuration = readConfiguration(reader);
@@ -64,7 +64,7 @@ export function decodePosition(bytes: Uint8Array): ImagePosition {
 
 function verifyChecksum(bytes: Uint8Array): void {
   if (new BinaryReader(bytes.subarray(-4)).u32() !== crc32(bytes.subarray(0, -4))) {
-    throw new BinaryFormatError('the position of the image fails its checksum');
+    throw new BinaryFormatError('the checkpoint position fails its checksum');
   }
 }
 

@@ -93,7 +93,7 @@ export class PeerInput {
       } catch (error) {
         if (!(error instanceof BinaryFormatError)) throw error;
         mark('malformed frame');
-        const reason = `frame of member ${link.member} is malformed: ${error.message}`;
+        const reason = `frame from member ${link.member} is malformed: ${error.message}`;
         this.#options.reset(link, reason);
         closed = link;
         continue;
@@ -157,7 +157,7 @@ export class PeerInput {
     const leads = this.#options.leads();
     if (leads && !run.commands.every(this.#options.knows)) {
       const { member } = link;
-      reset(link, `member ${member} forwards a command that this software does not know`);
+      reset(link, `member ${member} forwarded a command that this version does not know`);
       return;
     }
     if (leads) proposer.enterTerm(raft.term);

@@ -90,7 +90,7 @@ export class IncarnationKeeper {
     if (this.#renewing || this.#removed || incarnation !== forwarder.incarnation) return;
     this.#renewing = true;
     mark('incarnation expired');
-    options.log?.(`incarnation ${incarnation} of this member is void; it takes a new one`);
+    options.log?.(`incarnation ${incarnation} of this member has expired; starting a new one`);
     options.directory.nextIncarnation((error, next) => this.#renewed(error, next));
   }
 

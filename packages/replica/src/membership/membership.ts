@@ -172,7 +172,9 @@ export class MembershipKeeper {
     const waits = sound ? '' : silent.join(', ');
     if (waits !== this.#waits && !sound) {
       mark('change of configuration waits for a majority');
-      options.log?.(`voters ${next.voters.join(', ')} are not in force: ${waits} cannot be heard`);
+      options.log?.(
+        `cannot change the voters to ${next.voters.join(', ')}: ${waits} cannot be reached`,
+      );
     }
     this.#waits = waits;
     return sound;
@@ -190,7 +192,7 @@ export class MembershipKeeper {
     // Raft lets a leader that is no voter any more hand over by itself, only later.
     if (target === undefined || this.#handOvers >= HAND_OVERS_MAX) return false;
     mark('a leader to be removed hands over');
-    options.log?.(`this member leaves the cluster: member ${target.id} is to lead it`);
+    options.log?.(`leaving the cluster: transferring leadership to member ${target.id}`);
     this.#handOvers += 1;
     this.#handingOver = true;
     transfers.begin(target.id, nowMs + settings.electionMs, () => {
@@ -270,6 +272,7 @@ export class MembershipKeeper {
 }
 
 function described({ voters, votersOutgoing, learners }: Configuration): string {
-  const former = votersOutgoing.length === 0 ? '' : `, with ${votersOutgoing.join(', ')} before`;
+  const former =
+    votersOutgoing.length === 0 ? '' : ` (joint configuration with ${votersOutgoing.join(', ')})`;
   return `voters are ${voters.join(', ')}${former}; learners: ${learners.join(', ') || 'none'}`;
 }

@@ -39,7 +39,7 @@ export function peerRefusal(
   }
   const former = removed.find((each) => each.dataDirectory === dataDirectory);
   if (former === undefined || dataDirectory === '') return undefined;
-  return `the data directory is that of member ${former.id}, which was removed: use an empty one`;
+  return `the data directory belongs to the removed member ${former.id}: use an empty one`;
 }
 
 /** Whether that member would only disturb: this one follows another leader, with a live quorum. */
@@ -63,7 +63,7 @@ export function levelRefusal(
   const place = `the cluster is at ${featureLevel}`;
   if (newest < featureLevel) {
     mark('older software refused');
-    return `member ${member} knows feature level ${newest}, ${place}: upgrade it`;
+    return `member ${member} supports feature level ${newest}, ${place}: upgrade it`;
   }
   if (oldest <= featureLevel) return undefined;
   return `member ${member} needs feature level ${oldest}, ${place}: upgrade the others first`;

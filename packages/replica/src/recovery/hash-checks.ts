@@ -99,7 +99,7 @@ export class HashChecks {
     const said = [...hashes].map(([id, hash]) => `member ${id} has ${hash}`).join(', ');
     mark('state hashes in dispute');
     this.#loop.options.log?.(
-      `STATE DIVERGES at index ${index} and no majority agrees: ${said}; nobody is stopped`,
+      `STATE DIVERGES at index ${index} and no majority agrees: ${said}; no member was stopped`,
     );
   }
 }

@@ -79,7 +79,7 @@ export class LogLender {
     if (first > this.#last) return `its log ends at ${this.#last}`;
     if (first < log.firstIndex()) return `its log begins at ${log.firstIndex()}`;
     return this.#salvage() === undefined
-      ? 'its log is another one there'
+      ? 'its log differs at that index'
       : 'its log is damaged too';
   }
 }

@@ -118,7 +118,7 @@ export class LogRepair {
   holds(from: MemberId, message: Message | SnapshotMessage): boolean {
     if (!this.pending) return false;
     if (message.kind === 'snapshot-begin') {
-      this.#abandon(`member ${from} sends the state`);
+      this.#abandon(`member ${from} is sending a snapshot`);
       return false;
     }
     if (message.kind !== 'append' && message.kind !== 'heartbeat') return true;
@@ -219,7 +219,7 @@ export class LogRepair {
         index >= gap.first && index <= gap.last && term >= lowest && term <= highest,
     );
     if (!isPossible) {
-      this.#say(`member ${from} gave entries that cannot have been here; they are not taken`);
+      this.#say(`member ${from} sent entries that do not match this log; ignoring them`);
       return;
     }
     if (answer.entries.length === 0) {
@@ -230,7 +230,7 @@ export class LogRepair {
       this.#entries.set(entry.index, { ...entry, data: copyBytes(entry.data) });
     }
     this.#say(
-      `member ${from} gave ${answer.entries.length} of entries ${gap.first} to ${gap.last}`,
+      `member ${from} sent ${answer.entries.length} of entries ${gap.first} to ${gap.last}`,
     );
     this.#answers.clear();
     this.#movedMs = this.#loop.nowMs;
@@ -245,7 +245,9 @@ export class LogRepair {
     if (this.#leader !== NO_MEMBER) {
       const answer = this.#answers.get(this.#leader);
       if (answer === undefined && !isLate) return false;
-      this.#abandon(`member ${this.#leader} leads and cannot give them: ${answer?.reason ?? '?'}`);
+      this.#abandon(
+        `the leader, member ${this.#leader}, cannot supply them: ${answer?.reason ?? '?'}`,
+      );
       return true;
     }
     const others = configuration.voters.filter((id) => id !== settings.member);
@@ -282,7 +284,7 @@ export class LogRepair {
     raft.restore(entries);
     this.#entries.clear();
     mark('log repaired');
-    this.#say(`entries ${this.#start} to ${salvage.last} are whole again`);
+    this.#say(`entries ${this.#start} to ${salvage.last} are repaired`);
   }
 
   /** Raft goes on; trusted when nothing but entries was lost, and those are here. */
@@ -298,7 +300,7 @@ export class LogRepair {
 
   /** What is behind the damage is given up: the leader's log replaces it. */
   #abandon(reason: string): void {
-    this.#say(`${this.missing}: ${reason}; the leader's log replaces what is behind them`);
+    this.#say(`${this.missing}: ${reason}; the leader's log replaces all later entries`);
     this.#salvage = undefined;
     this.#entries.clear();
     mark('log repair left to the leader');

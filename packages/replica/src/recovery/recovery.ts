@@ -114,7 +114,7 @@ class Recovery {
     images.open(name, false, (error, store) => {
       if (error?.code === 'ENOENT') {
         // A crash came between setting it aside and putting an empty one in force.
-        this.#startAfresh(name, 'it is not there');
+        this.#startAfresh(name, 'it is missing');
         return;
       }
       if (error?.code === IMAGE_DAMAGED) {
@@ -175,7 +175,7 @@ class Recovery {
   #setAside(name: string, store: ImageStore | undefined, reason: string): void {
     const { images, log } = this.#options;
     mark('image set aside');
-    log?.(`image ${name} is set aside: ${reason}`);
+    log?.(`checkpoint ${name} is set aside: ${reason}`);
     if (this.#hasNobody(name, reason)) return;
     const close = (done: () => void) => (store === undefined ? done() : store.close(done));
     close(() => {
@@ -201,7 +201,9 @@ class Recovery {
 
   #hasNobody(name: string, reason: string): boolean {
     if (this.#canReplay || !this.#isAlone(this.#state.configuration)) return false;
-    this.#fail(new InvariantError(`image ${name} cannot be used: ${reason}; no peer to ask`));
+    this.#fail(
+      new InvariantError(`checkpoint ${name} cannot be used: ${reason}; no peer can replace it`),
+    );
     return true;
   }
 

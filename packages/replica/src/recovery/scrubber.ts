@@ -85,7 +85,7 @@ export class Scrubber {
     mark('scrubbing found damage in the log');
     this.#damages += 1;
     const { snapshots, compaction, options } = this.#loop;
-    options.log?.(`${file} is damaged at offset ${offset}: ${reason}; the image replaces it`);
+    options.log?.(`${file} is damaged at offset ${offset}: ${reason}; the checkpoint replaces it`);
     compaction.giveUp(last, snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
   }
 
@@ -146,7 +146,7 @@ export class Scrubber {
     mark('scrubbing found damage in the image');
     this.#damages += 1;
     this.#imageDamage = reason;
-    this.#loop.options.log?.(`the image is damaged: ${reason}`);
+    this.#loop.options.log?.(`the checkpoint is damaged: ${reason}`);
     this.#endRound();
   }
 

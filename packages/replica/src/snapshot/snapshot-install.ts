@@ -45,7 +45,9 @@ export class SnapshotInstall {
       if (outcome.kind !== 'loaded') {
         this.#done(outcome.kind === 'damaged' ? outcome.reason : outcome.kind);
       } else if (outcome.position.index < this.#meta.index) {
-        this.#done(`image is at ${outcome.position.index}, announced was ${this.#meta.index}`);
+        this.#done(
+          `the snapshot is at index ${outcome.position.index}, expected ${this.#meta.index}`,
+        );
       } else {
         // The sender announced the last batch whose end it had seen; the view may hold a later one.
         this.#meta = outcome.position;
@@ -91,7 +93,7 @@ export class SnapshotInstall {
     const former = { machine: loop.machine, writer: loop.writer };
     const { configuration } = this.#meta;
     mark('snapshot installed');
-    loop.options.log?.(`the state received at ${this.#meta.index} is in force`);
+    loop.options.log?.(`installed snapshot at index ${this.#meta.index}`);
     loop.installState(machine, writer);
     writer.restart(this.#meta);
     loop.applier.replace(machine, configuration);

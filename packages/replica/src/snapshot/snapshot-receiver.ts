@@ -70,7 +70,7 @@ export class SnapshotReceiver {
       return;
     }
     if (this.#chunks.length > chunksInFlight) {
-      this.fail(`chunk ${chunk.number} came, ${this.#chunks.length} wait already`);
+      this.fail(`chunk ${chunk.number} arrived while ${this.#chunks.length} are still queued`);
       return;
     }
     // One before it was lost, or is damaged; what is not acknowledged comes again.
@@ -96,7 +96,7 @@ export class SnapshotReceiver {
     if (this.#over) return;
     if (message.chunks > this.#received) return;
     if (message.chunks !== this.#received || message.crc !== this.#crc) {
-      this.fail(`stream of ${message.chunks} chunks is not the one that came`);
+      this.fail(`the received data does not match the ${message.chunks} chunks sent`);
       return;
     }
     this.#end = message;
@@ -141,7 +141,7 @@ export class SnapshotReceiver {
     store.write(changes, true, (error: FileError | undefined) => {
       this.#busy = false;
       if (this.#over) this.#options.failed('given up', store);
-      else if (error !== undefined) this.fail(`image cannot be written: ${error.message}`);
+      else if (error !== undefined) this.fail(`cannot write the checkpoint: ${error.message}`);
       else done();
     });
   }

@@ -131,7 +131,7 @@ export class SnapshotSender {
       this.#reading = false;
       if (this.#closed) return;
       if (error !== undefined) {
-        this.end(false, `image cannot be read: ${error.message}`);
+        this.end(false, `cannot read the checkpoint: ${error.message}`);
         return;
       }
       const { stream } = this.#options;

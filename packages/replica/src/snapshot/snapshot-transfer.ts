@@ -60,7 +60,7 @@ export class SnapshotTransfer {
     }
     mark('snapshot stream begun');
     loop.meter?.streaming(member);
-    loop.options.log?.(`streaming the state at ${meta.index} to member ${member}`);
+    loop.options.log?.(`sending snapshot at index ${meta.index} to member ${member}`);
     const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = loop.settings;
     const sender = new SnapshotSender(
       {
@@ -89,7 +89,7 @@ export class SnapshotTransfer {
   #sent(member: MemberId, index: Index, ok: boolean, reason: string): void {
     const loop = this.#loop;
     this.#senders.delete(member);
-    loop.options.log?.(`state for member ${member}: ${reason}`);
+    loop.options.log?.(`snapshot for member ${member}: ${reason}`);
     if (ok) {
       this.#settling.set(member, { index, untilMs: loop.nowMs + this.#timeoutMs });
       loop.membership.catchUp.hasState(member);
@@ -118,7 +118,7 @@ export class SnapshotTransfer {
     }
     const sender = this.#senders.get(from);
     if (message.kind === 'snapshot-failed' && this.#isCurrent(from, message.stream)) {
-      this.#receiver!.fail(`given up by the sender: ${message.reason}`);
+      this.#receiver!.fail(`aborted by the sender: ${message.reason}`);
       return;
     }
     if (sender?.stream !== message.stream) return;
@@ -133,7 +133,7 @@ export class SnapshotTransfer {
     const receiver = this.#receiver;
     if (receiver?.from !== member) return;
     if (Math.floor(receiver.stream / STREAMS_PER_LIFE) !== incarnation) {
-      receiver.fail('its sender has started anew');
+      receiver.fail('the sender restarted');
     }
   }
 
@@ -244,7 +244,7 @@ export class SnapshotTransfer {
       return;
     }
     if (!loop.imageLost && meta.index <= loop.machine.appliedIndex) {
-      refuse(`applied already ${loop.machine.appliedIndex}`);
+      refuse(`already applied index ${loop.machine.appliedIndex}`);
       return;
     }
     mark('snapshot receive begun');
@@ -269,7 +269,7 @@ export class SnapshotTransfer {
     images.remove(name, () => {
       images.open(name, true, (error, store) => {
         if (loop.stopped) return;
-        if (error !== undefined) receiver.fail(`image cannot be made: ${error.message}`);
+        if (error !== undefined) receiver.fail(`cannot create the checkpoint: ${error.message}`);
         else receiver.opened(store);
       });
     });
@@ -301,7 +301,7 @@ export class SnapshotTransfer {
     const loop = this.#loop;
     if (loop.stopped) return;
     const { from, stream } = receiver;
-    loop.options.log?.(`state from member ${from} not installed: ${reason}`);
+    loop.options.log?.(`snapshot from member ${from} not installed: ${reason}`);
     loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
     loop.wake();
     const name = this.#imageName;

@@ -18,27 +18,27 @@ export const CORE_OPTIONS = {
   electionTimeoutMs: {
     name: 'election-timeout',
     default: 1000,
-    doc: 'election timeout in ms as formed; member leases last three, reconnect grace two of it',
+    doc: 'Election timeout in ms at bootstrap. Member leases last 3 timeouts, reconnect grace 2.',
     min: 100,
     max: 60_000,
   },
   transactionSteps: {
     name: 'transaction-steps',
     default: 1_000_000,
-    doc: 'steps one transaction may spend before it is undone',
+    doc: 'Work budget of one transaction, in steps. A transaction that exceeds it is rolled back.',
     min: 1000,
     max: 1_000_000_000,
   },
   lockBarging: {
     name: 'lock-barging',
     default: 'when-idle',
-    doc: 'whether SET NX may take a free lock that has a queue: no, when-idle (only without), yes',
+    doc: 'Whether a free lock can be taken ahead of its queue. Only `yes` allows it.',
     choices: ['no', 'when-idle', 'yes'],
   },
   quotaBytes: {
     name: 'quota-backend-bytes',
     default: 2 * 1024 * 1024 * 1024,
-    doc: 'bytes that all doors may keep, history too; then only deletes pass; 0: 2 GiB, -1: any',
+    doc: 'Quota in bytes for all protocols, including history. 0 means 2 GiB, -1 means no limit.',
     min: -1,
     max: Number.MAX_SAFE_INTEGER,
     since: 2,
@@ -46,7 +46,7 @@ export const CORE_OPTIONS = {
   preferredLeaders: {
     name: 'preferred-leaders',
     default: '',
-    doc: 'names of members with commas between, most preferred as leader first; the rest is alike',
+    doc: 'Comma-separated names of the members that should lead, most preferred first.',
     since: 2,
   },
 } as const satisfies Record<string, ClusterOption>;

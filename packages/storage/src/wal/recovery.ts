@@ -148,7 +148,7 @@ class Recovery {
       return decodeHeader(bytes);
     } catch (error) {
       if (!(error instanceof UnknownFormatError)) throw error;
-      const message = `${this.#path(name)}: ${error.message}: newer software wrote this log`;
+      const message = `${this.#path(name)}: ${error.message}: a newer version wrote this log`;
       this.#fail({ code: 'EFORMAT', message });
       return undefined;
     }
