@@ -15,8 +15,8 @@ const computing = {
 } as const;
 
 /**
- * Tests that start servers: one file at a time, behind all others, since many load the machine or
- * time it, and those with foreign clients share one cluster.
+ * Tests that start servers: one file at a time, after all others, since many load the machine, and
+ * those with foreign clients share one cluster.
  */
 const processes = {
   pool: 'forks',

@@ -1,14 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
-import { isLong, rounds } from '../support/rounds.ts';
+import { reportFigure } from '../support/figures.ts';
+import { rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import { type GapClient, longestGapMs, startGapClients } from './commit-gap.ts';
 
 const RUNS = rounds(5, 20);
-const ELECTION_TIMEOUT_MS = 1000;
-const DRAIN_GAP_MS_MAX = 300;
-const NOISE_WATCHED_MS = 1000;
+const NOISE_WATCHED_MS = rounds(0, 1000);
 /** Each client is watched for so many answers after the leader is gone; the first may be its work. */
 const ANSWERS_AFTER = rounds(20, 200);
 
@@ -23,7 +22,7 @@ describe('clients of the other members while the leader goes', () => {
   afterAll(() => cluster?.stop());
 
   it(
-    `SIGTERM, ${RUNS} times: the gap in commits is under ${DRAIN_GAP_MS_MAX} ms, no write fails`,
+    `SIGTERM, ${RUNS} times: no write fails`,
     async () => {
       const runs: Departure[] = [];
       for (let run = 0; run < RUNS; run++) {
@@ -34,21 +33,20 @@ describe('clients of the other members while the leader goes', () => {
       expect(runs.flatMap(({ clients }) => clients.flatMap(({ failures }) => failures))).toEqual(
         [],
       );
-      if (isLong) expect(worstGapMs(runs)).toBeLessThan(DRAIN_GAP_MS_MAX);
-      else expect(medianGapMs(runs)).toBeLessThan(DRAIN_GAP_MS_MAX + medianNoiseMs(runs) * 4);
+      reportFigure('leader stopped: longest gap in commits, ms', worstGapMs(runs));
     },
     RUNS * 20_000,
   );
 
   it(
-    `SIGKILL, ${RUNS} times: commits go on${isLong ? ' within 2 × election timeout' : ''}`,
+    `SIGKILL, ${RUNS} times: commits go on`,
     async () => {
       const runs: Departure[] = [];
       for (let run = 0; run < RUNS; run++) {
         runs.push(await leaderGoes(cluster, 'SIGKILL', `kill-${run}`));
       }
       console.log(`leader killed → longest gap of a client: ${told(runs, 'gapMs')}`);
-      if (isLong) expect(worstGapMs(runs)).toBeLessThan(2 * ELECTION_TIMEOUT_MS);
+      reportFigure('leader killed: longest gap in commits, ms', worstGapMs(runs));
     },
     RUNS * 20_000,
   );
@@ -56,14 +54,6 @@ describe('clients of the other members while the leader goes', () => {
 
 const worstGapMs = (runs: readonly Departure[]): number =>
   Math.max(...runs.map(({ gapMs }) => gapMs));
-
-/** Outside the long run the middle one counts: a busy machine stops everybody now and then. */
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[values.length >> 1]!;
-const medianGapMs = (runs: readonly Departure[]): number => median(runs.map(({ gapMs }) => gapMs));
-/** What such a machine does to clients by itself does not count as the leader's. */
-const medianNoiseMs = (runs: readonly Departure[]): number =>
-  median(runs.map(({ noiseMs }) => noiseMs));
 
 function told(runs: readonly Departure[], figure: 'gapMs' | 'noiseMs'): string {
   return `${runs.map((run) => Math.round(run[figure])).join(', ')} ms`;

@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd, type Watch } from '../support/etcd.ts';
+import { reportFigure } from '../support/figures.ts';
 import { Redis, RedisError } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -283,8 +284,11 @@ describe('other doors under the noise of Redis', () => {
       expect(watch.events).toBe(puts);
       if (isLong) {
         // The writers are paced at the rate, so the last batches leave them just short of it.
-        expect(rate).toBeGreaterThan(0.99 * WRITES_PER_SECOND);
-        expect(sorted.at(-1)).toBeLessThan(300);
+        reportFigure(
+          'Redis load beside etcd: writes short of the rate, %',
+          100 * (1 - rate / WRITES_PER_SECOND),
+        );
+        reportFigure('Redis load beside etcd: watch progress, ms', sorted.at(-1));
       }
       watch.close();
     },

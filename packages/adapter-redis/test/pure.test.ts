@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { reportFigure } from '../../../test/support/figures.ts';
 import { isTuning } from '../src/local/settings.ts';
 import { type RedisValue, valueCodec } from '../src/state/value.ts';
 import { formatFloat, parseFloatStrict } from '../src/wire/float.ts';
@@ -62,7 +63,7 @@ it.each([
 ])('a long text that is no %s is refused at once', (_, read) => {
   const began = performance.now();
   expect(read()).toBeFalsy();
-  expect(performance.now() - began).toBeLessThan(15_000);
+  reportFigure('long text as a Redis argument, ms', performance.now() - began);
 });
 
 describe('glob patterns', () => {

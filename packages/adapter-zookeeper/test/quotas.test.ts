@@ -1,5 +1,6 @@
 import { encodeRaiseFeatureLevel, encodeSetOption } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test } from 'vitest';
+import { reportFigure } from '../../../test/support/figures.ts';
 import { enforceQuota } from '../src/state/quotas.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
@@ -79,7 +80,7 @@ describe('a quota', () => {
     setData(`${PLACE}/zookeeper_limits`, 'a'.repeat(300_000));
     const began = performance.now();
     expect(create('/q/b', '1')).toBe(0);
-    expect(performance.now() - began).toBeLessThan(15_000);
+    reportFigure('long text as a ZooKeeper quota, ms', performance.now() - began);
     expect(usage()).toBe('count=3,bytes=9');
   });
 

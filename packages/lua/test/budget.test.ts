@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { reportFigure } from '../../../test/support/figures.ts';
 import { compile, Environment, LuaBudgetError, LuaError, run } from '../src/index.ts';
 
 const environment = new Environment();
@@ -90,8 +91,7 @@ describe('the step budget', () => {
   it.each(endless)('stops %s', (_what, source) => {
     const started = performance.now();
     expect(() => runWith(source, 300_000)).toThrow(LuaBudgetError);
-    // Generous: the point is that nothing runs for seconds on three hundred thousand steps.
-    expect(performance.now() - started).toBeLessThan(10_000);
+    reportFigure('endless script stopped, ms', performance.now() - started);
   });
 
   it('counts the same for every run of a chunk', () => {

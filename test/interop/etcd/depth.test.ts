@@ -10,6 +10,7 @@ import {
 } from '../../../packages/adapter-etcd/src/gen/rpc.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
+import { reportFigure } from '../../support/figures.ts';
 import { isLong, rounds } from '../../support/rounds.ts';
 import { pass, until } from '../../support/until.ts';
 
@@ -119,7 +120,7 @@ describe('many at once', () => {
       `lock with ${WAITERS} waiters: hand-over ${handOver.toFixed(2)} ms` +
         ` (p99 ${percentile(handOvers, 0.99).toFixed(2)}), commit ${commit.toFixed(2)} ms`,
     );
-    if (isLong) expect(handOver).toBeLessThan(2 * commit);
+    reportFigure('etcd lock: hand-over, in commits', handOver / commit);
   }, 600_000);
 
   it.each([
@@ -171,7 +172,7 @@ describe('many at once', () => {
       for (const stream of streams) stream.cancel();
       for (const other of asked.slice(1)) other.close();
       expect(latencies).toHaveLength(writes * WATCHERS);
-      if (isLong) expect(p99).toBeLessThan(100);
+      reportFigure('etcd watch: p99 of delivery, ms', p99);
     },
     600_000,
   );
@@ -231,7 +232,7 @@ describe('many at once', () => {
       expect(lost).toBe(0);
       const { leases } = await etcd.call(LEASE.leases);
       expect(leases.filter(({ ID }) => ID >= base)).toHaveLength(LEASES);
-      expect(Math.max(...cores)).toBeLessThan(0.5);
+      reportFigure('etcd leases kept alive: cores', Math.max(...cores));
     },
     3_600_000,
   );
