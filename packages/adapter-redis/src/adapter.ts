@@ -1,5 +1,5 @@
 import type { Adapter } from '@lockstep/replica';
-import { listRedisLocks } from './commands/lock-list.ts';
+import { redisLocks } from './commands/lock-list.ts';
 import type { RedisDoorOptions } from './listener.ts';
 import { startRedisDoor } from './listener.ts';
 import { redisExtension } from './procedures/procedures.ts';
@@ -8,5 +8,5 @@ export const redisAdapter: Adapter<RedisDoorOptions> = {
   name: 'redis',
   extension: redisExtension,
   open: startRedisDoor,
-  listLocks: (state, clusterMs) => listRedisLocks(state, { clusterMs }),
+  listLocks: redisLocks,
 };

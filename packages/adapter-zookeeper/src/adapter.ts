@@ -2,11 +2,11 @@ import type { Adapter } from '@lockstep/replica';
 import { startZookeeperDoor } from './listener.ts';
 import type { ZooKeeperDoorOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
-import { listZookeeperLocks } from './state/locks.ts';
+import { zookeeperLocks } from './state/locks.ts';
 
 export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
   name: 'zookeeper',
   extension: zookeeperExtension,
   open: startZookeeperDoor,
-  listLocks: listZookeeperLocks,
+  listLocks: zookeeperLocks,
 };

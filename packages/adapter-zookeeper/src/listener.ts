@@ -132,6 +132,9 @@ function wireOf(socket: Socket): Wire {
       socket.uncork();
     },
     end: () => endSocket(socket),
+    allowHalfOpen() {
+      socket.allowHalfOpen = true;
+    },
     destroy: () => socket.destroy(),
     pause: () => socket.pause(),
     resume: () => socket.resume(),

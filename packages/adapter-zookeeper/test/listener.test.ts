@@ -181,6 +181,23 @@ describe('four-letter words', () => {
     expect(await word('srvr')).toBe('This ZooKeeper instance is not currently serving requests\n');
   });
 
+  test('a long answer takes several turns and reaches a client that closed its side', async () => {
+    const open = await openDoor({ words: new Set(['wchp']) });
+    const client = await SocketClient.dial(open.address);
+    const { sessionId } = await client.handshake();
+    const paths = Array.from({ length: 4000 }, (_, i) => `/node-${i}`).sort();
+    const watch = (path: string, i: number) =>
+      requestFrame(i + 1, OpCode.Exists, body.read(path, true));
+    client.socket.write(Buffer.concat(paths.map(watch)));
+    await client.messages(paths.length);
+    const asker = await SocketClient.dial(open.address);
+    asker.socket.end('wchp');
+    await asker.closed;
+    const rows = paths.map((path) => `${path}\n\t0x${sessionId.toString(16)}\n`);
+    expect(asker.received.toString()).toBe(`${rows.join('')}\n`);
+    await open.close();
+  });
+
   test('wchc and wchp name sessions and paths where they are allowed', async () => {
     const open = await openDoor({ words: new Set(['wchc', 'wchp']) });
     const client = await SocketClient.dial(open.address);

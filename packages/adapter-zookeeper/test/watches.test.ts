@@ -1,3 +1,4 @@
+import { runWhole } from '@lockstep/model';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type Watcher, Watches } from '../src/local/watches.ts';
 import { OPEN_ACL } from '../src/state/acl.ts';
@@ -91,6 +92,6 @@ describe('watches', () => {
     expect(watches.size).toBe(4);
     expect(fire(EventType.DataChanged, '/p')).toEqual(['b changed /p']);
     watches.dropWatcher(b);
-    expect([watches.size, watches.summary().paths]).toEqual([0, 0]);
+    expect([watches.size, runWhole(watches.summary()).paths]).toEqual([0, 0]);
   });
 });

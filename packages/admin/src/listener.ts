@@ -1,9 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { GUARDED, needsTrust } from './guard.ts';
 import { isMeant } from './host-name.ts';
+import { LockListing } from './locks.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
 import type { Metrics } from './metrics.ts';
 import { setOption, showOptions } from './options.ts';
@@ -34,7 +36,7 @@ export interface AdminOptions {
   readonly guarded?: () => boolean;
   readonly metrics: Metrics;
   /** Locks of all doors; `clusterMs` is the leader's present cluster time. */
-  readonly locks: (clusterMs: number) => LockRow[];
+  readonly locks: (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
 }
 
 export interface Admin {
@@ -51,10 +53,11 @@ export function startAdmin(
   done: (error: Error | undefined, admin?: Admin) => void,
 ): void {
   let stopping = false;
+  const listing = new LockListing(options.replica, options.locks);
   const server = createHttpServer(
     { requestTimeout: 10_000 },
     options.credentials,
-    (request, response) => answer(options, () => stopping, request, response),
+    (request, response) => answer(options, listing, () => stopping, request, response),
   );
   const { host, port } = options;
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
@@ -75,6 +78,7 @@ export function startAdmin(
 
 function answer(
   options: AdminOptions,
+  listing: LockListing,
   isStopping: () => boolean,
   request: IncomingMessage,
   response: ServerResponse,
@@ -117,7 +121,7 @@ function answer(
       send(response, 200, clusterStatus(options.replica, options.version));
       return;
     case '/locks':
-      sendLocks(options, response);
+      listing.answer(response);
       return;
     case '/options':
       showOptions(options.replica, reply);
@@ -151,13 +155,5 @@ function sendHealth(replica: Replica, response: ServerResponse): void {
   replica.barrier({
     reached: () => send(response, 200, { health: 'true' }),
     failed: (error) => send(response, 503, { health: 'false', reason: error.message }),
-  });
-}
-
-/** Linearizable: what the list shows was true while it was asked. */
-function sendLocks({ replica, locks }: AdminOptions, response: ServerResponse): void {
-  replica.barrier({
-    reached: ({ clusterMs }) => send(response, 200, { locks: locks(clusterMs) }),
-    failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),
   });
 }

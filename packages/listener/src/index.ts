@@ -12,4 +12,5 @@ export {
 } from './listener.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
+export { TimeSlicer } from './time-slicer.ts';
 export { Turns } from './turns.ts';

@@ -1,3 +1,4 @@
+import type { Sliced } from '@lockstep/model';
 import type { Extension, LockRow, StateView } from '@lockstep/state-machine';
 
 /** A protocol in front of a replica. Each adapter package exports one such value. */
@@ -7,8 +8,11 @@ export interface Adapter<Options> {
   readonly extension: Extension;
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
-  /** The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. */
-  listLocks(state: StateView, clusterMs: number): LockRow[];
+  /**
+   * The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. An adapter
+   * that may have many is a generator and yields after each record, so that the member goes on.
+   */
+  listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
 }
 
 export interface OpenAdapter {

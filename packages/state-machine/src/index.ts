@@ -1,5 +1,6 @@
 export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
+export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';
 export { closeLock, isClosed } from './lock/closed-lock.ts';
 export { LATE_REQUESTS_LEVEL, outliveLease, type Sender } from './lock/lock-lifetimes.ts';
 export {

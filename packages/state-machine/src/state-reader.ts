@@ -122,6 +122,30 @@ export class StoreReader implements StateReader {
     return slots.map(({ generation, key }) => ({ keyspace: generation.table.definition, key }));
   }
 
+  *eachRecord<V>(keyspace: KeyspaceDefinition<V>): Iterable<readonly [ByteString, LiveRecord<V>]> {
+    for (const { key, record } of this.store.table(keyspace).generation.slots.values()) {
+      yield [key, record as LiveRecord<V>];
+    }
+  }
+
+  eachLease(kind: LeaseKind): Iterable<Lease> {
+    return this.store.leases.each(kind);
+  }
+
+  *eachLeaseKey(handle: LeaseHandle): Iterable<{ keyspace: AnyKeyspace; key: ByteString }> {
+    for (const { generation, key } of this.store.leases.get(handle)?.slots ?? []) {
+      yield { keyspace: generation.table.definition, key };
+    }
+  }
+
+  leaseCount(kind: LeaseKind): number {
+    return this.store.leases.count(kind);
+  }
+
+  leasedCount(keyspace: AnyKeyspace): number {
+    return this.store.table(keyspace).generation.attached.size;
+  }
+
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number {
     const queue = this.store.table(keyspace).queues.get(key);
     if (queue === undefined) return 0;

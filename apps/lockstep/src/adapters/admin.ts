@@ -1,4 +1,5 @@
 import { startAdmin } from '@lockstep/admin';
+import { ascending, type Sliced, sortSliced } from '@lockstep/model';
 import type { LockRow, StateView } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress } from '../settings/option-value.ts';
@@ -20,7 +21,8 @@ export async function openAdmin(
   const [place] = placesOf(settings, 'listen-admin', security);
   if (place === undefined) return undefined;
   const { host, port } = parseAddress(place.address)!;
-  const locks = (clusterMs: number): LockRow[] => listLocks(adapters, replica.state, clusterMs);
+  const locks = (clusterMs: number): Sliced<LockRow[]> =>
+    listLocks(adapters, replica.state, clusterMs);
   const { credentials } = place;
   const known = [
     ...addressesOf(settings['listen-admin']),
@@ -48,11 +50,15 @@ export async function openAdmin(
 }
 
 /** The locks of all protocols in one list, by name. */
-function listLocks(
+function* listLocks(
   adapters: readonly Registration[],
   state: StateView,
   clusterMs: number,
-): LockRow[] {
-  const rows = adapters.flatMap(({ adapter }) => adapter.listLocks(state, clusterMs));
-  return rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+): Sliced<LockRow[]> {
+  let rows: LockRow[] = [];
+  for (const { adapter } of adapters) {
+    const listed = adapter.listLocks(state, clusterMs);
+    rows = rows.concat(Array.isArray(listed) ? listed : yield* listed);
+  }
+  return yield* sortSliced(rows, (a, b) => ascending(a.name, b.name));
 }

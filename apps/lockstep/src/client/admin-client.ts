@@ -4,7 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import { withDeadline } from './deadline.ts';
-import { askHttp, openHttp, textOf } from './http-client.ts';
+import { openHttp, textOf } from './http-client.ts';
 
 /** Where the demo's members listen; the first that answers is asked. */
 export const DEFAULT_ADMIN = ['127.0.0.1:7070', '127.0.0.1:27070', '127.0.0.1:37070'];
@@ -26,6 +26,8 @@ export function sendAny<T>(
 }
 
 const ANSWER_MS_MAX = 3000;
+/** A member with many keys sends the headers of `/locks` at once and the list much later. */
+const LISTING_MS_MAX = 120_000;
 
 let security: ConnectionOptions = {};
 
@@ -89,9 +91,13 @@ async function fetchAny<T>(
   for (const address of addresses) {
     try {
       const url = urlOf(address, path);
-      const { status, text } = await withDeadline(withinMs, (signal) =>
-        askHttp(url, { signal, body, security }),
+      const response = await withDeadline(withinMs, (signal) =>
+        openHttp(url, { signal, body, security }),
       );
+      const silenceMs = path === '/locks' ? LISTING_MS_MAX : withinMs;
+      const late = new DOMException(`no answer in ${silenceMs} ms`, 'TimeoutError');
+      response.setTimeout(silenceMs, () => response.destroy(late));
+      const [status, text] = [response.statusCode, await textOf(response)];
       if (status === 200) return JSON.parse(text) as T;
       // Another member would decide no otherwise.
       if (status === 409 || status === 403) refusal = reasonOf(text);

@@ -1,5 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import { LeaseKind, utf8Bytes } from '@lockstep/model';
+import { LeaseKind, mapSliced, type Sliced, utf8Bytes } from '@lockstep/model';
 import type { MemberRecord, StateView } from '@lockstep/state-machine';
 import { ETCD } from '../state/keyspace.ts';
 import { memberMessage } from '../wire/member-message.ts';
@@ -8,13 +8,15 @@ import type { BucketRow } from './bolt-page.ts';
 import { revisionKey } from './revision-key.ts';
 
 /** Every bucket of an etcd file but `key`, as the state has them; rows in no order. */
-export function stateBuckets(state: StateView): Readonly<Record<string, readonly BucketRow[]>> {
+export function* stateBuckets(
+  state: StateView,
+): Sliced<Readonly<Record<string, readonly BucketRow[]>>> {
   return {
     alarm: [],
     ...authBuckets(state),
     // Whoever restores it decides the cluster's version anew.
     cluster: [],
-    lease: leaseRows(state),
+    lease: yield* leaseRows(state),
     members: state.members().map(memberRow),
     members_removed: state
       .removedMembers()
@@ -39,8 +41,8 @@ function metaRows(state: StateView): BucketRow[] {
 }
 
 /** Seconds are rounded up: never early. */
-function leaseRows(state: StateView): BucketRow[] {
-  return state.leases(LeaseKind.Etcd).map(({ id, ttlMs, deadline }) => {
+function leaseRows(state: StateView): Sliced<BucketRow[]> {
+  return mapSliced(state.eachLease(LeaseKind.Etcd), ({ id, ttlMs, deadline }): BucketRow => {
     const left = Math.max(1, Math.ceil((deadline - state.time) / 1000));
     const lease = new BinaryWriter();
     lease.uint32(8).int64(id);

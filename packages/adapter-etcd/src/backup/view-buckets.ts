@@ -1,4 +1,12 @@
-import { compareBytes, EMPTY_BYTES, type ImageSnapshot, type Revision } from '@lockstep/model';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import {
+  compareBytes,
+  EMPTY_BYTES,
+  type ImageSnapshot,
+  type Revision,
+  type Sliced,
+  sortSliced,
+} from '@lockstep/model';
 import {
   createStateMachine,
   type Extension,
@@ -54,10 +62,22 @@ export async function writeBuckets(
     keys.add(revisionKey(state.revision, 0, true), revisionValue('', undefined));
   }
   keys.finish();
-  for (const [name, rows] of Object.entries(stateBuckets(state))) {
+  const work = writeStateBuckets(state, sink);
+  for (let steps = 1; work.next().done !== true; steps++) {
+    if (steps % STEPS_PER_TURN !== 0) continue;
+    await nextTurn();
+    await turn();
+  }
+}
+
+const STEPS_PER_TURN = 512;
+
+function* writeStateBuckets(state: StateMachine, sink: BucketSink): Sliced<void> {
+  for (const [name, rows] of Object.entries(yield* stateBuckets(state))) {
     const bucket = sink.bucket(name);
-    for (const [key, value] of [...rows].sort(([x], [y]) => compareBytes(x, y))) {
+    for (const [key, value] of yield* sortSliced(rows, ([x], [y]) => compareBytes(x, y))) {
       bucket.add(key, value);
+      yield;
     }
     bucket.finish();
   }

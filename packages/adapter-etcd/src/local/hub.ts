@@ -28,6 +28,7 @@ export class WatchHub implements EventSink {
   readonly #touched: Subscriber[] = [];
   readonly #changedListeners = new Set<() => void>();
   readonly #unsubscribe: () => void;
+  #exactCount = 0;
   /** Keys put and deleted since the start, for metrics. */
   puts = 0;
   deletes = 0;
@@ -45,15 +46,17 @@ export class WatchHub implements EventSink {
 
   /** Subscribers, for metrics. */
   get size(): number {
-    let exact = 0;
-    for (const set of this.#exact.values()) exact += set.size;
-    return exact + this.#ranges.size;
+    return this.#exactCount + this.#ranges.size;
   }
 
   /** How many are behind, for metrics. */
   get behind(): number {
     let count = 0;
-    for (const subscriber of this.#all()) if (subscriber.isBehind) count += 1;
+    const look = (subscriber: Subscriber): void => {
+      if (subscriber.isBehind) count += 1;
+    };
+    for (const set of this.#exact.values()) set.forEach(look);
+    this.#ranges.forEach(look);
     return count;
   }
 
@@ -73,6 +76,7 @@ export class WatchHub implements EventSink {
       return;
     }
     const set = this.#exact.get(range.from);
+    if (set?.has(subscriber) !== true) this.#exactCount += 1;
     if (set === undefined) this.#exact.set(range.from, new Set([subscriber]));
     else set.add(subscriber);
   }
@@ -84,7 +88,9 @@ export class WatchHub implements EventSink {
       return;
     }
     const set = this.#exact.get(range.from);
-    if (set?.delete(subscriber) && set.size === 0) this.#exact.delete(range.from);
+    if (set?.delete(subscriber) !== true) return;
+    this.#exactCount -= 1;
+    if (set.size === 0) this.#exact.delete(range.from);
   }
 
   /** Calls back when leader, contact or serving state may have changed; returns the undo. */

@@ -54,9 +54,12 @@ async function hashVersions(
   state: StateReader,
   revision: Revision,
 ): Promise<number> {
-  const isKept = keptBy(state, revision);
+  const compacted = state.compactedRevision(ETCD);
+  const checker = await readState(view, etcdExtension);
+  const hasKeys = compacted > 0 && (await hasKeysAt(versionPages(view, checker), state, revision));
+  const isKept = keptBy(state, compacted, hasKeys ? revision : compacted);
   let hash = crc32c(utf8Bytes('key'));
-  for await (const rows of versionPages(view, await readState(view, etcdExtension))) {
+  for await (const rows of versionPages(view, checker)) {
     for (const row of rows) {
       if (row.revision > revision || !isKept(row)) continue;
       hash = crc32c(revisionKey(row.revision, row.sub, row.record === undefined), hash);
@@ -71,19 +74,30 @@ async function hashVersions(
  * Which versions etcd counts: behind the compacted revision all, before it those that a compaction
  * at `revision` would keep, or, when that would keep nothing, those that the last one has kept.
  */
-function keptBy(state: StateReader, revision: Revision): (row: VersionRow<EtcdValue>) => boolean {
-  const compacted = state.compactedRevision(ETCD);
-  let at = compacted;
-  state.rangeAt(ETCD, '', undefined, revision, () => {
-    at = revision;
-    return false;
-  });
-  return (row) => {
-    if (row.revision > compacted) return true;
-    if (row.record === undefined) return false;
-    const standing = state.versionBefore(ETCD, row.key, at + 1);
-    return standing?.revision === row.revision && standing.sub === row.sub;
-  };
+function keptBy(
+  state: StateReader,
+  compacted: Revision,
+  at: Revision,
+): (row: VersionRow<EtcdValue>) => boolean {
+  return (row) => row.revision > compacted || isLiveAt(state, row, at);
+}
+
+function isLiveAt(state: StateReader, row: VersionRow<EtcdValue>, at: Revision): boolean {
+  if (row.record === undefined) return false;
+  const standing = state.versionBefore(ETCD, row.key, at + 1);
+  return standing?.revision === row.revision && standing.sub === row.sub;
+}
+
+/** Page by page: a range over the state would pass every deleted key in one go. */
+async function hasKeysAt(
+  pages: AsyncIterable<readonly VersionRow<EtcdValue>[]>,
+  state: StateReader,
+  revision: Revision,
+): Promise<boolean> {
+  for await (const rows of pages) {
+    if (rows.some((row) => isLiveAt(state, row, revision))) return true;
+  }
+  return false;
 }
 
 /** A checksum over everything that a snapshot would hold, but for what differs between members. */

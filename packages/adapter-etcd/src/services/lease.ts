@@ -1,24 +1,34 @@
-import { Turns } from '@lockstep/listener';
-import { LeaseKind } from '@lockstep/model';
-import type {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LeaseLeasesRequest,
+import { TimeSlicer, Turns } from '@lockstep/listener';
+import {
+  type ByteString,
+  type LeaseHandle,
+  LeaseKind,
+  mapSliced,
+  type Sliced,
+} from '@lockstep/model';
+import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
+import {
+  type LeaseGrantRequest,
+  type LeaseGrantResponse,
+  type LeaseKeepAliveRequest,
+  type LeaseKeepAliveResponse,
+  type LeaseLeasesRequest,
   LeaseLeasesResponse,
-  LeaseRevokeRequest,
-  LeaseRevokeResponse,
-  LeaseTimeToLiveRequest,
+  type LeaseRevokeRequest,
+  type LeaseRevokeResponse,
+  type LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../gen/rpc.ts';
 import { CommandReply, type Door } from '../local/door.ts';
 import { type LeaseResult, writeLeaseGrant, writeLeaseRevoke } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
+import type { Access } from '../state/auth/access.ts';
 import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { UNCOUNTED } from '../state/work.ts';
 import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
-import { etcdErrorOf } from '../wire/errors.ts';
+import { type EtcdErrorName, etcdErrorOf, StatusCode } from '../wire/errors.ts';
+import { keyRange } from '../wire/key-range.ts';
+import { encodeLongReply } from './long-reply.ts';
 import { keyBytes } from './replies.ts';
 
 /** Largest TTL of the API, in seconds. */
@@ -31,10 +41,12 @@ const KEEP_ALIVES_MAX = 1000;
 export class LeaseService {
   readonly #door: Door;
   readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
 
   constructor(door: Door) {
     this.#door = door;
     this.#turns = new Turns(door.ports);
+    this.#slicer = new TimeSlicer(door.ports);
   }
 
   /** Smallest TTL granted, in seconds: a holder must be able to renew across an election. */
@@ -106,9 +118,7 @@ export class LeaseService {
     door.barrier(({ clusterMs }) => {
       const { state } = door.replica;
       const access = door.identity.accessOf(call);
-      const refusal = request.keys
-        ? refuseLeaseKeys(access, 'read', state, ID, UNCOUNTED)
-        : access.any();
+      const refusal = access.any();
       if (refusal !== undefined) return done(rpcError(refusal));
       const header = door.header();
       const lease = state.leaseById(LeaseKind.Etcd, ID);
@@ -117,29 +127,75 @@ export class LeaseService {
       }
       const TTL = Math.trunc((lease.deadline - clusterMs) / 1000);
       const grantedTTL = Math.trunc(lease.ttlMs / 1000);
-      const keys = request.keys
-        ? state.leaseKeys(lease.handle).map(({ key }) => keyBytes(key))
-        : [];
-      return done(undefined, { header, ID, TTL, grantedTTL, keys });
+      const response = { header, ID, TTL, grantedTTL, keys: [] };
+      if (!request.keys) return done(undefined, response);
+      return this.#answer(withKeys(state, access, lease.handle, response), call, done);
     }, done);
   }
 
   /** Whoever may not read each key that hangs on a lease gets no list at all, as in etcd. */
   leases(_request: LeaseLeasesRequest, call: Call, done: Done<LeaseLeasesResponse>): void {
-    const { identity, replica } = this.#door;
-    const { state } = replica;
-    const access = identity.accessOf(call);
-    const leases = state.leases(LeaseKind.Etcd);
-    let refusal = access.any();
-    for (const { id } of access.unlimited ? [] : leases) {
-      refusal ??= refuseLeaseKeys(access, 'read', state, id, UNCOUNTED);
-    }
-    if (refusal !== undefined) {
-      done(rpcError(refusal));
-      return;
-    }
-    done(undefined, { header: this.#door.header(), leases: leases.map(({ id }) => ({ ID: id })) });
+    const door = this.#door;
+    const work = allLeases(door.replica.state, door.identity.accessOf(call), door.header());
+    this.#answer(work, call, done);
   }
+
+  #answer<T extends object>(work: Sliced<T | EtcdErrorName>, call: Call, done: Done<T>): void {
+    const unlessCancelled = function* (): Sliced<T | EtcdErrorName | undefined> {
+      for (let step = work.next(); !call.cancelled; step = work.next()) {
+        if (step.done === true) return step.value;
+        yield;
+      }
+      return undefined;
+    };
+    this.#slicer.run(unlessCancelled(), (result) => {
+      if (result === undefined) done({ code: StatusCode.Cancelled, message: 'context canceled' });
+      else if (typeof result === 'string') done(rpcError(result));
+      else done(undefined, result);
+    });
+  }
+}
+
+function* withKeys(
+  state: StateView,
+  access: Access,
+  lease: LeaseHandle,
+  response: LeaseTimeToLiveResponse,
+): Sliced<LeaseTimeToLiveResponse | EtcdErrorName> {
+  const names = yield* listLeaseKeys(state, lease);
+  const refusal = access.unlimited ? undefined : yield* refuseReading(access, names);
+  if (refusal !== undefined) return refusal;
+  const keys = yield* mapSliced(names, keyBytes);
+  return yield* encodeLongReply(LeaseTimeToLiveResponse, { ...response, keys }, 'keys');
+}
+
+function* allLeases(
+  state: StateView,
+  access: Access,
+  header: LeaseLeasesResponse['header'],
+): Sliced<LeaseLeasesResponse | EtcdErrorName> {
+  const unknown = access.any();
+  if (unknown !== undefined) return unknown;
+  const listed = yield* listLeases(state, LeaseKind.Etcd);
+  for (const { handle } of access.unlimited ? [] : listed) {
+    const refusal = yield* refuseReading(access, yield* listLeaseKeys(state, handle));
+    if (refusal !== undefined) return refusal;
+    yield;
+  }
+  const leases = yield* mapSliced(listed, ({ id }) => ({ ID: id }));
+  return yield* encodeLongReply(LeaseLeasesResponse, { header, leases }, 'leases');
+}
+
+function* refuseReading(
+  access: Access,
+  keys: readonly ByteString[],
+): Sliced<EtcdErrorName | undefined> {
+  for (const key of keys) {
+    const refusal = access.read(keyRange(key, ''));
+    if (refusal !== undefined) return refusal;
+    yield;
+  }
+  return undefined;
 }
 
 interface Slot {

@@ -1,4 +1,11 @@
-import { type ByteString, LeaseKind } from '@lockstep/model';
+import {
+  type ByteString,
+  groupSliced,
+  LeaseKind,
+  mapSliced,
+  runWhole,
+  type Sliced,
+} from '@lockstep/model';
 import type { Lease, LockRow, StateView } from '@lockstep/state-machine';
 import { ETCD, type EtcdRecord } from './keyspace.ts';
 
@@ -8,7 +15,7 @@ export function leaseHex(id: bigint): string {
 }
 
 interface Contender {
-  readonly key: ByteString;
+  readonly name: ByteString;
   readonly record: EtcdRecord;
   readonly lease: Lease;
 }
@@ -19,20 +26,24 @@ interface Contender {
  * service). The oldest create revision holds; the others of the prefix wait. Sorted by name.
  */
 export function listEtcdLocks(state: StateView): LockRow[] {
-  const queues = new Map<ByteString, Contender[]>();
-  for (const lease of state.leases(LeaseKind.Etcd)) {
+  return runWhole(etcdLocks(state));
+}
+
+/** The same in slices. */
+export function* etcdLocks(state: StateView): Sliced<LockRow[]> {
+  const contenders: Contender[] = [];
+  for (const lease of state.eachLease(LeaseKind.Etcd)) {
     const ending = `/${leaseHex(lease.id)}`;
-    for (const { keyspace, key } of state.leaseKeys(lease.handle)) {
-      const record = keyspace === ETCD ? state.get(ETCD, key) : undefined;
-      if (record === undefined || !key.endsWith(ending)) continue;
-      const prefix = key.slice(0, key.length - ending.length);
-      const queue = queues.get(prefix);
-      if (queue === undefined) queues.set(prefix, [{ key, record, lease }]);
-      else queue.push({ key, record, lease });
+    for (const { keyspace, key } of state.eachLeaseKey(lease.handle)) {
+      const record = keyspace === ETCD && key.endsWith(ending) ? state.get(ETCD, key) : undefined;
+      if (record !== undefined)
+        contenders.push({ name: key.slice(0, -ending.length), record, lease });
+      yield;
     }
+    yield;
   }
-  const names = [...queues.keys()].sort();
-  return names.map((name) => lockRow(state, name, queues.get(name)!));
+  const queues = yield* groupSliced(contenders, ({ name }) => name);
+  return yield* mapSliced(queues, ([name, queue]) => lockRow(state, name, queue));
 }
 
 function lockRow(state: StateView, name: ByteString, queue: readonly Contender[]): LockRow {

@@ -1,4 +1,13 @@
-import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
+import {
+  ascending,
+  type ByteString,
+  fromByteString,
+  mapSliced,
+  runWhole,
+  type Sliced,
+  sortSliced,
+  utf8Text,
+} from '@lockstep/model';
 import { isClosed, type LockRow, type StateReader } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf, redisKeyspaces } from '../state/keyspaces.ts';
@@ -58,24 +67,44 @@ export function listRedisLocks(
   state: StateReader,
   times: { readonly clusterMs: number },
 ): LockRow[] {
-  const rows: LockRow[] = [];
-  redisKeyspaces.forEach((keyspace, db) => {
-    state.scan(keyspace, (key, record) => {
+  return runWhole(redisLocks(state, times.clusterMs));
+}
+
+interface FoundLock {
+  readonly db: number;
+  readonly key: ByteString;
+  readonly row: LockRow;
+}
+
+const compareLocks = (a: FoundLock, b: FoundLock): number =>
+  ascending(a.row.name, b.row.name) || a.db - b.db || ascending(a.key, b.key);
+
+/** The same in slices. A lock that changes hands meanwhile is listed once, as last seen. */
+export function* redisLocks(state: StateReader, clusterMs: number): Sliced<LockRow[]> {
+  const found: FoundLock[] = [];
+  for (const [db, keyspace] of redisKeyspaces.entries()) {
+    for (const [key, record] of state.eachRecord(keyspace)) {
       const holder = lockOwner(state, db, key, record);
-      if (holder === undefined) return true;
-      rows.push({
-        door: 'redis',
-        name: db === 0 ? shown(key) : `${db}:${shown(key)}`,
-        holder: shown(holder),
-        token: record.token,
-        leaseMsLeft: millisecondsLeft(state, record, times.clusterMs),
-        waiters: state.waiterCount(keyspace, key),
-        ...(isClosed(state, keyspace, key) && { closed: true }),
-      });
-      return true;
-    });
+      if (holder !== undefined) {
+        const row: LockRow = {
+          door: 'redis',
+          name: db === 0 ? shown(key) : `${db}:${shown(key)}`,
+          holder: shown(holder),
+          token: record.token,
+          leaseMsLeft: millisecondsLeft(state, record, clusterMs),
+          waiters: state.waiterCount(keyspace, key),
+          ...(isClosed(state, keyspace, key) && { closed: true }),
+        };
+        found.push({ db, key, row });
+      }
+      yield;
+    }
+  }
+  const sorted = yield* sortSliced(found, compareLocks);
+  return yield* mapSliced(sorted.entries(), ([at, { db, key, row }]) => {
+    const next = sorted[at + 1];
+    return next?.db === db && next.key === key ? undefined : row;
   });
-  return rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
 }
 
 function millisecondsLeft(

@@ -167,6 +167,16 @@ export class PubSub {
     return [...names];
   }
 
+  /** How many `names` there are, at a cost that the size of gossip bounds. */
+  nameCount(kind: SubscriptionKind): number {
+    const local = this.#local[kind];
+    const elsewhere = new Set<ByteString>();
+    for (const { tables } of this.#remote.values()) {
+      for (const name of tables[kind].keys()) if (!local.has(name)) elsewhere.add(name);
+    }
+    return local.size + elsewhere.size;
+  }
+
   /** Closes in on whoever listens here: after a snapshot install messages are missing. */
   subscribers(): Set<Subscriber> {
     const all = new Set<Subscriber>();

@@ -55,6 +55,7 @@ export class TrackingTable {
   #bytes = 0;
   /** Connections by number, so that one that is gone is not kept. */
   readonly #readers = new NameMap<Set<number>>();
+  #readerCount = 0;
   readonly #broadcast = new Map<DoorSession, Key[]>();
   readonly #clients = new Set<DoorSession>();
   /** Who is to be told of which key at the end of the transaction: behind the reply of whoever
@@ -101,9 +102,7 @@ export class TrackingTable {
 
   /** Readers of keys, each as often as it has keys. */
   get readers(): number {
-    let count = 0;
-    for (const readers of this.#readers.values()) count += readers.size;
-    return count;
+    return this.#readerCount;
   }
 
   /** The mode of a connection was set, changed or taken away. */
@@ -117,6 +116,7 @@ export class TrackingTable {
   remember(session: DoorSession, keys: readonly Key[]): void {
     for (const key of keys) {
       const readers = this.#readers.get(key);
+      if (readers?.has(session.id) !== true) this.#readerCount++;
       if (readers === undefined) {
         this.#readers.set(key, new Set([session.id]));
         this.#bytes += key.length;
@@ -148,6 +148,7 @@ export class TrackingTable {
     const readers = this.#readers.get(key);
     if (readers !== undefined) {
       this.#readers.delete(key);
+      this.#readerCount -= readers.size;
       this.#bytes -= key.length;
       for (const id of readers) this.#news.push([id, key]);
     }
@@ -166,13 +167,16 @@ export class TrackingTable {
 
   #forgetAll(): void {
     this.#readers.clear();
+    this.#readerCount = 0;
     this.#bytes = 0;
   }
 
   /** A key that never changes is read by many connections that end. */
   #forgetGone(readers: Set<number>): void {
     for (const id of readers) {
-      if (this.#sessions.get(id)?.tracking === undefined) readers.delete(id);
+      if (this.#sessions.get(id)?.tracking !== undefined) continue;
+      readers.delete(id);
+      this.#readerCount--;
     }
   }
 

@@ -1,9 +1,20 @@
-import { type ByteString, LeaseKind, type MemberId, utf8Text } from '@lockstep/model';
-import type { MemberRecord } from '@lockstep/state-machine';
+import {
+  type ByteString,
+  chunksOf,
+  groupSliced,
+  JsonEntries,
+  jsonPieces,
+  LeaseKind,
+  type MemberId,
+  mapSliced,
+  runWhole,
+  type Sliced,
+  utf8Text,
+} from '@lockstep/model';
+import { listLeaseKeys, listLeases, type MemberRecord } from '@lockstep/state-machine';
 import type { Sizes } from '../local/statistics.ts';
 import type { Door } from '../session/door.ts';
 import { Session } from '../session/session.ts';
-import { groupsOf } from '../state/groups.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
 import { operationName } from '../wire/opcodes.ts';
 import { environmentOf, systemProperties } from './environment.ts';
@@ -11,28 +22,39 @@ import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { serverMode } from './server-mode.ts';
 
 type Answer = Readonly<Record<string, unknown>>;
-type Command = (door: Door, query: URLSearchParams) => Answer;
+type Command = (door: Door, query: URLSearchParams) => Answer | Sliced<Answer>;
+
+const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
+  Symbol.iterator in answer;
 
 /**
  * JSON text of a command of ZooKeeper's AdminServer, by its name or one of its short ones.
- * Session ids are numbers there, too long for JavaScript's, so they go in as written.
+ * Session ids are numbers there, too long for JavaScript's, so they go in as written. An answer
+ * whose length depends on the store comes as work to be done in slices.
  */
-export function answerCommand(name: string, door: Door, query: URLSearchParams): string {
-  const command = ADMIN_COMMANDS.get(ALIASES[name] ?? name);
-  const answer =
-    command === undefined
-      ? { command: name, error: `Unknown command: ${name}` }
-      : { error: null, ...command(door, query), command: ALIASES[name] ?? name };
-  const text = JSON.stringify(
-    answer,
-    (_key, value) => (typeof value === 'bigint' ? `${LONG}${value}` : value),
-    2,
-  );
-  return text.replaceAll(new RegExp(`"${LONG}(-?\\d+)"`, 'g'), '$1');
+export function beginCommand(
+  name: string,
+  door: Door,
+  query: URLSearchParams,
+): string | Sliced<Buffer[]> {
+  const command = ALIASES[name] ?? name;
+  const run = ADMIN_COMMANDS.get(command);
+  const pieces = (answer: Answer) => jsonPieces({ error: null, ...answer, command }, '  ');
+  if (run === undefined) {
+    return JSON.stringify({ command: name, error: `Unknown command: ${name}` }, null, 2);
+  }
+  const answer = run(door, query);
+  if (!isSliced(answer)) return [...pieces(answer)].join('');
+  return (function* () {
+    return yield* mapSliced(chunksOf(pieces(yield* answer)), (chunk) => Buffer.from(chunk));
+  })();
 }
 
-/** Marks a number among strings; a path begins with a slash. */
-const LONG = 'long:';
+/** The whole text at once. */
+export function answerCommand(name: string, door: Door, query: URLSearchParams): string {
+  const answer = beginCommand(name, door, query);
+  return typeof answer === 'string' ? answer : Buffer.concat(runWhole(answer)).toString();
+}
 
 const textOf = (path: ByteString): string => utf8Text(Buffer.from(path, 'latin1'));
 
@@ -105,24 +127,35 @@ function connectionRow(session: Session): Answer {
   };
 }
 
-function connectionsBy(door: Door, row: (session: Session) => Answer): Answer {
-  const of = (isSecure: boolean): Answer[] =>
-    [...door.connections].filter(({ wire }) => (wire.isSecure === true) === isSecure).map(row);
-  return { connections: of(false), secure_connections: of(true) };
+function* connectionsBy(door: Door, row: (session: Session) => Answer): Sliced<Answer> {
+  const of = (isSecure: boolean): Sliced<Answer[]> =>
+    mapSliced(door.connections, (session) =>
+      (session.wire.isSecure === true) === isSecure ? row(session) : undefined,
+    );
+  return { connections: yield* of(false), secure_connections: yield* of(true) };
 }
 
-function dump({ state }: Door): Answer {
-  const sessions = state.leases(LeaseKind.ZooKeeper);
-  const expiries = sessions.map(({ id, deadline }) => [Math.round(deadline), id] as const);
-  const owners = sessions
-    .filter(({ keyCount }) => keyCount > 0)
-    .map(({ id, handle }) => {
-      const keys = state.leaseKeys(handle);
-      return [String(id), keys.map(({ key }) => textOf(pathOfNodeKey(key) ?? ''))];
-    });
+function* stats(door: Door): Sliced<Answer> {
+  return { ...serverStats(door), ...(yield* connectionsBy(door, connectionHead)) };
+}
+
+function* dump({ state }: Door): Sliced<Answer> {
+  const sessions = yield* listLeases(state, LeaseKind.ZooKeeper);
+  const byExpiry = yield* groupSliced(sessions, ({ deadline }) => Math.round(deadline));
+  const expiries = yield* mapSliced(
+    byExpiry,
+    ([at, same]) => [at, same.map(({ id }) => id)] as const,
+  );
+  const owners: [string, string[]][] = [];
+  for (const { id, handle } of sessions) {
+    const keys = yield* listLeaseKeys(state, handle);
+    const paths = yield* mapSliced(keys, (key) => textOf(pathOfNodeKey(key) ?? ''));
+    if (paths.length > 0) owners.push([String(id), paths]);
+    yield;
+  }
   return {
-    expiry_time_to_session_ids: Object.fromEntries(groupsOf(expiries)),
-    session_id_to_ephemeral_paths: Object.fromEntries(owners),
+    expiry_time_to_session_ids: new JsonEntries(expiries),
+    session_id_to_ephemeral_paths: new JsonEntries(owners),
   };
 }
 
@@ -202,19 +235,25 @@ function lastSnapshot({ settings }: Door): Answer {
 const sessionIdOf = (watcher: unknown): bigint =>
   watcher instanceof Session ? watcher.sessionId : 0n;
 
-function watches(door: Door): Answer {
-  const rows = [...door.watches.byWatcher()].map(([watcher, paths]) => [
-    String(sessionIdOf(watcher)),
-    paths.map(textOf),
-  ]);
-  return { session_id_to_watched_paths: Object.fromEntries(rows) };
+function* watches(door: Door): Sliced<Answer> {
+  const rows: [string, string[]][] = [];
+  for (const [watcher, paths] of yield* door.watches.byWatcher()) {
+    rows.push([String(sessionIdOf(watcher)), yield* mapSliced(paths, textOf)]);
+  }
+  return { session_id_to_watched_paths: new JsonEntries(rows) };
 }
 
-function watchesByPath(door: Door): Answer {
-  const pairs = [...door.watches.byWatcher()].flatMap(([watcher, paths]) =>
-    paths.map((path) => [textOf(path), sessionIdOf(watcher)] as const),
+function* watchesByPath(door: Door): Sliced<Answer> {
+  const rows = yield* mapSliced(
+    yield* door.watches.byPath(),
+    ([path, watchers]) => [textOf(path), watchers.map(sessionIdOf)] as const,
   );
-  return { path_to_session_ids: Object.fromEntries(groupsOf(pairs)) };
+  return { path_to_session_ids: new JsonEntries(rows) };
+}
+
+function* watchSummary(door: Door): Sliced<Answer> {
+  const { connections, paths, watches: total } = yield* door.watches.summary();
+  return { num_connections: connections, num_paths: paths, num_total_watches: total };
 }
 
 /** Each peer address serves for both of what ZooKeeper has two for. */
@@ -304,7 +343,7 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
       return {};
     },
   ],
-  ['stats', (door) => ({ ...serverStats(door), ...connectionsBy(door, connectionHead) })],
+  ['stats', stats],
   ['system_properties', systemProperties],
   [
     'voting_view',
@@ -314,13 +353,7 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
       ),
     }),
   ],
-  [
-    'watch_summary',
-    (door) => {
-      const { connections, paths, watches: total } = door.watches.summary();
-      return { num_connections: connections, num_paths: paths, num_total_watches: total };
-    },
-  ],
+  ['watch_summary', watchSummary],
   ['watches', watches],
   ['watches_by_path', watchesByPath],
   ['zabstate', zabState],

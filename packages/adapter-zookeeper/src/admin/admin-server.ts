@@ -1,8 +1,8 @@
 import { createServer, type Server } from 'node:http';
-import { LockstepError } from '@lockstep/model';
+import { LockstepError, type Sliced } from '@lockstep/model';
 import type { HostPort } from '../local/settings.ts';
 import type { Door } from '../session/door.ts';
-import { ADMIN_COMMANDS, answerCommand } from './admin-commands.ts';
+import { ADMIN_COMMANDS, beginCommand } from './admin-commands.ts';
 import { metricFamilies } from './measures.ts';
 import { prometheusText } from './prometheus.ts';
 import { runtimeFamilies } from './runtime-measures.ts';
@@ -30,8 +30,15 @@ export function startAdminServers(
     }
     const server = createServer({ requestTimeout: 10_000 }, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
-      const send = ({ status, type, text }: Page): void =>
-        void response.writeHead(status, { 'content-type': type }).end(text);
+      const send = ({ status, type, text }: Page): void => {
+        response.writeHead(status, { 'content-type': type });
+        const sendChunks = (chunks: readonly Buffer[]): void => {
+          for (const chunk of chunks) response.write(chunk);
+          response.end('\n');
+        };
+        if (typeof text === 'string') response.end(text);
+        else door.slicer.run(text, sendChunks, () => response.destroyed);
+      };
       if (request.method === 'GET' && path === METRICS) void metricsPage(door).then(send);
       else send(answer(door, request.method, path, query));
     });
@@ -57,7 +64,7 @@ function listenError(error: NodeJS.ErrnoException, { host, port }: HostPort): Lo
 interface Page {
   readonly status: number;
   readonly type: string;
-  readonly text: string;
+  readonly text: string | Sliced<Buffer[]>;
 }
 
 async function metricsPage(door: Door): Promise<Page> {
@@ -81,8 +88,12 @@ function answer(door: Door, method: string | undefined, path: string, query?: st
     };
   }
   const name = path.slice(PREFIX.length + 1);
-  const text = `${answerCommand(name, door, new URLSearchParams(query))}\n`;
-  return { status: 200, type: 'application/json', text };
+  const text = beginCommand(name, door, new URLSearchParams(query));
+  return {
+    status: 200,
+    type: 'application/json',
+    text: typeof text === 'string' ? `${text}\n` : text,
+  };
 }
 
 const INDEX = [...ADMIN_COMMANDS.keys()]

@@ -1,16 +1,16 @@
-import { LeaseKind } from '@lockstep/model';
+import { chunksOf, groupSliced, LeaseKind, mapSliced, type Sliced } from '@lockstep/model';
+import { listLeaseKeys, listLeases } from '@lockstep/state-machine';
 import type { Watcher } from '../local/watches.ts';
-import type { Door } from '../session/door.ts';
+import type { Door, WordAnswer } from '../session/door.ts';
 import { Session } from '../session/session.ts';
 import { configVersion, memberLines } from '../state/cluster-config.ts';
-import { groupsOf } from '../state/groups.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
 import { operationName } from '../wire/opcodes.ts';
 import { environmentOf } from './environment.ts';
 import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { serverMode } from './server-mode.ts';
 
-type Word = (door: Door, argument: Buffer) => string;
+type Word = (door: Door, argument: Buffer) => WordAnswer;
 
 /** Answered whatever the state of the member. */
 const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'dirs']);
@@ -19,7 +19,7 @@ const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'di
  * The answer to a four-letter word on a fresh connection; undefined when it is none, so that its
  * bytes count as a frame length.
  */
-export function answerWord(word: string, door: Door, argument: Buffer): string | undefined {
+export function answerWord(word: string, door: Door, argument: Buffer): WordAnswer | undefined {
   const answer = WORDS.get(word);
   if (answer === undefined) return undefined;
   const { words } = door.settings;
@@ -39,6 +39,19 @@ function access({ isReadOnly, settings }: Door): 'ro' | 'rw' | undefined {
 
 const lines = (list: readonly string[]): string => `${list.join('\n')}\n`;
 const hex = (value: number | bigint): string => `0x${value.toString(16)}`;
+
+/** Lines, or lists of them at any depth. */
+type Lines = string | readonly Lines[];
+
+function* eachLine(list: readonly Lines[]): Generator<string, void> {
+  for (const item of list) {
+    if (typeof item === 'string') yield `${item}\n`;
+    else yield* eachLine(item);
+  }
+}
+
+const manyLines = (list: readonly Lines[]): Sliced<Buffer[]> =>
+  mapSliced(chunksOf(eachLine(list)), (chunk) => Buffer.from(chunk, 'latin1'));
 
 function srvr(door: Door): string {
   return lines([`Zookeeper version: ${door.settings.version}`, ...serverLines(door)]);
@@ -79,14 +92,14 @@ function connectionHead(session: Session): string {
   return ` ${addressOf(session)}[${reading}](${counts}`;
 }
 
-function stat(door: Door): string {
-  const clients = [...door.connections].map((session) => `${connectionHead(session)})`);
+function* stat(door: Door): Sliced<Buffer[]> {
+  const clients = yield* mapSliced(door.connections, (session) => `${connectionHead(session)})`);
   const head = [`Zookeeper version: ${door.settings.version}`, 'Clients:'];
-  return lines([...head, ...clients, '', ...serverLines(door)]);
+  return yield* manyLines([head, clients, '', serverLines(door)]);
 }
 
-function cons(door: Door): string {
-  const rows = [...door.connections].map((session) => {
+function* cons(door: Door): Sliced<Buffer[]> {
+  const rows = yield* mapSliced(door.connections, (session) => {
     const head = connectionHead(session);
     if (!session.isOpen) return `${head})`;
     const { statistics: counts, sessionId, timeoutMs, openedMs } = session;
@@ -107,7 +120,7 @@ function cons(door: Door): string {
     );
     return `${head},${last.join(',')})`;
   });
-  return lines([...rows, '']);
+  return yield* manyLines([rows, '']);
 }
 
 /** As Java prints a long of -1. */
@@ -161,9 +174,10 @@ function mntr(door: Door): string {
   return lines(flatMeasures(door).map(([key, value]) => `zk_${key}\t${value}`));
 }
 
-function wchs(door: Door): string {
-  const { connections, paths, watches } = door.watches.summary();
-  return lines([`${connections} connections watching ${paths} paths`, `Total watches:${watches}`]);
+function* wchs(door: Door): Sliced<Buffer[]> {
+  const { connections, paths, watches } = yield* door.watches.summary();
+  const head = `${connections} connections watching ${paths} paths`;
+  return yield* manyLines([head, `Total watches:${watches}`]);
 }
 
 function sessionName(watcher: Watcher): string {
@@ -171,44 +185,47 @@ function sessionName(watcher: Watcher): string {
 }
 
 /** Sessions with the paths they watch; costs as much as there are watches, so off by default. */
-function wchc(door: Door): string {
-  const rows: string[] = [];
-  for (const [watcher, paths] of door.watches.byWatcher()) {
-    rows.push(sessionName(watcher), ...paths.map((path) => `\t${path}`));
+function* wchc(door: Door): Sliced<Buffer[]> {
+  const rows: Lines[] = [];
+  for (const [watcher, paths] of yield* door.watches.byWatcher()) {
+    rows.push(sessionName(watcher), yield* mapSliced(paths, (path) => `\t${path}`));
   }
-  return lines([...rows, '']);
+  return yield* manyLines([rows, '']);
 }
 
 /** The same by path. */
-function wchp(door: Door): string {
-  const pairs = [...door.watches.byWatcher()].flatMap(([watcher, paths]) =>
-    paths.map((path) => [path, `\t${sessionName(watcher)}`] as const),
-  );
-  const sessions = [...groupsOf(pairs)].sort(([a], [b]) => (a < b ? -1 : 1));
-  return lines([...sessions.flat(2), '']);
+function* wchp(door: Door): Sliced<Buffer[]> {
+  const rows: Lines[] = [];
+  for (const [path, watchers] of yield* door.watches.byPath()) {
+    rows.push(path, yield* mapSliced(watchers, (watcher) => `\t${sessionName(watcher)}`));
+  }
+  return yield* manyLines([rows, '']);
 }
 
-function dump(door: Door): string {
+function* dump(door: Door): Sliced<Buffer[]> {
   const { state } = door;
-  const sessions = state.leases(LeaseKind.ZooKeeper);
-  const rows = [
-    'SessionTracker dump:',
-    ...expiries('Session', door, sessions, ({ id, deadline }) => [
-      deadline - state.time,
-      `\t${hex(id)}`,
-    ]),
-  ];
-  const owners = sessions.filter(({ keyCount }) => keyCount > 0);
-  rows.push('ephemeral nodes dump:', `Sessions with Ephemerals (${owners.length}):`);
-  for (const { id, handle } of owners) {
-    rows.push(`${hex(id)}:`);
-    for (const { key } of state.leaseKeys(handle)) rows.push(`\t${pathOfNodeKey(key) ?? ''}`);
+  const { time } = state;
+  const sessions = yield* listLeases(state, LeaseKind.ZooKeeper);
+  const tracked = yield* expiries('Session', door, sessions, ({ id, deadline }) => [
+    deadline - time,
+    `\t${hex(id)}`,
+  ]);
+  const owners: Lines[] = [];
+  for (const { id, handle } of sessions) {
+    const keys = yield* listLeaseKeys(state, handle);
+    const paths = yield* mapSliced(keys, (key) => `\t${pathOfNodeKey(key) ?? ''}`);
+    if (paths.length > 0) owners.push([`${hex(id)}:`, paths]);
+    yield;
   }
-  const connections = expiries('Connections', door, [...door.connections], (session) => [
+  const connections = yield* expiries('Connections', door, [...door.connections], (session) => [
     connectionLeftMs(session),
     `\tip: ${addressOf(session)} sessionId: ${hex(session.sessionId)}`,
   ]);
-  return lines([...rows, 'Connections dump:', ...connections]);
+  return yield* manyLines([
+    ['SessionTracker dump:', tracked],
+    ['ephemeral nodes dump:', `Sessions with Ephemerals (${owners.length}):`, owners],
+    ['Connections dump:', connections],
+  ]);
 }
 
 /** How long a connection may stay silent, or take for its handshake. */
@@ -220,24 +237,23 @@ function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Se
 }
 
 /** What ends by itself, by the second in which it does; `of` gives the time left and a line. */
-function expiries<T>(
+function* expiries<T>(
   what: string,
   { settings }: Door,
   all: readonly T[],
   of: (one: T) => [leftMs: number, line: string],
-): string[] {
+): Sliced<Lines> {
   const nowMs = settings.clock.wallMs();
-  const bySecond = groupsOf(
-    all.map((one) => {
-      const [leftMs, line] = of(one);
-      return [Math.floor((nowMs + Math.max(0, leftMs)) / 1000), line] as const;
-    }),
-  );
-  const sets = [...bySecond].flatMap(([second, ends]) => [
-    `${ends.length} expire at ${javaDate(second * 1000)}:`,
-    ...ends,
+  const ends = yield* mapSliced(all, (one) => {
+    const [leftMs, line] = of(one);
+    return { second: Math.floor((nowMs + Math.max(0, leftMs)) / 1000), line };
+  });
+  const bySecond = yield* groupSliced(ends, ({ second }) => second);
+  const sets = yield* mapSliced(bySecond, ([second, same]) => [
+    `${same.length} expire at ${javaDate(second * 1000)}:`,
+    same.map(({ line }) => line),
   ]);
-  return [`${what} Sets (${bySecond.size})/(${all.length}):`, ...sets];
+  return [`${what} Sets (${bySecond.length})/(${all.length}):`, sets];
 }
 
 /** `Thu Dec 17 05:59:15 UTC 2026` */

@@ -2,7 +2,7 @@ import { openFiles, openFilesMax } from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
 import type { Distribution } from '../local/distribution.ts';
 import type { Door } from '../session/door.ts';
-import { childrenIndex, nodeCount } from '../state/tree.ts';
+import { childrenIndex, nodeCount, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { MetricFamily } from './prometheus.ts';
 import { peerState, serverMode } from './server-mode.ts';
@@ -42,7 +42,6 @@ function gauges(door: Door): Record<string, number> {
   const { statistics, state, settings, watches } = door;
   const { latency, responseSizes } = statistics;
   const { begun, done, failed } = statistics.tlsHandshakes;
-  const sessions = state.leases(LeaseKind.ZooKeeper);
   const local = [...door.connections].filter(({ readOnly }) => readOnly).length;
   return {
     uptime: Math.floor(settings.clock.monotonicMs() - door.startedMs),
@@ -55,9 +54,9 @@ function gauges(door: Door): Record<string, number> {
     outstanding_requests: statistics.outstanding,
     znode_count: nodeCount(state),
     watch_count: watches.size,
-    ephemerals_count: sessions.reduce((sum, { keyCount }) => sum + keyCount, 0),
+    ephemerals_count: state.leasedCount(ZOOKEEPER_KEYSPACE),
     approximate_data_size: childrenIndex(state).dataBytes,
-    global_sessions: sessions.length,
+    global_sessions: state.leaseCount(LeaseKind.ZooKeeper),
     local_sessions: local,
     auth_failed_count: statistics.authFailures,
     connection_drop_probability: door.isThrottling ? 1 : 0,

@@ -1,4 +1,11 @@
-import type { ByteString } from '@lockstep/model';
+import {
+  ascending,
+  type ByteString,
+  groupSliced,
+  mapSliced,
+  type Sliced,
+  sortSliced,
+} from '@lockstep/model';
 import type { Acl } from '../state/acl.ts';
 import type { NodeChanged } from '../state/events.ts';
 import { EventType, WatcherType } from '../wire/opcodes.ts';
@@ -213,26 +220,55 @@ export class Watches {
     return [data, persistent, recursive];
   }
 
-  /** Connections that watch nodes, with what they watch. */
-  byWatcher(): Map<Watcher, ByteString[]> {
-    const found = new Map<Watcher, ByteString[]>();
-    for (const table of this.#reported) {
-      for (const watcher of table.watchers()) {
-        const paths = new Set([...(found.get(watcher) ?? []), ...table.pathsOf(watcher)]);
-        found.set(watcher, [...paths].sort());
+  #watchers(): Set<Watcher> {
+    return new Set(this.#reported.flatMap((table) => [...table.watchers()]));
+  }
+
+  /** Connections that watch nodes, with the paths that they watch in ascending order. */
+  *byWatcher(): Sliced<[Watcher, ByteString[]][]> {
+    const found: [Watcher, ByteString[]][] = [];
+    const tables = this.#reported;
+    for (const watcher of this.#watchers()) {
+      const paths: ByteString[] = [];
+      for (const [at, table] of tables.entries()) {
+        const earlier = tables.slice(0, at);
+        for (const path of table.pathsOf(watcher)) {
+          if (!earlier.some((other) => other.has(path, watcher))) paths.push(path);
+          yield;
+        }
       }
+      found.push([watcher, yield* sortSliced(paths, ascending)]);
     }
     return found;
   }
 
+  /** The same by path. */
+  *byPath(): Sliced<[ByteString, Watcher[]][]> {
+    const watches: { path: ByteString; watcher: Watcher }[] = [];
+    for (const [watcher, paths] of yield* this.byWatcher()) {
+      for (const path of paths) {
+        watches.push({ path, watcher });
+        yield;
+      }
+    }
+    const groups = yield* groupSliced(watches, ({ path }) => path);
+    return yield* mapSliced(groups, ([path, same]) => [path, same.map(({ watcher }) => watcher)]);
+  }
+
   /** The same in numbers. */
-  summary(): { connections: number; paths: number; watches: number } {
+  *summary(): Sliced<{ connections: number; paths: number; watches: number }> {
     const tables = this.#reported;
-    return {
-      connections: new Set(tables.flatMap((table) => [...table.watchers()])).size,
-      paths: new Set(tables.flatMap((table) => [...table.paths()])).size,
-      watches: tables.reduce((sum, table) => sum + table.size, 0),
-    };
+    const watches = tables.reduce((sum, table) => sum + table.size, 0);
+    const connections = this.#watchers().size;
+    let paths = 0;
+    for (const [at, table] of tables.entries()) {
+      const earlier = tables.slice(0, at);
+      for (const path of table.paths()) {
+        if (!earlier.some((other) => other.at(path) !== undefined)) paths++;
+        yield;
+      }
+    }
+    return { connections, paths, watches };
   }
 }
 

@@ -1,5 +1,12 @@
-import { Turns } from '@lockstep/listener';
-import { type LeaseHandle, LeaseKind, type Revision, type Timer } from '@lockstep/model';
+import { TimeSlicer, Turns } from '@lockstep/listener';
+import {
+  type LeaseHandle,
+  LeaseKind,
+  type Revision,
+  runWhole,
+  type Sliced,
+  type Timer,
+} from '@lockstep/model';
 import type { EventSink } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { Availability } from '../local/availability.ts';
@@ -29,7 +36,10 @@ const FLUSH_MS = 10;
 const FLUSHES_PER_LOOK = 32;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
-export type AnswerWord = (word: string, door: Door, argument: Buffer) => string | undefined;
+export type AnswerWord = (word: string, door: Door, argument: Buffer) => WordAnswer | undefined;
+
+/** Text, or the work that makes an answer whose length depends on the store. */
+export type WordAnswer = string | Sliced<Buffer[]>;
 
 /** All connections of one member: who is attached, who watches what, whose frames to write. */
 export class Door implements EventSink {
@@ -51,6 +61,8 @@ export class Door implements EventSink {
   readonly #perAddress = new Map<string, number>();
   readonly #catchingUp = new Map<Session, CatchingUp>();
   readonly #reaper: Reaper;
+  /** Runs the long answers to four-letter words and AdminServer commands. */
+  readonly slicer: TimeSlicer;
   readonly #hangUps: Turns;
   readonly #unsubscribe: () => void;
   readonly #answerWord: AnswerWord;
@@ -65,6 +77,7 @@ export class Door implements EventSink {
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
     this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
+    this.slicer = new TimeSlicer(settings);
     this.#hangUps = new Turns(settings);
     this.#configVersion = configVersion(replica.state);
     this.#unsubscribe = replica.subscribe(this);
@@ -217,7 +230,13 @@ export class Door implements EventSink {
     return readOnlyMode && replica.serving && !replica.inContact;
   }
 
+  /** The whole answer at once. */
   answerWord(word: string, argument: Buffer = Buffer.alloc(0)): string | undefined {
+    const answer = this.beginWord(word, argument);
+    return typeof answer === 'object' ? Buffer.concat(runWhole(answer)).toString('latin1') : answer;
+  }
+
+  beginWord(word: string, argument: Buffer): WordAnswer | undefined {
     return this.#answerWord(word, this, argument);
   }
 

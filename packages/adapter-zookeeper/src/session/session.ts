@@ -229,11 +229,21 @@ export class Session implements Watcher, AclAuthor {
     // The mask that it sets comes behind it.
     const bytes = this.#input.peek(word === 'stmk' ? 12 : 4);
     if (bytes === undefined) return true;
-    const text = this.door.answerWord(word, bytes.subarray(4));
-    if (text === undefined) return false;
+    const answer = this.door.beginWord(word, bytes.subarray(4));
+    if (answer === undefined) return false;
+    const send = (chunks: readonly Buffer[]): void => {
+      this.wire.write(chunks);
+      this.finish();
+    };
     // Paths in it are bytes already.
-    this.wire.write([Buffer.from(text, 'latin1')]);
-    this.finish();
+    if (typeof answer === 'string') send([Buffer.from(answer, 'latin1')]);
+    else {
+      // Nothing more is read, and the handshake timeout no longer applies.
+      this.#phase = 'closing';
+      this.#handshake.cancel();
+      this.wire.allowHalfOpen?.();
+      this.door.slicer.run(answer, send, () => this.#isOver);
+    }
     return true;
   }
 

@@ -1,7 +1,16 @@
-import { type ByteString, fromByteString, LeaseKind, utf8Text } from '@lockstep/model';
+import {
+  type ByteString,
+  fromByteString,
+  groupSliced,
+  LeaseKind,
+  mapSliced,
+  runWhole,
+  type Sliced,
+  sortSliced,
+  utf8Text,
+} from '@lockstep/model';
 import type { Lease, LockRow, StateView } from '@lockstep/state-machine';
 import { baseName, parentPath } from '../wire/paths.ts';
-import { groupsOf } from './groups.ts';
 import { findNode, pathOfNodeKey } from './tree.ts';
 
 type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
@@ -37,35 +46,57 @@ const CURATOR_GATE = '/locks';
  * all who have a permit. A node's creation revision is its fencing token.
  */
 export function listZookeeperLocks(state: StateView): RecipeRow[] {
-  const all = contendersOf(state).sort((a, b) => a.czxid - b.czxid);
-  const semaphores = new Set(all.filter(({ wants }) => wants === 'permit').map(({ lock }) => lock));
+  return runWhole(zookeeperLocks(state));
+}
+
+/** Nodes of one multi have one revision: their numbers decide. */
+const byAge = (a: Contender, b: Contender): number =>
+  a.czxid - b.czxid || Number(a.node.slice(-10)) - Number(b.node.slice(-10)) || 0;
+
+/** The same in slices. */
+export function* zookeeperLocks(state: StateView): Sliced<RecipeRow[]> {
+  const all = yield* sortSliced(yield* contendersOf(state), byAge);
+  const semaphores = new Set<ByteString>();
+  for (const { wants, lock } of all) {
+    if (wants === 'permit') semaphores.add(lock);
+    yield;
+  }
   const nameOf = ({ lock, wants }: Contender): ByteString => {
     const gate = [KAZOO_GATE, CURATOR_GATE].find((end) => lock.endsWith(end));
     if (gate === undefined || wants === 'permit') return lock;
     const guarded = lock.slice(0, -gate.length);
     return semaphores.has(guarded) ? guarded : lock;
   };
-  return [...groupsOf(all.map((one) => [nameOf(one), one] as const))]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, contenders]) => {
-      const { holders, waiters } = (semaphores.has(name) ? ofSemaphore : ofLock)(contenders);
-      const [first, ...sharers] = holders.map((one) => partyOf(state, one));
-      const queue = waiters.map((one) => partyOf(state, one));
-      const others = { waiters: queue.length, sharers, queue };
-      return { door: 'zookeeper', name: shown(name), ...first!, ...others };
-    });
+  const rows: RecipeRow[] = [];
+  for (const [name, contenders] of yield* groupSliced(all, nameOf)) {
+    const { holders, waiters } = (semaphores.has(name) ? ofSemaphore : ofLock)(contenders);
+    const parties = yield* mapSliced(holders, (one) => partyOf(state, one));
+    const queue = yield* mapSliced(waiters, (one) => partyOf(state, one));
+    const others = { waiters: queue.length, sharers: parties.slice(1), queue };
+    rows.push({ door: 'zookeeper', name: shown(name), ...parties[0]!, ...others });
+  }
+  return rows;
 }
 
-function contendersOf(state: StateView): Contender[] {
+function* contendersOf(state: StateView): Sliced<Contender[]> {
   const contenders: Contender[] = [];
-  for (const lease of state.leases(LeaseKind.ZooKeeper)) {
-    for (const { key } of state.leaseKeys(lease.handle)) {
+  for (const lease of state.eachLease(LeaseKind.ZooKeeper)) {
+    for (const { key } of state.eachLeaseKey(lease.handle)) {
       const path = pathOfNodeKey(key);
       const claim = path === undefined ? undefined : claimOf(state, path);
-      if (path === undefined || claim === undefined) continue;
-      const czxid = findNode(state, path)?.czxid ?? 0;
-      contenders.push({ ...claim, node: baseName(path), czxid, lease });
+      if (path !== undefined && claim !== undefined) {
+        const czxid = findNode(state, path)?.czxid ?? 0;
+        contenders.push({
+          lock: claim.lock,
+          wants: claim.wants,
+          node: baseName(path),
+          czxid,
+          lease,
+        });
+      }
+      yield;
     }
+    yield;
   }
   return contenders;
 }
@@ -88,10 +119,7 @@ interface Standing {
   readonly waiters: readonly Contender[];
 }
 
-function ofLock(contenders: readonly Contender[]): Standing {
-  // Nodes of one multi have one revision: their numbers decide.
-  const numberOf = ({ node }: Contender): number => Number(node.slice(-10));
-  const line = [...contenders].sort((a, b) => a.czxid - b.czxid || numberOf(a) - numberOf(b));
+function ofLock(line: readonly Contender[]): Standing {
   const writer = line.findIndex(({ wants }) => wants === 'alone');
   const count = writer === -1 ? line.length : Math.max(1, writer);
   return { holders: line.slice(0, count), waiters: line.slice(count) };

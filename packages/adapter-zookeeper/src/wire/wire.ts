@@ -10,6 +10,8 @@ export interface Wire {
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */
   end(): void;
+  /** Stays writable when the client closes its side, as `echo dump | nc` does. */
+  allowHalfOpen?(): void;
   destroy(): void;
   pause(): void;
   resume(): void;

@@ -66,6 +66,17 @@ export interface StateReader {
   leaseById(kind: LeaseKind, id: bigint): Lease | undefined;
   /** Soonest deadline first, then id. */
   leases(kind: LeaseKind): readonly Lease[];
+  leaseCount(kind: LeaseKind): number;
+  /** Records of that keyspace that are attached to a lease. */
+  leasedCount(keyspace: AnyKeyspace): number;
+  /**
+   * For listings outside of procedures that span turns of the event loop. These three come in no
+   * order, and the state may change while they are iterated: what stays is visited once, what is
+   * deleted and made again perhaps twice.
+   */
+  eachRecord<V>(keyspace: KeyspaceDefinition<V>): Iterable<readonly [ByteString, LiveRecord<V>]>;
+  eachLease(kind: LeaseKind): Iterable<Lease>;
+  eachLeaseKey(handle: LeaseHandle): Iterable<{ keyspace: AnyKeyspace; key: ByteString }>;
   /** Records hanging on a lease in (keyspace, key) order. */
   leaseKeys(
     handle: LeaseHandle,

@@ -61,6 +61,10 @@ export class LeaseRow extends SystemRow implements Lease {
     return this.#slots?.size ?? 0;
   }
 
+  get slots(): Iterable<Slot> {
+    return this.#slots ?? [];
+  }
+
   attach(slot: Slot): void {
     this.#slots ??= new Set();
     this.#slots.add(slot);
@@ -159,6 +163,10 @@ export class LeaseTable {
     return [...(this.#byId.get(kind)?.values() ?? [])].sort(
       (x, y) => x.deadline - y.deadline || (x.id < y.id ? -1 : x.id > y.id ? 1 : 0),
     );
+  }
+
+  count(kind: LeaseKind): number {
+    return this.#byId.get(kind)?.size ?? 0;
   }
 
   /** Leases of a kind in no promised order. */

@@ -1,0 +1,79 @@
+import type { ServerResponse } from 'node:http';
+import { performance } from 'node:perf_hooks';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { TimeSlicer } from '@lockstep/listener';
+import { chunksOf, jsonPieces, type Sliced } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import type { LockRow } from '@lockstep/state-machine';
+import { send } from './send.ts';
+
+/** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
+export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
+
+/** A client that takes nothing for so long is disconnected, because others wait behind it. */
+const STALLED_MS = 10_000;
+
+/**
+ * Answers `/locks` in slices, one request at a time, so that only one list is in memory. A long list
+ * is not a snapshot: each row was true at some moment during the request.
+ */
+export class LockListing {
+  readonly #replica: Replica;
+  readonly #list: ListLocks;
+  readonly #slicer = new TimeSlicer({
+    clock: { monotonicMs: () => performance.now() },
+    scheduler: { post: setImmediate },
+  });
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(replica: Replica, list: ListLocks) {
+    this.#replica = replica;
+    this.#list = list;
+  }
+
+  answer(response: ServerResponse): void {
+    this.#replica.barrier({
+      reached: ({ clusterMs }) => {
+        // Clients take the headers as the sign that this member has a quorum.
+        response.writeHead(200, { 'content-type': 'application/json' }).flushHeaders();
+        this.#last = this.#last.then(() => this.#send(response, clusterMs));
+      },
+      failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),
+    });
+  }
+
+  async #send(response: ServerResponse, clusterMs: number): Promise<void> {
+    await nextTurn();
+    if (response.destroyed) return;
+    const listed = this.#list(Math.max(clusterMs, this.#replica.state.time));
+    const locks = Array.isArray(listed) ? listed : await this.#gather(listed, response);
+    for (const chunk of chunksOf(jsonPieces({ locks }))) {
+      if (response.destroyed) return;
+      if (!response.write(chunk)) await drained(response);
+      await nextTurn();
+    }
+    response.end('\n');
+  }
+
+  #gather(work: Sliced<LockRow[]>, response: ServerResponse): Promise<LockRow[]> {
+    return new Promise((resolve) => {
+      response.once('close', () => resolve([]));
+      this.#slicer.run(work, resolve, () => response.destroyed);
+    });
+  }
+}
+
+function drained(response: ServerResponse): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      clearTimeout(timer);
+      response.off('drain', done).off('close', done);
+      resolve();
+    };
+    const timer = setTimeout(() => {
+      response.destroy();
+      done();
+    }, STALLED_MS);
+    response.on('drain', done).on('close', done);
+  });
+}
