@@ -2,8 +2,9 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
 // Tests import the packages' TypeScript directly: the condition picks `src` over `dist`.
-const resolve = { conditions: ['@lockstep/source', 'node', 'import', 'default'] };
-const ssr = { resolve: { conditions: ['@lockstep/source', 'node', 'import', 'default'] } };
+// Node gets these too, so `import` is not listed: `require` would load packages' ES modules.
+const resolve = { conditions: ['@lockstep/source', 'node', 'default'] };
+const ssr = { resolve: { conditions: ['@lockstep/source', 'node', 'default'] } };
 
 /** Tests that compute: every core is used, and each worker loads the packages once for all files. */
 const computing = {
