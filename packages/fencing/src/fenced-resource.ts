@@ -8,6 +8,10 @@ export interface FenceStore {
    * step. A mark stays raised when `work` fails.
    */
   guard<Result>(resource: string, token: number, work: () => Promise<Result>): Promise<Result>;
+  /** Reads the mark of `resource` without changing it; 0 when there is none. */
+  highest?(resource: string): Promise<number>;
+  /** False when `guard` commits nothing after `work`: an HTTP response then need not wait. */
+  readonly transactional?: boolean;
 }
 
 /** Something that a lock protects, and that now protects itself from late holders. */

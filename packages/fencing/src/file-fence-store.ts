@@ -1,36 +1,63 @@
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import type { FenceStore } from './fenced-resource.ts';
 import { lockFile } from './lock-file.ts';
+import { hashedName, resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
 import { Turns } from './turns.ts';
 
+/** A file name has 255 bytes, and the longest suffix here is `.lock.` with a UUID. */
+const NAME_MAX = 255 - 42;
+
 /** Marks in a directory, for all processes of one host. */
 export class FileFenceStore implements FenceStore {
+  readonly transactional: boolean = false;
   readonly #directory: string;
   readonly #waitMs: number;
   readonly #turns = new Turns();
+  /** The latest mark that is known to be durable. */
+  #synced = '';
 
   /** `waitMs`: how long one write may wait for another process to finish its own. */
   constructor(directory: string, { waitMs = 10_000 }: { readonly waitMs?: number } = {}) {
-    this.#directory = directory;
+    this.#directory = resolve(directory);
     this.#waitMs = waitMs;
   }
 
-  guard<Result>(resource: string, token: number, work: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(resource, async () => {
-      await mkdir(this.#directory, { recursive: true });
-      // Not joined: `..` would lead out of the directory.
-      const path = `${this.#directory}/${encodeURIComponent(resource)}`;
+  async guard<Result>(
+    resource: string,
+    token: number,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const [name, checked] = [resourceName(resource), parseToken(token)];
+    const path = this.#pathOf(name);
+    return this.#turns.run(name, async () => {
+      await makeDirectory(this.#directory);
       const unlock = await lockFile(`${path}.lock`, this.#waitMs);
       try {
         const highest = await readMark(`${path}.mark`);
-        checkToken(resource, token, highest);
-        if (token > highest) await writeMark(`${path}.mark`, token);
+        checkToken(name, checked, highest);
+        if (checked > highest) await writeMark(`${path}.mark`, checked);
+        // Also for an equal mark: its writer may have died between the rename and the sync.
+        if (checked > highest || this.#synced !== `${checked} ${name}`) {
+          await syncDirectory(this.#directory);
+          this.#synced = `${checked} ${name}`;
+        }
         return await work();
       } finally {
         await unlock();
       }
     });
+  }
+
+  async highest(resource: string): Promise<number> {
+    return readMark(`${this.#pathOf(resourceName(resource))}.mark`);
+  }
+
+  #pathOf(name: string): string {
+    const encoded = encodeURIComponent(name);
+    // Not joined: `..` would lead out of the directory.
+    return `${this.#directory}/${encoded.length <= NAME_MAX ? encoded : hashedName(name)}`;
   }
 }
 
@@ -53,4 +80,27 @@ async function writeMark(path: string, token: number): Promise<void> {
     await file.close();
   }
   await rename(`${path}.new`, path);
+}
+
+/** A new directory is durable once its parent has been synced. */
+async function makeDirectory(directory: string): Promise<void> {
+  const first = await mkdir(directory, { recursive: true });
+  if (first === undefined) return;
+  for (let made = directory; made.length >= first.length; made = dirname(made)) {
+    await syncDirectory(dirname(made));
+  }
+}
+
+async function syncDirectory(directory: string): Promise<void> {
+  // Windows cannot sync a directory.
+  if (process.platform === 'win32') return;
+  const handle = await open(directory, 'r');
+  try {
+    await handle.sync();
+  } catch (error) {
+    // Nor can some file systems, such as shared folders of virtual machines.
+    if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
+  } finally {
+    await handle.close();
+  }
 }

@@ -1,8 +1,9 @@
 export { FencedResource, type FenceStore } from './fenced-resource.ts';
 export { FileFenceStore } from './file-fence-store.ts';
 export { fenceRequests, type HttpFence } from './http.ts';
+export { canonicalPath } from './http-path.ts';
 export { MemoryFenceStore } from './memory-fence-store.ts';
-export { type ObjectStoreClient, updateObject } from './object-store.ts';
+export { type ObjectStoreClient, UnknownOutcomeError, updateObject } from './object-store.ts';
 export { type GuardedCommand, guardedCommand } from './redis.ts';
 export {
   createFences,

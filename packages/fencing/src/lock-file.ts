@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { link, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { link, readFile, rm, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { identifySelf, isDead } from './process-identity.ts';
 
 const POLL_MS = 10;
 
@@ -9,26 +10,37 @@ const POLL_MS = 10;
  * keeps the others waiting. Only a holder that is certainly dead loses the lock.
  */
 export async function lockFile(path: string, waitMs: number): Promise<() => Promise<void>> {
-  const self = await identify(process.pid);
-  // Linked into place, so that the lock never stands there without its holder's name.
-  const own = `${path}.${randomUUID()}`;
-  await writeFile(own, self);
+  const id = randomUUID();
+  const self = `${await identifySelf()} ${id}`;
+  // Linked into place, so that the lock file never exists without its holder's name.
+  const own = `${path}.${id}`;
   try {
+    await writeFile(own, self);
     const deadline = performance.now() + waitMs;
-    while (!(await linkOnce(own, path))) {
-      const holder = await readHolder(path);
-      if (holder === undefined) continue;
-      if (await isDead(holder)) await breakLock(path, own, holder);
+    while (!(await tryLock(path, own))) {
       if (performance.now() > deadline) {
-        const [pid] = holder.split(' ');
-        throw new Error(`${path} has been held by process ${pid} for more than ${waitMs} ms`);
+        const [pid] = ((await readHolder(path)) ?? '').split(' ');
+        throw new Error(
+          `${path} has been held by process ${pid} for more than ${waitMs} ms. ` +
+            'If that process ran in another container and has ended, delete the file',
+        );
       }
       await sleep(POLL_MS);
     }
   } finally {
     await rm(own, { force: true });
   }
-  return () => rm(path);
+  return async () => {
+    if ((await readHolder(path)) === self) await rm(path);
+  };
+}
+
+/** Takes the lock if it is free or its holder is dead. */
+async function tryLock(path: string, own: string): Promise<boolean> {
+  if (await linkOnce(own, path)) return true;
+  const holder = await readHolder(path);
+  if (holder !== undefined && (await isDead(holder))) await breakLock(path, own, holder);
+  return linkOnce(own, path);
 }
 
 /** False when `path` is there already. */
@@ -51,36 +63,15 @@ async function readHolder(path: string): Promise<string | undefined> {
 
 /**
  * Removes a dead holder's lock. One process at a time, and it looks again: else two could see the
- * dead one, and the slower would remove the lock that the faster has taken since.
+ * dead one, and the slower would remove the lock that the faster has taken since. The lock for
+ * this is a lock file too, so a process that dies here loses it in the same way.
  */
 async function breakLock(path: string, own: string, dead: string): Promise<void> {
   const breaking = `${path}.breaking`;
-  if (!(await linkOnce(own, breaking))) return;
+  if (!(await tryLock(breaking, own))) return;
   try {
     if ((await readHolder(path)) === dead) await rm(path);
   } finally {
     await rm(breaking);
   }
-}
-
-/** Process id, its namespace and start time: ids repeat, in containers and after a restart. */
-async function identify(pid: number): Promise<string> {
-  const namespace = await readlink('/proc/self/ns/pid').catch(() => '-');
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  // The name in parentheses may hold anything; start time is the 20th field after it.
-  const startedAt = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '-';
-  return `${pid} ${namespace} ${startedAt}`;
-}
-
-/** In doubt a holder lives: of another namespace, or when its start time cannot be read. */
-async function isDead(holder: string): Promise<boolean> {
-  const [pid, namespace, startedAt] = holder.split(' ');
-  const now = (await identify(Number(pid))).split(' ');
-  if (now[1] !== namespace) return false;
-  try {
-    process.kill(Number(pid), 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH';
-  }
-  return startedAt !== '-' && now[2] !== '-' && now[2] !== startedAt;
 }

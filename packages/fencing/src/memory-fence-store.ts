@@ -1,17 +1,28 @@
 import type { FenceStore } from './fenced-resource.ts';
-import { checkToken } from './token.ts';
+import { resourceName } from './resource-name.ts';
+import { checkToken, parseToken } from './token.ts';
 import { Turns } from './turns.ts';
 
 /** Marks of one process: for a resource that only this process writes, and that ends with it. */
 export class MemoryFenceStore implements FenceStore {
+  readonly transactional: boolean = false;
   readonly #marks = new Map<string, number>();
   readonly #turns = new Turns();
 
-  guard<Result>(resource: string, token: number, work: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(resource, () => {
-      checkToken(resource, token, this.#marks.get(resource) ?? 0);
-      this.#marks.set(resource, token);
+  async guard<Result>(
+    resource: string,
+    token: number,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const [name, checked] = [resourceName(resource), parseToken(token)];
+    return this.#turns.run(name, () => {
+      checkToken(name, checked, this.#marks.get(name) ?? 0);
+      this.#marks.set(name, checked);
       return work();
     });
+  }
+
+  async highest(resource: string): Promise<number> {
+    return this.#marks.get(resourceName(resource)) ?? 0;
   }
 }

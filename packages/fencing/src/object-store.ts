@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { checkToken, parseToken, type TokenLike } from './token.ts';
+import { appendWriteIds, newWriteId, readWriteIds, WRITE_IDS_KEPT } from './write-ids.ts';
 
 /** What is needed of an object store's client: conditional writes. */
 export interface ObjectStoreClient {
@@ -11,24 +13,120 @@ export interface ObjectStoreClient {
   put(key: string, body: string, etag: string | undefined): Promise<boolean>;
 }
 
+/** A change may or may not have been stored. Repeating it could apply it twice. */
+export class UnknownOutcomeError extends Error {
+  override readonly name = 'UnknownOutcomeError';
+  readonly code = 'UNKNOWN_OUTCOME';
+
+  constructor(key: string, options?: ErrorOptions) {
+    super(`The change to '${key}' may have been stored. Read the object before you retry`, options);
+  }
+}
+
+interface Version {
+  readonly body: string;
+  readonly etag: string;
+  readonly content: object;
+  readonly token: number;
+  readonly writeIds: readonly string[];
+}
+
+/** Waits before an unchanged object is written again: another write may be in progress. */
+const BACKOFF_MS = [10, 30, 100, 300, 1000];
+
 /**
- * Changes a JSON object in a store unless a higher token has changed it. The token stands inside
- * the object: where an ETag is a hash of the content, nothing else makes it differ. `change` runs
- * again when somebody was faster.
+ * Changes a JSON object in a store, once, unless a higher token has changed it. The token is a
+ * field of the object, so that the conditional write covers it. `change` runs again when another
+ * writer was faster.
  */
 export async function updateObject<Content extends object>(
   client: ObjectStoreClient,
   key: string,
   tokenLike: TokenLike,
-  change: (current: Content | undefined) => Content,
+  change: (current: Content | undefined) => Content | Promise<Content>,
 ): Promise<void> {
   const token = parseToken(tokenLike);
-  for (;;) {
-    const stored = await client.get(key);
-    const { fencingToken = 0, ...content } = stored === undefined ? {} : JSON.parse(stored.body);
-    checkToken(key, token, fencingToken);
-    const next = change(stored === undefined ? undefined : (content as Content));
-    const body = JSON.stringify({ ...next, fencingToken: token });
-    if (await client.put(key, body, stored?.etag)) return;
+  const id = newWriteId();
+  let base = await read(client, key);
+  for (let refusals = 0; ; ) {
+    checkToken(key, token, base?.token ?? 0);
+    const json = serialize(key, await change(base?.content as Content | undefined), token);
+    const body = appendWriteIds(json, [...(base?.writeIds ?? []), id]);
+    try {
+      if (await client.put(key, body, base?.etag)) return;
+    } catch (error) {
+      if ((await read(client, key).catch(() => undefined))?.writeIds.includes(id)) return;
+      throw error;
+    }
+    // A client that retries is refused by its own first attempt, whose answer was lost.
+    const current = await read(client, key).catch((cause: unknown) => {
+      throw new UnknownOutcomeError(key, { cause });
+    });
+    if (current?.writeIds.includes(id)) return;
+    if (current?.body === base?.body) {
+      await backOff(key, current, refusals++);
+    } else {
+      refusals = 0;
+      if (current?.token === token && !showsAllWritesSince(base, current)) {
+        throw new UnknownOutcomeError(key);
+      }
+    }
+    base = current;
   }
 }
+
+/** False when the ids were dropped: by too many later writes, or by a writer that keeps none. */
+function showsAllWritesSince(base: Version | undefined, { writeIds }: Version): boolean {
+  const last = base?.writeIds.at(-1);
+  if (last !== undefined) return writeIds.includes(last);
+  return writeIds.length > 0 && writeIds.length < WRITE_IDS_KEPT;
+}
+
+async function backOff(key: string, current: Version | undefined, refusals: number): Promise<void> {
+  if (current?.etag.startsWith('W/')) {
+    throw new Error(
+      `Object '${key}' has a weak ETag, which If-Match never accepts. Read it without ` +
+        'compression, and not through a CDN',
+    );
+  }
+  const waitMs = BACKOFF_MS[refusals];
+  if (waitMs === undefined) {
+    throw new Error(
+      `The store refuses every write to '${key}' although the object has not changed. Check that ` +
+        '`get` is not cached and that `put` sends the ETag as it was read',
+    );
+  }
+  await sleep(waitMs);
+}
+
+async function read(client: ObjectStoreClient, key: string): Promise<Version | undefined> {
+  const stored = await client.get(key);
+  if (stored === undefined) return undefined;
+  const { body, etag } = stored;
+  if (!etag) throw new TypeError(`Object '${key}' was read with no ETag. Return it from \`get\``);
+  try {
+    // Also accepts a Buffer, as JSON.parse does.
+    const text = String(body);
+    const parsed: unknown = JSON.parse(text.replace(/^\uFEFF/, ''));
+    if (!isRecord(parsed)) throw new TypeError('it is not a JSON object');
+    const { fencingToken = 0, ...content } = parsed;
+    const token = fencingToken === 0 ? 0 : parseToken(fencingToken as TokenLike);
+    return { body: text, etag, content, token, writeIds: readWriteIds(text) };
+  } catch (cause) {
+    throw new Error(`Object '${key}' cannot be updated: ${(cause as Error).message}`, { cause });
+  }
+}
+
+function serialize(key: string, content: unknown, token: number): string {
+  // An own `toJSON` would replace the whole object, and the token with it.
+  if (
+    !isRecord(content) ||
+    (Object.hasOwn(content, 'toJSON') && content.toJSON instanceof Function)
+  ) {
+    throw new TypeError(`The change to '${key}' must return the new content as a plain object`);
+  }
+  return JSON.stringify({ ...content, fencingToken: token });
+}
+
+const isRecord = (value: unknown): value is Record<string, unknown> =>
+  Object.prototype.toString.call(value) === '[object Object]';

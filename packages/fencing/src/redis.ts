@@ -22,5 +22,6 @@ return redis.call(ARGV[2], KEYS[2], unpack(ARGV, 3))`;
  */
 export function guardedCommand({ mark, command, token }: GuardedCommand): [string, ...string[]] {
   const [name, key, ...rest] = command;
+  if (mark === key) throw new TypeError(`The mark needs a key of its own, not '${key}'`);
   return ['EVAL', SCRIPT, '2', mark, key, String(parseToken(token)), name, ...rest.map(String)];
 }

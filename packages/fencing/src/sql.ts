@@ -1,3 +1,6 @@
+import { hashedName, resourceName } from './resource-name.ts';
+import { parseToken, type TokenLike } from './token.ts';
+
 /** Statements for the databases whose driver the caller has. */
 export type Dialect = 'postgresql' | 'mysql' | 'sqlite';
 
@@ -15,14 +18,29 @@ const TABLE = 'lockstep_fences';
 export function createFences(dialect: Dialect): Statement {
   const name = { postgresql: 'TEXT', mysql: 'VARBINARY(255)', sqlite: 'TEXT' }[dialect];
   const columns = `resource ${name} NOT NULL PRIMARY KEY, token BIGINT NOT NULL`;
-  return { text: `CREATE TABLE IF NOT EXISTS ${TABLE} (${columns})`, values: [] };
+  // MyISAM, the default of some servers, has neither transactions nor row locks.
+  const engine = dialect === 'mysql' ? ' ENGINE=InnoDB' : '';
+  return { text: `CREATE TABLE IF NOT EXISTS ${TABLE} (${columns})${engine}`, values: [] };
+}
+
+/** Outside strict mode MySQL would truncate a long name, and then not find its row. */
+function storedName(dialect: Dialect, resource: string): string {
+  const name = resourceName(resource);
+  return dialect === 'mysql' && Buffer.byteLength(name) > 255 ? hashedName(name) : name;
+}
+
+/** Reads a mark without locking it. No row: there is none. */
+export function selectMark(dialect: Dialect, resource: string): Statement {
+  const text = `SELECT token FROM ${TABLE} WHERE resource = ${dialect === 'postgresql' ? '$1' : '?'}`;
+  return { text, values: [storedName(dialect, resource)] };
 }
 
 /**
- * For the beginning of a transaction: raises the mark of `resource` and locks it until the end. The
+ * For the beginning of a transaction: raises the mark of `name` and locks it until the end. The
  * last statement answers one row whose `token` is the mark. Is it higher than yours: roll back.
  */
-export function raiseMark(dialect: Dialect, resource: string, token: number): Statement[] {
+export function raiseMark(dialect: Dialect, name: string, tokenLike: TokenLike): Statement[] {
+  const [resource, token] = [storedName(dialect, name), parseToken(tokenLike)];
   const insert = `INSERT INTO ${TABLE} (resource, token) VALUES`;
   if (dialect === 'mysql') {
     const update = 'ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))';
@@ -54,8 +72,12 @@ export interface GuardedUpdate {
  * One statement for rows that carry their mark themselves. No row affected: the token is stale, or
  * there is no such row. MySQL drivers must count rows found, not rows changed (most do).
  */
-export function guardedUpdate(dialect: Dialect, update: GuardedUpdate): Statement {
-  const { table, set, where, token, tokenColumn = 'fencing_token' } = update;
+export function guardedUpdate(
+  dialect: Dialect,
+  update: Omit<GuardedUpdate, 'token'> & { readonly token: TokenLike },
+): Statement {
+  const { table, set, where, tokenColumn = 'fencing_token' } = update;
+  const token = parseToken(update.token);
   if (Object.keys(where).length === 0)
     throw new TypeError('a guarded update needs a row to look for');
   const values: SqlValue[] = [];

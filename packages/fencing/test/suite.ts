@@ -1,6 +1,24 @@
 import { expect, it } from 'vitest';
 import { FencedResource, type FenceStore, StaleTokenError } from '../src/index.ts';
 
+export const NOT_TOKENS = [
+  '',
+  ' ',
+  'x',
+  Number.NaN,
+  Infinity,
+  null,
+  undefined,
+  9.5,
+  0,
+  -1,
+  -1n,
+  2n ** 53n,
+  true,
+  [9],
+  {},
+] as never[];
+
 /** What every store of marks must do. `open` gives a second view of the same marks each time. */
 export function testFenceStore(open: () => FenceStore | Promise<FenceStore>): void {
   it('accepts an equal or a higher token, refuses a lower one', async () => {
@@ -22,6 +40,28 @@ export function testFenceStore(open: () => FenceStore | Promise<FenceStore>): vo
     await new FencedResource('a/../b', store).guard(7, () => undefined);
     for (const name of ['b', 'A/../b', 'a/../b ', "'; --", '..']) {
       expect(await new FencedResource(name, store).guard(3, () => name)).toBe(name);
+    }
+  });
+
+  it('checks tokens and names that are passed to the store directly', async () => {
+    const store = await open();
+    const work = async () => 'ran';
+    await store.guard('42', '10' as never, work);
+    for (const token of NOT_TOKENS) {
+      await expect(store.guard('42', token, work), String(token)).rejects.toThrow(TypeError);
+    }
+    await expect(store.guard('42', '9' as never, work)).rejects.toThrow(StaleTokenError);
+    await expect(store.guard(42 as never, 9, work)).rejects.toThrow(StaleTokenError);
+    await expect(store.guard(undefined as never, 9, work)).rejects.toThrow(TypeError);
+    expect([await store.highest?.('42'), await store.highest?.('unseen')]).toEqual([10, 0]);
+  });
+
+  it('keeps long names apart', async () => {
+    const store = await open();
+    for (const start of ['x'.repeat(213), 'x'.repeat(254), 'é'.repeat(500)]) {
+      await store.guard(`${start}ab`, 7, async () => undefined);
+      await store.guard(`${start}ac`, 3, async () => undefined);
+      await expect(store.guard(`${start}ab`, 6, async () => 0)).rejects.toThrow(StaleTokenError);
     }
   });
 

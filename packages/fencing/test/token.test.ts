@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { parseToken } from '../src/index.ts';
+import { guardedCommand, guardedUpdate, parseToken, raiseMark, TokenSigner } from '../src/index.ts';
+import { NOT_TOKENS } from './suite.ts';
 
 it('takes tokens as the clients of all doors give them', () => {
   expect(parseToken(42)).toBe(42);
@@ -13,4 +14,27 @@ it('refuses what no lock can have given', () => {
   for (const value of [...wrong, Buffer.alloc(4), Buffer.alloc(8, 0xff), null, undefined]) {
     expect(() => parseToken(value as never), String(value)).toThrow(TypeError);
   }
+});
+
+it('every function that takes a token refuses those values', () => {
+  const entries = [
+    (token: never) => guardedUpdate('mysql', { table: 't', set: {}, where: { id: 1 }, token }),
+    (token: never) => raiseMark('mysql', 'stock', token),
+    (token: never) => guardedCommand({ mark: 'mark', command: ['DEL', 'stock'], token }),
+    (token: never) => new TokenSigner('secret').sign('stock', token),
+  ];
+  for (const entry of entries) {
+    for (const token of NOT_TOKENS) expect(() => entry(token), String(token)).toThrow(TypeError);
+  }
+});
+
+it('statements carry the token as a number, so that 10 is above 9', () => {
+  const row = { table: 't', set: {}, where: { id: 1 } };
+  expect(guardedUpdate('sqlite', { ...row, token: '10' }).values).toEqual([10, 1, 10]);
+  expect(raiseMark('sqlite', 'stock', 10n)[0]?.values).toEqual(['stock', 10]);
+});
+
+it('a Redis command cannot overwrite its own mark', () => {
+  const command = ['SET', 'stock', 1] as const;
+  expect(() => guardedCommand({ mark: 'stock', command, token: 7 })).toThrow('key of its own');
 });
