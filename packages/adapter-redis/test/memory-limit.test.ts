@@ -1,4 +1,4 @@
-import { encodeSetMemoryLimit } from '@lockstep/state-machine';
+import { encodeSetMemoryLimit, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
@@ -103,4 +103,16 @@ describe('a store at its memory limit', () => {
     }
     expect(memory()).toBeLessThan(empty + 1000);
   });
+});
+
+it('refuses at feature level 2 exactly what release 0.2.0 refuses', async () => {
+  const older = await openDoor({}, undefined, 2);
+  const own = await RawClient.open(older.port);
+  await own.call('SET', 'k', 'v');
+  older.replica.submit(encodeSetOption(QUOTA_OPTION.name, 1));
+  older.replica.step();
+  expect(await own.call('SET', 'k', 'v', 'XX')).toMatch(OOM);
+  expect(await own.call('RENAME', 'k', 'k'.repeat(1000))).toBe('+OK\r\n');
+  own.close();
+  await older.close();
 });

@@ -6,7 +6,7 @@ import { largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
 /** As for any fault that stops a member. */
 const EXIT_FATAL = 70;
 
-type Execve = (file: string, args: readonly string[]) => never;
+type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
 /**
  * Runs the program `main` with a heap that fits the machine. V8 fixes a heap's limit when it
@@ -25,7 +25,7 @@ export async function launchMember(main: URL): Promise<void> {
   if (execve !== undefined && process.platform !== 'win32') {
     const { execPath, execArgv, argv } = process;
     const heap = `--max-old-space-size=${mebibytes}`;
-    execve(execPath, [execPath, heap, ...execArgv, ...argv.slice(1)]);
+    execve(execPath, [execPath, heap, ...execArgv, ...argv.slice(1)], process.env);
   }
   runInWorker(main, mebibytes);
 }
