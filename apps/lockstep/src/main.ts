@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { LockstepError } from '@lockstep/model';
+import { LockstepError, printable } from '@lockstep/model';
 import { Command, Option as Flag, InvalidArgumentError } from 'commander';
 import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './client/admin-client.ts';
 import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
@@ -432,7 +432,7 @@ try {
 } catch (error) {
   const usage = error instanceof LockstepError && error.code === 'INVALID_OPTION';
   const next = error instanceof LockstepError && !usage ? `; ${error.hint}` : '';
-  console.error(`lockstep: ${(error as Error).message}${next}`);
+  console.error(printable(`lockstep: ${(error as Error).message}${next}`));
   // A member that could not open all its doors has others open already.
   process.exit(usage ? EXIT_USAGE : (exitCodeOf(error) ?? 1));
 }

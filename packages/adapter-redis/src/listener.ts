@@ -1,5 +1,12 @@
 import type { Socket } from 'node:net';
-import { endSocket, type Listener, listenAll, type SecureAddress } from '@lockstep/listener';
+import {
+  endSocket,
+  type IsProtected,
+  isTrustedSocket,
+  type Listener,
+  listenAll,
+  type SecureAddress,
+} from '@lockstep/listener';
 import {
   type Clock,
   type LockstepError,
@@ -31,6 +38,8 @@ export interface RedisDoorOptions {
   readonly random: Random;
   /** Password of the default user; left out or empty: none is asked for. */
   readonly requirepass?: string;
+  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  readonly isProtected?: IsProtected | undefined;
   /** Connections at a time; 10,000 by default. */
   readonly clientsMax?: number;
   /** End of the present call-back by default: one write per connection and turn. */
@@ -100,6 +109,7 @@ export function startRedisDoor(
       random: options.random,
       scheduler: options.scheduler ?? nodeScheduler,
       password: toByteString(utf8Bytes(options.requirepass ?? '')),
+      isProtected: options.isProtected,
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
@@ -150,6 +160,7 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clo
     home,
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
+    trusted: isTrustedSocket(socket),
     write(bytes) {
       socket.write(bytes);
     },

@@ -4,6 +4,7 @@ import { TLSSocket } from 'node:tls';
 import {
   distinguishedNameOf,
   endSocket,
+  isTrustedSocket,
   type Listener,
   type ListenOptions,
   listenAll,
@@ -121,6 +122,7 @@ function wireOf(socket: Socket): Wire {
     address: plainAddress(socket.remoteAddress ?? ''),
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
+    trusted: isTrustedSocket(socket),
     certificateName: socket instanceof TLSSocket ? distinguishedNameOf(socket) : undefined,
     write(chunks) {
       if (chunks.length === 1) {

@@ -1,24 +1,21 @@
 import type { IncomingMessage } from 'node:http';
-import type { TLSSocket } from 'node:tls';
+import { isTrustedSocket } from '@lockstep/listener';
 
-const LOOPBACK = /^(?:::ffff:)?127\.|^::1$/;
-
-/** What tells of the doors' contents; every POST changes something. */
+/** Routes that show what clients have stored. Every POST changes something. */
 const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
 
 export const GUARDED = {
-  error: 'clients must log in at the doors, so other machines need a certificate here',
-  hint: 'ask on a machine of the cluster; docs/operations/security.md tells how to let others in',
+  error: 'this cluster requires authentication, so remote clients need a client certificate here',
+  hint: "run the command on a member's own machine, or see docs/operations/security.md",
 };
 
-/** Whether a request is for what a door may ask a password for, and nothing shows who sends it. */
+/** Whether a request changes the cluster or reads clients' data. */
+export const isSensitive = (request: IncomingMessage, path: string): boolean =>
+  request.method === 'POST' || CONTENTS.includes(path);
+
+/** Whether a request is sensitive and comes from an unauthenticated remote client. */
 export function needsTrust(request: IncomingMessage, path: string): boolean {
-  const isGuarded = request.method === 'POST' || CONTENTS.includes(path);
-  return isGuarded && !isTrusted(request);
+  return isSensitive(request, path) && !isTrusted(request);
 }
 
-/** Sent on this machine, or by whoever shows a certificate. */
-export function isTrusted({ socket }: IncomingMessage): boolean {
-  const { authorized } = socket as Partial<TLSSocket>;
-  return authorized === true || LOOPBACK.test(socket.remoteAddress ?? '');
-}
+export const isTrusted = ({ socket }: IncomingMessage): boolean => isTrustedSocket(socket);

@@ -16,7 +16,8 @@ export function readJsonBody(
   take: (body: Readonly<Record<string, unknown>>) => void,
 ): void {
   if (!isTrusted(request)) {
-    const error = 'changes are made from the machine of a member, or with a certificate over https';
+    const error =
+      "admin writes require a connection from the member's own machine, or a client certificate";
     answer(403, { error });
     return;
   }

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import { bind, type Credentials, createHttpServer, isFromForeignPage } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
-import { GUARDED, needsTrust } from './guard.ts';
+import { GUARDED, isSensitive, needsTrust } from './guard.ts';
 import { isMeant } from './host-name.ts';
 import { LockListing } from './locks.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
@@ -89,6 +89,10 @@ function answer(
   if (!PROBES.includes(path) && !isMeant(request, options.names ?? [])) {
     const { host } = request.headers;
     reply(421, { error: `'${host}' is not known here; use the address, or set --advertise-admin` });
+    return;
+  }
+  if (isSensitive(request, path) && isFromForeignPage(request)) {
+    reply(403, { error: 'requests from web pages of another origin are refused' });
     return;
   }
   if (needsTrust(request, path) && options.guarded?.()) {

@@ -13,4 +13,12 @@ export {
 export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
 export { TimeSlicer } from './time-slicer.ts';
+export {
+  ADMINISTRATION_REFUSED,
+  type ClientStanding,
+  type IsProtected,
+  isFromForeignPage,
+  isTrustedSocket,
+  mayAdminister,
+} from './trust.ts';
 export { Turns } from './turns.ts';

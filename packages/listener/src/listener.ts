@@ -5,6 +5,7 @@ import { keepFilesFree } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { type OnHandshake, secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
+import { trustUnixServer } from './trust.ts';
 
 export interface ListenOptions {
   /** `host:port`, where port 0 takes a free one; or, without credentials, `unix://PATH`. */
@@ -69,6 +70,7 @@ export function bind(
     failed(place);
     return;
   }
+  if ('path' in place) trustUnixServer(server);
   const start = (): void => {
     server.once('error', failed);
     server.listen({ ...place, backlog: BACKLOG }, () => {

@@ -103,6 +103,11 @@ const ERRORS = {
     message: 'data directory {} cannot be used: {}',
     hint: 'make the directory writable for this user, or choose another with --data-dir',
   },
+  FOREIGN_DATA_DIRECTORY: {
+    outcome: 'failed',
+    message: 'found {} data at {}, which Lockstep does not read: it would serve an empty store',
+    hint: '{}',
+  },
   DATA_DIRECTORY_MISMATCH: {
     outcome: 'failed',
     message: 'data directory {} belongs to {}, not to {}',

@@ -123,6 +123,8 @@ class WebSocketMesh implements Mesh {
     this.#sockets = new WebSocketServer({
       server: this.#server,
       path: '/peer',
+      // Any web page may open a WebSocket. Browsers send an Origin with it, and members do not.
+      verifyClient: ({ req }: { req: IncomingMessage }) => req.headers.origin === undefined,
       perMessageDeflate: false,
       skipUTF8Validation: true,
       maxPayload: FRAME_BYTES_MAX,

@@ -6,7 +6,6 @@ import { addressesOf, parseAddress } from '../settings/option-value.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { VERSION } from '../version.ts';
-import { requiresAuthentication } from './authentication.ts';
 import { type Port, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 
@@ -15,7 +14,7 @@ export const adminPort = (settings: Settings): Port =>
 
 /** Resolves to undefined when the admin port is closed. */
 export async function openAdmin(
-  { settings, security, replica, metrics }: MemberContext,
+  { settings, security, replica, metrics, isProtected }: MemberContext,
   adapters: readonly Registration[],
 ): Promise<Closable | undefined> {
   const [place] = placesOf(settings, 'listen-admin', security);
@@ -40,8 +39,7 @@ export async function openAdmin(
   };
   const peersSecured = security.peers !== undefined;
   const isOpen = settings['open-admin'] === 'true';
-  const guarded = (): boolean =>
-    !isOpen && requiresAuthentication(adapters, settings, replica.state);
+  const guarded = (): boolean => !isOpen && isProtected();
   return new Promise((resolve, reject) => {
     startAdmin({ ...options, peersSecured, metrics, locks, guarded }, (error, admin) =>
       error === undefined ? resolve(admin) : reject(error),

@@ -2,18 +2,21 @@ import type { StateView } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import { isRemote } from './port.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+import { isRemote, portOf } from './port.ts';
 import type { MemberContext, Registration } from './registration.ts';
 
 const INTERVAL_MS = 10_000;
 
-/** Whether the clients of any protocol must authenticate. */
+/** Whether the clients of any protocol must authenticate, by a password or a certificate. */
 export function requiresAuthentication(
   adapters: readonly Registration[],
   settings: Settings,
   state: StateView,
+  zoo?: ZooCfg,
 ): boolean {
-  return adapters.some((one) => one.requiresAuthentication?.(settings, state));
+  if (settings['trusted-ca-file'] !== '') return true;
+  return adapters.some((one) => one.requiresAuthentication?.(settings, state, zoo));
 }
 
 /** Ports that other machines can reach and use without a password or a certificate. */
@@ -21,10 +24,16 @@ export function unprotectedPorts(
   adapters: readonly Registration[],
   settings: Settings,
   state: StateView,
+  zoo?: ZooCfg,
 ): string[] {
+  const peer = {
+    ...portOf(settings, 'peer'),
+    requiresCertificate: settings['peer-cert-file'] !== '',
+  };
   return adapters
-    .filter((one) => !one.requiresAuthentication?.(settings, state))
+    .filter((one) => !one.requiresAuthentication?.(settings, state, zoo))
     .flatMap((one) => one.ports(settings))
+    .concat(peer)
     .filter((port) => !port.requiresCertificate && !port.servesNoData)
     .filter((port) => addressesOf(port.listen).some(isRemote))
     .map(({ name, listen }) => `${name} ${listen}`);
@@ -34,12 +43,14 @@ export function unprotectedPorts(
 export function watchUnprotectedPorts(
   adapters: readonly Registration[],
   { settings, replica, log }: MemberContext,
+  zoo?: ZooCfg,
 ): Closable {
   let warned = false;
   const look = (): void => {
     const { state } = replica;
-    const strict = adapters.find((one) => one.requiresAuthentication?.(settings, state));
-    const open = strict === undefined ? '' : unprotectedPorts(adapters, settings, state).join(', ');
+    const strict = adapters.find((one) => one.requiresAuthentication?.(settings, state, zoo));
+    const open =
+      strict === undefined ? '' : unprotectedPorts(adapters, settings, state, zoo).join(', ');
     if (open !== '' && !warned) {
       const { name } = strict!.adapter;
       log.warn(`${name} clients must authenticate, but these ports accept any client: ${open}`);

@@ -30,6 +30,7 @@ async function open({
   replica,
   metrics,
   log,
+  isProtected,
 }: MemberContext): Promise<OpenAdapter | undefined> {
   const [first, ...others] = placesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
@@ -49,6 +50,7 @@ async function open({
     jwt: parseTokenOption(settings['auth-token']),
     metricsAddresses: placesOf(settings, 'listen-metrics', security),
     settings: {
+      isProtected,
       authTokenTtlMs: Number(settings['auth-token-ttl']) * 1000,
       bcryptCost: Number(settings['bcrypt-cost']),
       certificatesNameUsers: settings['client-cert-auth'] === 'true',

@@ -1,5 +1,5 @@
 import { isRedisOpen, REDLOCK_INSTANCES_MAX, redisAdapter } from '@lockstep/adapter-redis';
-import { LockstepError } from '@lockstep/model';
+import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
 import type { OpenAdapter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
 import { secureAddress } from '../settings/security.ts';
@@ -28,6 +28,7 @@ async function open({
   security,
   replica,
   log,
+  isProtected,
 }: MemberContext): Promise<OpenAdapter | undefined> {
   const places = {
     address: plainAddress(settings['listen-redis']),
@@ -45,7 +46,9 @@ async function open({
     redlockAddresses: instances,
     ...ADAPTER_PORTS,
     sentinelName: settings['redis-sentinel-name'],
-    log: (level, text) => log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${text}`),
+    log: (level, text) =>
+      log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${utf8Text(fromByteString(text))}`),
+    isProtected,
     requirepass: settings['redis-password'],
   });
 }

@@ -1,4 +1,5 @@
 import type { Instruments, Metrics } from '@lockstep/admin';
+import type { IsProtected } from '@lockstep/listener';
 import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -15,7 +16,7 @@ export interface Registration {
   /** All its ports, the closed ones too. */
   ports(settings: Settings): Port[];
   /** Whether its clients must authenticate at present. Left out: never. */
-  requiresAuthentication?(settings: Settings, state: StateView): boolean;
+  requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
   /** Called once, before the member opens its data. */
   prepare(start: StartContext): PreparedAdapter;
 }
@@ -42,6 +43,8 @@ export interface MemberContext {
   readonly replica: MemberReplica;
   readonly metrics: Metrics;
   readonly log: Logger;
+  /** Pass it to `mayAdminister` before any request that affects the whole cluster. */
+  readonly isProtected: IsProtected;
   /** How long the replica took to load its data. */
   readonly loadMs: number;
 }

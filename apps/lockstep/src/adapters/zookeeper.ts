@@ -8,6 +8,8 @@ import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 export const zookeeper: Registration = {
   adapter: zookeeperAdapter,
   ports: (settings) => [publishedPortOf(settings, 'zookeeper'), portOf(settings, 'zookeeper-tls')],
+  requiresAuthentication: (_settings, _state, zoo) =>
+    zoo?.door.authentication?.requiredSchemes !== undefined,
   prepare,
 };
 
@@ -20,7 +22,7 @@ function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
   const replication = new ReplicationMeasures();
   return {
     observer: replication,
-    async open({ settings, security, replica, metrics, loadMs }) {
+    async open({ settings, security, replica, metrics, loadMs, isProtected }) {
       const address = plainAddress(settings['listen-zookeeper']);
       const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
       if (address === undefined && secure === undefined) return undefined;
@@ -30,6 +32,7 @@ function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
         ...zoo?.door,
         ...ADAPTER_PORTS,
         replica,
+        isProtected,
         address,
         secure,
         electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,

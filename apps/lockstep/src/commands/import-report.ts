@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, printable } from '@lockstep/model';
 import type { Outcome } from './redis-key-copy.ts';
 
 /** How often progress is told. */
@@ -57,7 +57,7 @@ export class ImportReport {
     for (const [why, { keys, names }] of this.#leftOut) {
       const more = names.length > 0 && keys > names.length ? ', …' : '';
       const named = names.length === 0 ? '' : `: ${names.join(', ')}${more}`;
-      console.log(`NOT imported: ${keysOf(keys)} ${why}${named}`);
+      console.log(printable(`NOT imported: ${keysOf(keys)} ${why}${named}`));
     }
     return this.#leftOut.size === 0;
   }

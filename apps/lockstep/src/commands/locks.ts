@@ -2,12 +2,13 @@ import type { RecipeRow } from '@lockstep/adapter-zookeeper';
 import type { LockRow } from '@lockstep/state-machine';
 import Table from 'cli-table3';
 import { askLocks } from '../client/admin-client.ts';
+import { forTerminal, printJson } from '../client/output.ts';
 
-/** Prints the locks of all doors in one list. */
+/** Prints the locks of all protocols in one list. */
 export async function printLocks(addresses: readonly string[], json: boolean): Promise<void> {
   const { locks } = await askLocks(addresses);
   if (json) {
-    console.log(JSON.stringify({ locks }));
+    printJson({ locks });
     return;
   }
   if (locks.length === 0) {
@@ -15,17 +16,17 @@ export async function printLocks(addresses: readonly string[], json: boolean): P
     return;
   }
   const table = new Table({
-    head: ['name', 'door', 'token', 'holder', 'lease left', 'waiters'],
+    head: ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'],
     style: { head: [], border: [], compact: true },
   });
-  for (const lock of locks) table.push(...linesOf(lock));
+  for (const lock of forTerminal(locks)) table.push(...linesOf(lock));
   console.log(table.toString());
 }
 
-/** Of a longer queue `--json` has the rest. */
+/** `--json` lists the rest of a longer queue. */
 const WAITERS_SHOWN = 10;
 
-/** A lock, and below it who holds it too and who waits, where its door tells. */
+/** A lock, then its other holders and its waiters, if its protocol reports them. */
 function linesOf(lock: LockRow & Partial<RecipeRow>): string[][] {
   const { name, door, closed, waiters, sharers = [], queue = [] } = lock;
   const left = (ms?: number): string => (ms === undefined ? 'none' : `${(ms / 1000).toFixed(1)} s`);

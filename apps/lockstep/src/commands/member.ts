@@ -4,6 +4,7 @@ import Table from 'cli-table3';
 import colors from 'picocolors';
 import { PROTOCOLS } from '../adapters/registry.ts';
 import { askMembers, sendAny } from '../client/admin-client.ts';
+import { forTerminal, printJson } from '../client/output.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
 
 /** A change is answered when it is in force, which may take as long as members wait for it. */
@@ -13,7 +14,7 @@ const CHANGE_MS_MAX = 20_000;
 export async function printMembers(addresses: readonly string[], json: boolean): Promise<void> {
   const { members } = await askMembers(addresses);
   if (json) {
-    console.log(JSON.stringify({ members }));
+    printJson({ members });
     return;
   }
   const ports = [...PROTOCOLS, 'admin'];
@@ -21,7 +22,7 @@ export async function printMembers(addresses: readonly string[], json: boolean):
     head: ['id', 'name', 'role', 'peer', ...ports],
     style: { head: [], border: [], compact: true },
   });
-  for (const member of members) {
+  for (const member of forTerminal(members)) {
     const { etcdId, peerAddress } = member;
     table.push([
       etcdId,
@@ -110,11 +111,11 @@ export async function updateMember(
 }
 
 const change = (addresses: readonly string[], action: MemberAction): Promise<MemberTable> =>
-  sendAny<MemberTable>(addresses, '/members', action, CHANGE_MS_MAX);
+  sendAny<MemberTable>(addresses, '/members', action, CHANGE_MS_MAX).then(forTerminal);
 
 /** By name, by id as listed, or by peer address: one that has not started has no name yet. */
 async function find(addresses: readonly string[], which: string): Promise<MemberRow> {
-  const { members } = await askMembers(addresses);
+  const { members } = forTerminal(await askMembers(addresses));
   const found = members.find(
     ({ name, etcdId, peerAddress }) => [name, etcdId, peerAddress].includes(which) && which !== '',
   );

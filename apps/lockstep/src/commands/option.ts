@@ -1,8 +1,9 @@
 import type { OptionRow } from '@lockstep/admin';
-import { LockstepError } from '@lockstep/model';
+import { LockstepError, printable } from '@lockstep/model';
 import { acceptsOption } from '@lockstep/state-machine';
 import Table from 'cli-table3';
 import { askOptions, sendAny } from '../client/admin-client.ts';
+import { forTerminal, printJson } from '../client/output.ts';
 
 /** Prints all cluster options, or the value of one. */
 export async function printOptions(
@@ -13,11 +14,11 @@ export async function printOptions(
   const { options } = await askOptions(addresses);
   const shown = name === undefined ? options : [findOption(options, name)];
   if (json) {
-    console.log(JSON.stringify({ options: shown }));
+    printJson({ options: shown });
     return;
   }
   if (name !== undefined) {
-    console.log(String(shown[0]?.value));
+    console.log(printable(String(shown[0]?.value)));
     return;
   }
   const table = new Table({
@@ -26,7 +27,7 @@ export async function printOptions(
     colWidths: [null, null, null, 30, 50],
     wordWrap: true,
   });
-  for (const { name: each, value, default: usual, accepted, doc } of shown) {
+  for (const { name: each, value, default: usual, accepted, doc } of forTerminal(shown)) {
     table.push([each, String(value), String(usual), accepted.replace(/^accepts /, ''), doc]);
   }
   console.log(table.toString());
@@ -42,7 +43,7 @@ export async function changeOption(
   const row = findOption(options, name);
   const value = parseOptionValue(row, text);
   const set = await sendAny<OptionRow>(addresses, '/options', { name, value });
-  console.log(`${set.name} is ${set.value}; it was ${row.value}`);
+  console.log(printable(`${set.name} is ${set.value}; it was ${row.value}`));
 }
 
 function findOption(options: readonly OptionRow[], name: string): OptionRow {

@@ -23,12 +23,13 @@ import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
 import { openAdmin } from '../adapters/admin.ts';
-import { watchUnprotectedPorts } from '../adapters/authentication.ts';
+import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authentication.ts';
 import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { exitCodeOf } from '../exit-code.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
+import { checkForForeignData } from '../member/foreign-data.ts';
 import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
@@ -61,6 +62,7 @@ export async function serve(
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
   const memoryLimit = memoryLimitOf(settings, log);
+  checkForForeignData(settings, zoo, (text) => log.warn(text));
   const security = openSecurity(settings, log);
   const [admin] = placesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
@@ -99,7 +101,8 @@ export async function serve(
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const metrics = new Metrics(replica, instruments);
-  const context = { settings, security, replica, metrics, log, loadMs };
+  const isProtected = (): boolean => requiresAuthentication(adapters, settings, replica.state, zoo);
+  const context = { isProtected, settings, security, replica, metrics, log, loadMs };
   await closeProbes?.();
   const open: Door[] = [];
   for (const adapter of [...prepared, { open: () => openAdmin(context, adapters) }]) {
@@ -117,7 +120,7 @@ export async function serve(
     security.peers,
     (reason) => die(reason, log),
   );
-  const openness = watchUnprotectedPorts(adapters, context);
+  const openness = watchUnprotectedPorts(adapters, context, zoo);
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => data.release();
   stopOnSignal(

@@ -3,6 +3,7 @@ import Table from 'cli-table3';
 import colors from 'picocolors';
 import { PROTOCOLS } from '../adapters/registry.ts';
 import { askAny, askStatus } from '../client/admin-client.ts';
+import { forTerminal, printJson } from '../client/output.ts';
 import { releaseOf } from '../version.ts';
 
 /** Prints one row per member of the cluster, asking each for its own view. */
@@ -18,7 +19,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     }),
   );
   if (json) {
-    console.log(JSON.stringify({ members: members.map((m, i) => ({ ...m, status: rows[i] })) }));
+    printJson({ members: members.map((m, i) => ({ ...m, status: rows[i] })) });
     return;
   }
   const table = new Table({
@@ -35,8 +36,8 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     ],
     style: { head: [], border: [], compact: true },
   });
-  members.forEach((member, i) => {
-    const row = rows[i];
+  forTerminal(members).forEach((member, i) => {
+    const row = rows[i] && forTerminal(rows[i]);
     const version = member.version === '' ? '-' : `${member.version} (${member.featureLevel})`;
     // One that has not started yet has no name.
     const name = member.name || `member ${member.id}, not started`;
@@ -44,8 +45,8 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     table.push(row === undefined ? silentRow(name, version) : statusRow(row, version, role));
   });
   console.log(table.toString());
-  console.log(levelLine(self, members));
-  if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(self));
+  console.log(levelLine(self, forTerminal(members)));
+  if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(forTerminal(self)));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
 }
 

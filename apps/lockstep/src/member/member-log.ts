@@ -1,3 +1,4 @@
+import { printable } from '@lockstep/model';
 import pino, { type Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';
 import { type LogOutput, openStandardOutput } from './log-output.ts';
@@ -13,7 +14,10 @@ export function openMemberLog(settings: Settings): Logger {
 
 function formatLog(settings: Settings, destination: LogOutput): Logger {
   const level = settings['log-level'];
-  if (settings['log-format'] === 'json') return pino({ level, name: settings.name }, destination);
+  if (settings['log-format'] === 'json') {
+    const write = (line: string): void => void destination.write(`${printable(line.trimEnd())}\n`);
+    return pino({ level, name: settings.name }, { write });
+  }
   return pino(
     { level },
     {
@@ -28,8 +32,12 @@ function formatLog(settings: Settings, destination: LogOutput): Logger {
           msg: string;
         };
         const clock = new Date(time).toISOString().slice(11, 23);
-        destination.write(`${clock} ${pino.levels.labels[severity] ?? severity} ${msg}\n`);
+        destination.write(`${clock} ${pino.levels.labels[severity] ?? severity} ${textOf(msg)}\n`);
       },
     },
   );
 }
+
+/** Clients' text can neither start a log line nor steer a terminal. Stack frames keep their lines. */
+const textOf = (message = ''): string => message.split(FRAME).map(printable).join(FRAME);
+const FRAME = '\n    at ';

@@ -18,6 +18,8 @@ export interface ZooCfg {
   /** Options of `serve`; flags, variables and the YAML file come before them. */
   readonly options: Partial<Record<OptionName, string>>;
   readonly door: Partial<ZooKeeperDoorOptions>;
+  /** Where ZooKeeper keeps its snapshots and its log. */
+  readonly dataDirectories: readonly string[];
   /** For cluster options that nobody has set yet. */
   readonly seeds: Seeds;
   /** What is not done as the file asks, one line each. */
@@ -56,7 +58,8 @@ export function readZooCfg(path: string): ZooCfg {
     initialConfiguration: withoutSecrets(file),
   };
   const notes = [...notesOn(file), ...notesOnObservers(servers)];
-  return { options, door, seeds, notes: notes.map((note) => `${path}: ${note}`) };
+  const dataDirectories = [dataDir, file.text('dataLogDir')].filter((one) => one !== undefined);
+  return { options, door, seeds, dataDirectories, notes: notes.map((note) => `${path}: ${note}`) };
 }
 
 /** AdminServer shows it to whoever asks: comments and unknown keys may hold anything. */

@@ -1,3 +1,4 @@
+import type { IsProtected } from '@lockstep/listener';
 import { ANONYMOUS, BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
 import type { BarrierWaiter, CommandWaiter, Replica } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
@@ -38,6 +39,8 @@ export interface EtcdDoorSettings {
   readonly corsOrigins: readonly string[];
   /** What this server may be called in plain HTTP; `*` is anything. */
   readonly hosts: readonly string[];
+  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  readonly isProtected?: IsProtected | undefined;
 }
 
 export const DEFAULT_SETTINGS: EtcdDoorSettings = {

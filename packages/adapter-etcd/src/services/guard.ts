@@ -1,3 +1,4 @@
+import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import { type AlarmRequest, AlarmRequest_AlarmAction } from '../gen/rpc.ts';
 import type { Door } from '../local/door.ts';
 import type { Access } from '../state/auth/access.ts';
@@ -10,7 +11,7 @@ import {
   type StreamHandler,
   type UnaryHandler,
 } from '../wire/call.ts';
-import type { EtcdErrorName } from '../wire/errors.ts';
+import { type EtcdErrorName, StatusCode } from '../wire/errors.ts';
 import type { Route } from '../wire/route.ts';
 
 /**
@@ -53,29 +54,62 @@ const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
   ...Object.values(api.REFLECTION).map(({ path }) => [path, 'nothing'] as const),
 ]);
 
+/** RPCs that need root but leave the cluster as a whole alone. Kubernetes, for one, compacts. */
+const NOT_ADMINISTRATIVE: ReadonlySet<string> = new Set(
+  [
+    api.KV.compact,
+    api.MAINTENANCE.defragment,
+    api.MAINTENANCE.hash,
+    api.MAINTENANCE.hashKV,
+    api.AUTH.userList,
+    api.AUTH.roleList,
+  ].map(({ path }) => path),
+);
+
+const NOT_AN_ADMINISTRATOR: RpcError = {
+  code: StatusCode.PermissionDenied,
+  message: `lockstep: ${ADMINISTRATION_REFUSED}`,
+};
+
+/** With etcd's authentication off everybody is root, so another protocol's has to take its place. */
+function administrationGate(
+  { settings }: Door,
+  { rpc }: Route,
+): (request: unknown, call: Call) => boolean {
+  const needs = NEEDS.get(rpc.path) ?? 'root';
+  if (NOT_ADMINISTRATIVE.has(rpc.path)) return () => true;
+  return (request, call) =>
+    (typeof needs === 'string' ? needs : needs(request)) !== 'root' ||
+    mayAdminister(call, settings.isProtected);
+}
+
 /** The route as callers meet it: its handler runs for who may ask for it. */
 export function guarded(door: Door, route: Route): Route {
   const admit = gate(door, route);
+  const isAllowed = administrationGate(door, route);
   const { identity } = door;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (!identity.enabled) route.handler(request, call, done);
-      else admit(request, call, done, () => route.handler(request, call, done));
+      if (identity.enabled) admit(request, call, done, () => route.handler(request, call, done));
+      else if (isAllowed(request, call)) route.handler(request, call, done);
+      else done(NOT_AN_ADMINISTRATOR);
     };
     return { ...route, handler };
   }
   if (route.kind === 'server-stream') {
     const handler: ServerStreamHandler<unknown, unknown> = (request, call) => {
       const refused = (error: RpcError): void => call.end(error);
-      if (!identity.enabled) route.handler(request, call);
-      else admit(request, call, refused, () => route.handler(request, call));
+      if (identity.enabled) admit(request, call, refused, () => route.handler(request, call));
+      else if (isAllowed(request, call)) route.handler(request, call);
+      else refused(NOT_AN_ADMINISTRATOR);
     };
     return { ...route, handler };
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
     const refused = (error: RpcError): void => call.end(error);
-    if (!identity.enabled) route.handler(call);
-    else admit(undefined, call, refused, () => route.handler(call));
+    if (identity.enabled) admit(undefined, call, refused, () => route.handler(call));
+    else if (isAllowed(undefined, call)) route.handler(call);
+    else refused(NOT_AN_ADMINISTRATOR);
   };
   return { ...route, handler };
 }

@@ -20,6 +20,8 @@ export interface Call {
   readonly cancelled: boolean;
   /** Common name of the client's certificate, when it had to show one and speaks gRPC. */
   readonly certificateName?: string | undefined;
+  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  readonly trusted?: boolean | undefined;
 }
 
 /** Answers a unary request, exactly once. */

@@ -1,3 +1,4 @@
+import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
@@ -83,6 +84,8 @@ export interface DoorSession extends Subscriber {
   readonly user: ByteString;
   readonly principal: Principal;
   readonly authenticated: boolean;
+  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  readonly trusted?: boolean | undefined;
   replyMode: 'on' | 'off' | 'skip-next';
   transaction: OpenTransaction | undefined;
   /** Keys of WATCH with what they were. */
@@ -182,6 +185,8 @@ export interface Door {
   readonly clock: Clock;
   /** Empty: no password is asked for. */
   readonly password: ByteString;
+  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  readonly isProtected?: IsProtected | undefined;
   readonly port: number;
   /** What SENTINEL MASTERS calls the cluster; asked for by any name it answers as well. */
   readonly sentinelName: ByteString;

@@ -12,6 +12,7 @@ import { INSTANCE_LEVEL } from '../state/redlock.ts';
 import type { Request } from '../wire/codec.ts';
 import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
+import { administrationRefusal } from './administration.ts';
 
 /** Commands that run at once although MULTI is open; EXEC is the session's own business. */
 export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
@@ -99,6 +100,8 @@ function refusal(
     session.denied(denied, session.transaction === undefined ? 'toplevel' : 'multi');
     return error(noPermission(denied));
   }
+  const notAdministrator = administrationRefusal(session, spec, request);
+  if (notAdministrator !== undefined) return notAdministrator;
   const { state } = session.door.replica;
   if (session.db >= DATABASES && state.featureLevel < INSTANCE_LEVEL) return NO_INSTANCES;
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {

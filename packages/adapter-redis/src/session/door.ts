@@ -1,3 +1,4 @@
+import type { IsProtected } from '@lockstep/listener';
 import {
   BinaryFormatError,
   BinaryWriter,
@@ -51,6 +52,7 @@ export interface DoorCoreOptions {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly password: ByteString;
+  readonly isProtected?: IsProtected | undefined;
   readonly port: number;
   /** Left out: `mymaster`. */
   readonly sentinelName?: ByteString;
@@ -117,6 +119,7 @@ export class RedisDoorCore implements EventSink {
       replica,
       clock,
       password,
+      isProtected: options.isProtected,
       port,
       sentinelName,
       masterNews: new MasterNews(),

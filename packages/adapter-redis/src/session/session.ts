@@ -438,6 +438,10 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
 
   // ---- its user ---------------------------------------------------------------------------
 
+  get trusted(): boolean | undefined {
+    return this.#wire.trusted;
+  }
+
   get authenticated(): boolean {
     if (this.principal !== ANONYMOUS) return true;
     return this.door.password === '' && usersOf(this.door.replica.state).isOpen;

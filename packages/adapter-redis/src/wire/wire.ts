@@ -9,6 +9,8 @@ export interface Wire {
   /** `host:port` of both ends. */
   readonly address: string;
   readonly localAddress: string;
+  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  readonly trusted?: boolean | undefined;
   /** What the port looks like that it came in by; left out: a plain Redis. */
   readonly face?: Face | undefined;
   /** The one database of a port that is an instance for Redlock. */

@@ -1,4 +1,5 @@
 import { createServer, type Server } from 'node:http';
+import { isFromForeignPage } from '@lockstep/listener';
 import { LockstepError, type Sliced } from '@lockstep/model';
 import type { HostPort } from '../local/settings.ts';
 import type { Door } from '../session/door.ts';
@@ -40,6 +41,8 @@ export function startAdminServers(
         else door.slicer.run(text, sendChunks, () => response.destroyed);
       };
       if (request.method === 'GET' && path === METRICS) void metricsPage(door).then(send);
+      // Some commands reset counters, and a page can send a GET without a preflight.
+      else if (path.startsWith(`${PREFIX}/`) && isFromForeignPage(request)) send(FOREIGN_PAGE);
       else send(answer(door, request.method, path, query));
     });
     server.once('error', (error: NodeJS.ErrnoException) => {
@@ -74,6 +77,12 @@ async function metricsPage(door: Door): Promise<Page> {
   const text = await prometheusText([...own, ...runtime]);
   return { status: 200, type: PLAIN, text: text + (member ?? '') };
 }
+
+const FOREIGN_PAGE: Page = {
+  status: 403,
+  type: 'text/plain',
+  text: 'requests from web pages of another origin are refused\n',
+};
 
 function answer(door: Door, method: string | undefined, path: string, query?: string): Page {
   if (method !== 'GET') return { status: 405, type: PLAIN, text: 'method not allowed; use GET\n' };

@@ -1,4 +1,4 @@
-import type { SecureAddress } from '@lockstep/listener';
+import type { IsProtected, SecureAddress } from '@lockstep/listener';
 import { type Clock, LIMITS, type Random, type Scheduler } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { AuthenticationOptions } from './authentication.ts';
@@ -57,6 +57,8 @@ export interface ZooKeeperDoorOptions {
   readonly readOnlyMode?: boolean;
   /** `reconfig` may change the cluster's members. */
   readonly reconfigEnabled?: boolean;
+  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  readonly isProtected?: IsProtected | undefined;
   /** Four-letter words that are answered; left out: all that are cheap. */
   readonly words?: ReadonlySet<string>;
   /** Software version shown by the four-letter words. */
@@ -102,6 +104,7 @@ export interface DoorSettings {
   readonly linearizableReads: boolean;
   readonly readOnlyMode: boolean;
   readonly reconfigEnabled: boolean;
+  readonly isProtected?: IsProtected | undefined;
   readonly words: ReadonlySet<string>;
   readonly version: string;
   readonly dataDirectory: string;
@@ -163,6 +166,7 @@ export function resolveSettings(
     linearizableReads: options.linearizableReads ?? false,
     readOnlyMode: options.readOnlyMode ?? false,
     reconfigEnabled: options.reconfigEnabled ?? false,
+    isProtected: options.isProtected,
     words: options.words ?? CHEAP_WORDS,
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',

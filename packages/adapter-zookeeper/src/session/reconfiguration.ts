@@ -1,3 +1,4 @@
+import { mayAdminister } from '@lockstep/listener';
 import { utf8Text } from '@lockstep/model';
 import {
   type ChangeRefusal,
@@ -8,7 +9,7 @@ import {
 } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { ReconfigRequest } from '../requests/codec.ts';
-import { permits } from '../state/acl.ts';
+import { type Acl, permits } from '../state/acl.ts';
 import {
   CONFIG_PATH,
   configVersion,
@@ -59,6 +60,8 @@ function changesOf(session: Session, request: ReconfigRequest): MembershipChange
   const { state } = session.door;
   const acl = findNode(state, CONFIG_PATH)?.acl ?? [];
   if (!permits(acl, Permission.Write, () => session.identities)) return ErrorCode.NoAuth;
+  const client = { trusted: session.wire.trusted, authenticated: provedSecret(session, acl) };
+  if (!mayAdminister(client, session.door.settings.isProtected)) return ErrorCode.NoAuth;
   const { version } = request;
   if (version !== -1 && version !== configVersion(state)) return ErrorCode.BadVersion;
   const present = state.members();
@@ -80,6 +83,18 @@ function changesOf(session: Session, request: ReconfigRequest): MembershipChange
     ...joining.flatMap((line) => joiningChange(line, present, () => newEtcdId(random))),
     ...present.filter(goes).map(({ id }) => ({ kind: 'remove' as const, member: id })),
   ];
+}
+
+/** Any client can claim a digest identity: only one that the operator named proves something. */
+function provedSecret({ identities, door }: Session, acl: Acl): boolean {
+  const { superDigest, everybodyIsSuper } = door.settings.authentication;
+  // With skipACL any client can write its own digest into the ACL.
+  const named = everybodyIsSuper === true ? [] : acl.filter(({ scheme }) => scheme === 'digest');
+  return identities.some(
+    ({ scheme, id }) =>
+      scheme === 'sasl' ||
+      (scheme === 'digest' && (id === superDigest || named.some((entry) => entry.id === id))),
+  );
 }
 
 /** Nothing for a member that is there as it shall be. */

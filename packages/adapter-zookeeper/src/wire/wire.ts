@@ -6,6 +6,8 @@ export interface Wire {
   readonly isSecure?: boolean;
   /** Subject of the client's certificate, when it had to show one. */
   readonly certificateName?: string | undefined;
+  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  readonly trusted?: boolean | undefined;
   /** Writes all chunks as one; they must not change any more. */
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isTrustedSocket } from '@lockstep/listener';
 import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
 import { toJson } from './json-codec.ts';
 import { httpStatus, jsonText, startLines, streamError, TOO_LARGE_FOR_JSON } from './responses.ts';
@@ -20,6 +21,10 @@ export class HttpCall implements Call {
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.#request = request;
     this.response = response;
+  }
+
+  get trusted(): boolean {
+    return isTrustedSocket(this.#request.socket);
   }
 
   get cancelled(): boolean {

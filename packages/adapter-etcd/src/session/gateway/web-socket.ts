@@ -1,5 +1,6 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { isTrustedSocket } from '@lockstep/listener';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Door } from '../../local/door.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
@@ -82,6 +83,10 @@ class SocketCall implements StreamCall<unknown, object> {
     this.#http = http;
     this.#endpoint = endpoint;
     this.#pressure = new BackPressure(socket);
+  }
+
+  get trusted(): boolean {
+    return isTrustedSocket(this.#http.socket);
   }
 
   get cancelled(): boolean {

@@ -66,6 +66,10 @@ export class GrpcCall implements MethodCall, StreamListener, Holder {
     return this.#headers.get(name);
   }
 
+  get trusted(): boolean {
+    return this.#peer.trusted;
+  }
+
   get certificateName(): string | undefined {
     return this.#peer.certificateName;
   }

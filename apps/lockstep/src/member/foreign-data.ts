@@ -1,0 +1,77 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { LockstepError } from '@lockstep/model';
+import { OPTIONS } from '../settings/options.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+
+interface ForeignServer {
+  readonly name: string;
+  /** The entries of its data directory that show it. */
+  readonly entry: RegExp;
+  readonly migration: string;
+}
+
+const ETCD: ForeignServer = {
+  name: 'etcd',
+  entry: /^member$/,
+  migration:
+    'to migrate it, run `etcdctl snapshot save backup.db` against etcd, then ' +
+    '`lockstep snapshot restore backup.db --data-dir NEW`, and start with --data-dir NEW',
+};
+
+const ZOOKEEPER: ForeignServer = {
+  name: 'ZooKeeper',
+  entry: /^(version-2|(snapshot|log)\.[0-9a-f]+)$/,
+  migration:
+    'Lockstep cannot import ZooKeeper data yet, so start it with another --data-dir and copy the ' +
+    'znodes that you need from the running ZooKeeper with a client',
+};
+
+const REDIS: ForeignServer = {
+  name: 'Redis',
+  entry: /^(dump\.rdb|appendonlydir|appendonly\.aof)$/,
+  migration:
+    'to migrate it, start Lockstep with another --data-dir and run ' +
+    '`lockstep import redis HOST:PORT` against the running Redis',
+};
+
+/**
+ * Refuses a first start on another server's data with FOREIGN_DATA_DIRECTORY: its clients would
+ * find an empty store, without their locks and with authentication off. A member that already has
+ * data of its own only warns.
+ */
+export function checkForForeignData(
+  settings: Settings,
+  zoo: ZooCfg | undefined,
+  warn: (text: string) => void,
+): void {
+  const own = settings['data-dir'];
+  const places = [ETCD, ZOOKEEPER, REDIS].map((server) => ({ server, directory: own }));
+  if (own === zoo?.options['data-dir']) {
+    places.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
+  }
+  if (own === OPTIONS.find(({ name }) => name === 'data-dir')?.default) {
+    // Where etcd keeps its data when it is given no directory either.
+    places.push({ server: ETCD, directory: `${settings.name}.etcd` });
+    places.push({ server: ETCD, directory: 'default.etcd' });
+  }
+  for (const { server, directory } of places) {
+    const entry = entriesOf(directory).find((name) => server.entry.test(name));
+    if (entry === undefined) continue;
+    const path = join(directory, entry);
+    if (!existsSync(join(own, 'identity.json'))) {
+      throw new LockstepError('FOREIGN_DATA_DIRECTORY', server.name, path, server.migration);
+    }
+    warn(`Found ${server.name} data at ${path}. Lockstep does not read it and serves its own.`);
+  }
+}
+
+/** A directory that cannot be read is reported when the member opens it. */
+function entriesOf(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    return [];
+  }
+}
