@@ -113,7 +113,7 @@ describe('three members with a small heap', () => {
     last.output = '';
     last.start();
     await cluster.allHealthy();
-    if (isLong) expect(last.output).toMatch(/is in force|Installed snapshot/);
+    if (isLong) expect(last.output).toMatch(/installed snapshot/);
 
     await inBatches(count, (first) => redis.call('DEL', ...range(first, BATCH).map(nameOf)));
     expect(await redis.call('SET', 'again', 'x')).toBe('OK');

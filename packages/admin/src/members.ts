@@ -61,7 +61,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
     'another member has this peer address; choose another, or remove that member first',
   'id-taken': 'another member has this id; try again',
   'too-many-learners': 'the cluster already has a learner; promote or remove it first',
-  'too-few-started': 'too few started voters would remain; start the members added earlier',
+  'too-few-started': 'too few voters would be running; start the members added earlier',
   'not-in-sync': 'the learner has not caught up with the leader yet; try again later',
   unhealthy: 'too few voters can be reached; bring them back, or remove them first',
 };

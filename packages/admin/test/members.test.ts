@@ -42,7 +42,7 @@ describe('members over HTTP', () => {
     await post({ action: 'add', peerAddress: '10.0.0.2:2380', learner: true });
     const refused = (text: RegExp) => [409, { error: expect.stringMatching(text) }];
     expect(await post({ action: 'promote', member: 2 })).toEqual(refused(/not caught up/));
-    expect(await post({ action: 'promote', member: 1 })).toEqual(refused(/votes already/));
+    expect(await post({ action: 'promote', member: 1 })).toEqual(refused(/already a voter/));
     expect(await post({ action: 'remove', member: 9 })).toEqual(refused(/no such member/));
     expect(await post({ action: 'remove', member: 1 })).toEqual(refused(/too few voters/));
   });
