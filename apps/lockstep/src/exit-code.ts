@@ -1,7 +1,31 @@
 import { LockstepError } from '@lockstep/model';
 
-/** The member was removed, or its place is taken by another directory: no restart will help. */
-export const EXIT_NOT_A_MEMBER = 3;
+/** The exit codes of `lockstep`. docs/reference/exit-codes.md is generated from this table. */
+export const EXIT_CODES = {
+  success: { code: 0, command: 'all', meaning: 'Success, or a clean shutdown.' },
+  failure: {
+    code: 1,
+    command: 'all',
+    meaning: 'The command failed, `status` found a problem, or `import` left keys behind.',
+  },
+  usage: { code: 2, command: 'all', meaning: 'A flag, variable or configuration file is invalid.' },
+  notAMember: {
+    code: 3,
+    command: 'serve',
+    meaning: 'The member was removed, or its id belongs to another directory. Do not restart it.',
+  },
+  fatal: {
+    code: 70,
+    command: 'serve',
+    meaning: 'The member detected an inconsistency or a disk failure. Read its log.',
+  },
+  timedOut: { code: 75, command: 'lock', meaning: 'The lock was not free within `--wait`.' },
+  lost: { code: 76, command: 'lock', meaning: 'The lock was lost and the command was stopped.' },
+  notExecutable: { code: 126, command: 'lock', meaning: 'The command is not executable.' },
+  notFound: { code: 127, command: 'lock', meaning: 'The command was not found.' },
+} as const;
+
+export const EXIT_NOT_A_MEMBER = EXIT_CODES.notAMember.code;
 
 /** Exit code that tells supervisors not to start this member again; undefined for other errors. */
 export function exitCodeOf(error: unknown): number | undefined {

@@ -12,7 +12,7 @@ import {
   updateMember,
 } from './commands/member.ts';
 import { printStatus } from './commands/status.ts';
-import { exitCodeOf } from './exit-code.ts';
+import { EXIT_CODES, exitCodeOf } from './exit-code.ts';
 import { handleSignals } from './member/signals.ts';
 import { ETCD_NAMES } from './settings/etcd-flags.ts';
 import {
@@ -31,7 +31,7 @@ import { VERSION } from './version.ts';
 const OPTIONS_FIRST = 'options come before the name: lockstep lock [options] NAME -- COMMAND';
 
 /** A mistake of the person at the keyboard: one line, exit code 2. */
-const EXIT_USAGE = 2;
+const EXIT_USAGE = EXIT_CODES.usage.code;
 
 const program = new Command('lockstep')
   .description('locks, leader election and configuration for etcd, ZooKeeper and Redis clients')

@@ -2,7 +2,7 @@
  * The one error table. Adapters map codes to their protocol's errors; people read `message` (the
  * cause, `{}` filled in) and `hint` (the next step). `outcome` tells a client what it may assume.
  */
-const ERRORS = {
+export const ERRORS = {
   NO_LEADER: {
     outcome: 'failed',
     message: 'no leader is known; a majority of members may be unreachable',

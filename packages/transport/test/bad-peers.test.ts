@@ -111,13 +111,17 @@ describe('a peer that is none', () => {
     const { mesh, handled } = await openMember();
     const real = dial(mesh, hello({ incarnation: 3, link: 7 }));
     await real.answered;
-    expect(await dial(mesh, hello({ incarnation: 3, link: 7 })).closed).toContain('newer connection');
+    expect(await dial(mesh, hello({ incarnation: 3, link: 7 })).closed).toContain(
+      'newer connection',
+    );
     expect(await dial(mesh, hello({ incarnation: 2, link: 99 })).closed).toContain(
       'incarnation 2 of member 1 is older than 3',
     );
     real.socket.terminate();
     await expect.poll(() => handled.told).toEqual(['up 1/3', 'down 1/3']);
-    expect(await dial(mesh, hello({ incarnation: 3, link: 7 })).closed).toContain('newer connection');
+    expect(await dial(mesh, hello({ incarnation: 3, link: 7 })).closed).toContain(
+      'newer connection',
+    );
     await dial(mesh, hello({ incarnation: 4, link: 1 })).answered;
     expect(handled.told).toEqual(['up 1/3', 'down 1/3', 'up 1/4']);
   });

@@ -7,13 +7,14 @@ import { printable } from '@lockstep/model';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from '../client/deadline.ts';
 import { LockLease, type LockOptions } from '../client/lock-lease.ts';
+import { EXIT_CODES } from '../exit-code.ts';
 import { hasTerminal, isInForeground, ProcessTree } from './process-tree.ts';
 
 /** Exit codes of our own; the command's code is passed on otherwise. */
-const EXIT_TIMED_OUT = 75;
-const EXIT_LOST = 76;
-const EXIT_NOT_EXECUTABLE = 126;
-const EXIT_NOT_FOUND = 127;
+const EXIT_TIMED_OUT = EXIT_CODES.timedOut.code;
+const EXIT_LOST = EXIT_CODES.lost.code;
+const EXIT_NOT_EXECUTABLE = EXIT_CODES.notExecutable.code;
+const EXIT_NOT_FOUND = EXIT_CODES.notFound.code;
 
 /** Signals that ask to stop. The command gets them, and the lock is held until it has ended. */
 const STOP_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const;

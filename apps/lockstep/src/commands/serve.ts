@@ -27,7 +27,7 @@ import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authe
 import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
-import { exitCodeOf } from '../exit-code.ts';
+import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
 import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
@@ -48,7 +48,7 @@ import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import { VERSION } from '../version.ts';
 
 /** The member found itself wrong, or a device failed it: it must not be restarted blindly. */
-const EXIT_FATAL = 70;
+const EXIT_FATAL = EXIT_CODES.fatal.code;
 
 /** Runs one member until SIGINT or SIGTERM. `notes` go to its log. Rejects when it cannot start. */
 export async function serve(

@@ -1,0 +1,54 @@
+import { type EtcdDoorHandle, startEtcdDoor } from '@lockstep/adapter-etcd';
+import { Instruments, Metrics } from '@lockstep/admin';
+import type { Replica } from '@lockstep/replica';
+import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
+import { code, type Page, table } from './markdown.ts';
+
+export async function metricsPage(replica: Replica): Promise<Page> {
+  return {
+    file: 'metrics.md',
+    source: 'the /metrics output of packages/admin and packages/adapter-etcd',
+    blocks: [
+      '# Metrics',
+      'See [Monitoring](../operations/monitoring.md) for alerts, and\n' +
+        '[ZooKeeper compatibility](../compatibility/zookeeper.md#monitoring) for the ZooKeeper series.',
+      '## Admin port and etcd port',
+      'Both also serve the standard `process_*` and `nodejs_*` series.',
+      seriesTable(await new Metrics(replica, new Instruments()).text()),
+      '## etcd port only',
+      seriesTable(await scrapeEtcdPort(replica)),
+    ],
+  };
+}
+
+/** Leaves out the runtime's series, which differ by platform and Node.js version. */
+function seriesTable(text: string): string {
+  const rows = [...text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
+    .filter(([, name]) => !/^(process|nodejs)_/.test(name!))
+    .map(([, name, help, type]) => [code(name!), type!, help === name ? 'As in etcd.' : help!])
+    .sort(([a], [b]) => (a! < b! ? -1 : 1));
+  if (rows.length === 0) throw new Error(`found no metrics in: ${text.slice(0, 200)}`);
+  return table(['Metric', 'Type', 'Description'], rows);
+}
+
+async function scrapeEtcdPort(replica: Replica): Promise<string> {
+  const ports = { clock: nodeClock, random: nodeRandom, scheduler: nodeScheduler };
+  const server = await new Promise<EtcdDoorHandle>((resolve, reject) =>
+    startEtcdDoor(
+      {
+        replica,
+        ports,
+        address: '127.0.0.1:0',
+        settings: { timesCalls: true },
+        metrics: (done) => done(undefined, ''),
+      },
+      (error, opened) => (opened === undefined ? reject(error) : resolve(opened)),
+    ),
+  );
+  try {
+    const response = await fetch(`http://127.0.0.1:${server.port}/metrics`);
+    return await response.text();
+  } finally {
+    await new Promise<void>((resolve) => server.close(resolve));
+  }
+}
