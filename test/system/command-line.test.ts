@@ -37,7 +37,7 @@ describe('a data directory that cannot be', () => {
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
   it.each([
-    ['/proc/nope', /data directory \/proc\/nope cannot be used: \/proc\/nope cannot be made/],
+    ['/proc/nope', /data directory \/proc\/nope cannot be used: \/proc\/nope cannot be created/],
     ['/proc/nope/deeper', /data directory \/proc\/nope\/deeper cannot be used/],
     [file, /cannot be used: .*file is not a directory/],
     [join(file, 'below'), /below cannot be used: .*file is not a directory/],

@@ -159,7 +159,7 @@ describe('a majority is lost for ever', () => {
       60_000,
       () => survivor.output,
     );
-    expect(survivor.output).toContain('this member was recovered into a cluster of its own');
+    expect(survivor.output).toContain('this member was recovered into a new cluster');
     expect((await survivor.status())?.members.length).toBe(1);
     await survivor.stop('SIGTERM');
   });

@@ -53,18 +53,18 @@ export class Metrics {
     );
     this.#gauge(
       'lockstep_memory_bytes',
-      'estimated memory of the data',
+      'Estimated memory used by the data.',
       () => replica.state.memoryBytes ?? 0,
     );
     this.#gauge(
       'lockstep_memory_limit_bytes',
-      'lowest memory limit among the voters; 0 when there is none',
+      'Lowest memory limit among the voters; 0 if there is none.',
       () => replica.state.memoryLimitBytes ?? 0,
     );
-    this.#gauge('lockstep_out_of_space', '1 while writes that add data are refused', () =>
+    this.#gauge('lockstep_out_of_space', '1 while writes that add data are refused.', () =>
       replica.state.outOfSpace ? 1 : 0,
     );
-    this.#gauge('lockstep_disk_full', '1 while the disk of the data directory is full', () =>
+    this.#gauge('lockstep_disk_full', '1 while the disk of the data directory is full.', () =>
       replica.status().diskFull ? 1 : 0,
     );
     this.#gauge('lockstep_log_bytes', 'Size of the log on disk.', () => replica.status().logBytes);

@@ -85,11 +85,11 @@ export async function runDemo(
         return;
       }
       if (code === EXIT_NOT_A_MEMBER) {
-        console.log(colors.yellow(`${member.name} is no member any more and stays down`));
+        console.log(colors.yellow(`${member.name} is no longer a member and stays down`));
         return;
       }
       console.log(
-        colors.yellow(`${member.name} is gone (${signal ?? code}); the others go on. `) +
+        colors.yellow(`${member.name} is gone (${signal ?? code}); the others keep serving. `) +
           `It starts again in ${RESTART_MS / 1000} s.`,
       );
       setTimeout(() => stopping || start(member), RESTART_MS);
@@ -163,13 +163,13 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
     `  redis-cli -p ${ports[0]?.redis} SET order:7 me NX PX 30000 FENCE`,
     `  redis-cli -p ${ports.at(-1)?.redis} LOCK INFO order:7`,
     '',
-    colors.dim('  # Lockstep itself: all locks of all doors; run a command under a lock'),
+    colors.dim('  # Lockstep itself: list all locks; run a command under a lock'),
     `  ${lockstep} status${flag('admin')}`,
     `  ${lockstep} locks${flag('admin')}`,
     `  ${lockstep} lock${flag('redis')} nightly -- sh -c 'echo my token is $LOCKSTEP_TOKEN'`,
     '',
     `Kill the leader (status names it) with kill -9 PID: ${pids}.`,
-    'It comes back by itself, nothing is lost. Ctrl-C stops everything.',
+    'It restarts automatically, and nothing is lost. Ctrl-C stops everything.',
     '',
   ];
   console.log(lines.join('\n'));

@@ -46,12 +46,13 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     const wanted = [...counts].filter(([db]) => (options.database ?? db) === db);
     report.expect(wanted.reduce((sum, [, keys]) => sum + keys, 0));
     for (const [db, keys] of wanted) {
-      if (db >= DATABASES) report.leaveOut(`of database ${db}; here are 0 to 15`, undefined, keys);
+      if (db >= DATABASES)
+        report.leaveOut(`of database ${db}; Lockstep has 0 to 15`, undefined, keys);
       else await importDatabase(source, target, db, options, report);
     }
   } catch (error) {
     report.stop();
-    const again = 'run the same command again: it goes on where it stopped';
+    const again = 'run the same command again: it resumes where it stopped';
     throw new Error(`${(error as Error).message}; ${again}`, { cause: error });
   } finally {
     source.close();

@@ -39,7 +39,7 @@ export async function printMembers(addresses: readonly string[], json: boolean):
 const CERTIFICATES = [
   '    --peer-cert-file CERT --peer-key-file KEY --peer-trusted-ca-file CA',
   '',
-  'The members show each other certificates: CERT must be signed by the authority in CA.',
+  'The members use peer TLS: CERT must be signed by CA.',
 ];
 
 /** Adds a member that is not running yet and prints how to start it. */
@@ -67,19 +67,19 @@ export async function addMember(
     .map((member) => `${member.name}=${member.peerAddress}`)
     .join(',');
   const lines = [
-    `${name} is added as ${learner ? 'learner' : 'voter to be'} ${added?.etcdId}. Start it with:`,
+    `${name} is added as ${learner ? 'learner' : 'future voter'} ${added?.etcdId}. Start it with:`,
     '',
     `  lockstep serve --name ${name} --data-dir DIR --listen-peer ${peerAddress} \\`,
     `    --initial-cluster ${cluster} \\`,
     `    --initial-cluster-state existing${secured ? ' \\' : ''}`,
     ...(secured ? CERTIFICATES : []),
     '',
-    'Add --listen-etcd, --listen-zookeeper, --listen-redis and --listen-admin as clients reach it;',
+    'Add --listen-etcd, --listen-zookeeper, --listen-redis and --listen-admin for remote clients;',
     'otherwise they are on 127.0.0.1 and the standard ports.',
     '',
     learner
       ? `When it has caught up: lockstep member promote ${name}`
-      : 'It gets its vote by itself when it has caught up.',
+      : 'It is promoted automatically when it has caught up.',
   ];
   console.log(lines.join('\n'));
 }
@@ -95,7 +95,7 @@ export async function promoteMember(addresses: readonly string[], which: string)
 export async function removeMember(addresses: readonly string[], which: string): Promise<void> {
   const member = await find(addresses, which);
   await change(addresses, { action: 'remove', member: member.id });
-  console.log(`${nameOf(member)} is removed; its data directory is of no further use`);
+  console.log(`${nameOf(member)} is removed; its data directory cannot be reused`);
 }
 
 /** Tells the others where a member listens for them now. */
@@ -107,7 +107,9 @@ export async function updateMember(
   const peerAddress = addressOf('--peer', peer);
   const member = await find(addresses, which);
   await change(addresses, { action: 'update', member: member.id, peerAddress });
-  console.log(`${nameOf(member)} is looked for at ${peerAddress}; it was ${member.peerAddress}`);
+  console.log(
+    `${nameOf(member)} now has the peer address ${peerAddress}; it was ${member.peerAddress}`,
+  );
 }
 
 const change = (addresses: readonly string[], action: MemberAction): Promise<MemberTable> =>
@@ -122,7 +124,7 @@ async function find(addresses: readonly string[], which: string): Promise<Member
   if (found !== undefined) return found;
   const names = members.map(nameOf).join(', ');
   const unnamed = members.some(({ name }) => name === '');
-  const note = unnamed ? '; until it is started, one goes by its id or peer address' : '';
+  const note = unnamed ? '; name a member that has not started by its id or peer address' : '';
   throw new LockstepError('INVALID_OPTION', 'member', `'${which}'`, `there are ${names}${note}`);
 }
 

@@ -22,7 +22,7 @@ export async function printOptions(
     return;
   }
   const table = new Table({
-    head: ['option', 'value', 'default', 'accepted', 'what it is'],
+    head: ['option', 'value', 'default', 'accepted', 'description'],
     style: { head: [], border: [], compact: true },
     colWidths: [null, null, null, 30, 50],
     wordWrap: true,

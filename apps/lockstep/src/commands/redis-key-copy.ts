@@ -127,7 +127,7 @@ async function* itemWrites(copy: Copy): AsyncGenerator<readonly Write[]> {
   else if (type === 'list') for await (const write of listWrites(copy)) yield [write];
   else if (type === 'set' || type === 'hash' || type === 'zset') {
     for await (const write of scannedWrites(copy, type)) yield [write];
-  } else throw new LeftOut(`of type ${type}, which Lockstep has not`);
+  } else throw new LeftOut(`of type ${type}, which Lockstep does not support`);
 }
 
 /** Entries keep their IDs, and the next one gets an ID above all that the source has given. */
@@ -148,7 +148,7 @@ async function* streamWrites({ source, key }: Copy): AsyncGenerator<readonly Wri
   const info = (await source.call('XINFO', 'STREAM', key)) as (string | number)[];
   const told = (name: string) => info[info.indexOf(name) + 1];
   if (told('groups') !== 0) {
-    throw new LeftOut('of type stream with consumer groups, which Lockstep has not');
+    throw new LeftOut('of type stream with consumer groups, which Lockstep does not support');
   }
   const given = String(told('last-generated-id'));
   if (last !== '-') yield [['XSETID', given]];
@@ -205,6 +205,6 @@ async function refuseExpiringFields(
     throw error;
   });
   if ((left as number[]).some((ms) => ms >= 0)) {
-    throw new LeftOut('of type hash with fields that expire, which Lockstep has not');
+    throw new LeftOut('of type hash with fields that expire, which Lockstep does not support');
   }
 }

@@ -265,7 +265,7 @@ function reportMismatch(settings: Settings, replica: MemberReplica, log: Logger)
   const own = parseDuration(settings['election-timeout']);
   const ofCluster = replica.state.option(ELECTION_TIMEOUT_OPTION);
   if (own !== undefined && Math.round(own) === ofCluster) return;
-  log.warn(`--election-timeout is ${own} ms here; leases of the cluster count ${ofCluster} ms`);
+  log.warn(`--election-timeout is ${own} ms here, but the cluster's leases use ${ofCluster} ms`);
 }
 
 const electionMsOf = (settings: Settings): number =>

@@ -51,7 +51,8 @@ function readContents(path: string): Contents {
   const { sizeBytes } = file;
   try {
     if (!file.isOwn) {
-      if (file.hasHash && !file.fitsHash) throw new Error(`${path} does not fit its hash`);
+      if (file.hasHash && !file.fitsHash)
+        throw new Error(`${path} is damaged: its hash does not match`);
       const { revision, keys } = etcdContents(new BoltReader(file.read));
       return { format: 'etcd', revision, keys: { etcd: keys }, sizeBytes };
     }

@@ -97,7 +97,7 @@ function whyNot(code: string | undefined, step: string): string {
     case 'ENOSPC':
       return `no space is left for ${step}`;
     default:
-      return `${step} cannot be made (${code})`;
+      return `${step} cannot be created (${code})`;
   }
 }
 

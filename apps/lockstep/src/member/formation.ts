@@ -111,12 +111,12 @@ export function overruledFlags(
   }
   // One that joined took its cluster's token, and a recovered cluster made its own.
   if (token.startsWith(RECOVERED_TOKEN)) {
-    const ignored = '--initial-cluster is of the former one and is ignored';
+    const ignored = '--initial-cluster describes the old cluster and is ignored';
     if (settings['initial-cluster'] !== '') {
-      lines.push(`this member was recovered into a cluster of its own: ${ignored}`);
+      lines.push(`this member was recovered into a new cluster: ${ignored}`);
     }
   } else if (ids === undefined && settings['initial-cluster-token'] !== token) {
-    lines.push(`--initial-cluster-token is not that of the data directory, '${token}'`);
+    lines.push(`--initial-cluster-token differs from the data directory's token '${token}'`);
   }
   return lines;
 }

@@ -29,7 +29,7 @@ export async function formOrJoin(
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     const [description] = newestFirst(await askPeers(others, credentials));
     if (description !== undefined) return joiningFrom(settings, formation, description);
-    if (asked === 0) say(`${self.name} joins a cluster: it waits for ${others.join(' or ')}`);
+    if (asked === 0) say(`${self.name} is joining a cluster: waiting for ${others.join(' or ')}`);
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
   throw new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");

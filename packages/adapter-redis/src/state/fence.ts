@@ -28,7 +28,7 @@ export function keyFence(db: number, key: ByteString): ByteString {
 export const futureTokens: ClusterOption<string> = {
   name: 'redis-future-tokens',
   default: 'accept',
-  doc: "whether GUARD HIGH and SET IFTOKEN accept or refuse tokens above the cluster's revision",
+  doc: "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision.",
   choices: ['accept', 'refuse'],
   since: 3,
 };
