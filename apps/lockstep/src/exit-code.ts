@@ -1,4 +1,4 @@
-import { LockstepError } from '@lockstep/model';
+import { type ErrorCode, LockstepError } from '@lockstep/model';
 
 /** The exit codes of `lockstep`. docs/reference/exit-codes.md is generated from this table. */
 export const EXIT_CODES = {
@@ -12,7 +12,7 @@ export const EXIT_CODES = {
   notAMember: {
     code: 3,
     command: 'serve',
-    meaning: 'The member was removed, or its id belongs to another directory. Do not restart it.',
+    meaning: 'The member was removed, or its directory is not the current one. Do not restart it.',
   },
   fatal: {
     code: 70,
@@ -27,10 +27,16 @@ export const EXIT_CODES = {
 
 export const EXIT_NOT_A_MEMBER = EXIT_CODES.notAMember.code;
 
+const FINAL: readonly ErrorCode[] = [
+  'MEMBER_REMOVED',
+  'MEMBER_HAS_OTHER_DIRECTORY',
+  'DATA_DIRECTORY_OUTDATED',
+  'DATA_DIRECTORY_REJECTED',
+  'HISTORY_DIVERGED',
+];
+
 /** Exit code that tells supervisors not to start this member again; undefined for other errors. */
 export function exitCodeOf(error: unknown): number | undefined {
   if (!(error instanceof LockstepError)) return undefined;
-  const { code } = error;
-  const gone = code === 'MEMBER_REMOVED' || code === 'MEMBER_HAS_OTHER_DIRECTORY';
-  return gone ? EXIT_NOT_A_MEMBER : undefined;
+  return FINAL.includes(error.code) ? EXIT_NOT_A_MEMBER : undefined;
 }

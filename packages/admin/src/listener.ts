@@ -150,14 +150,18 @@ function answer(
 const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 
-/** Healthy: a barrier, hence a majority, answers. */
+/** Healthy: a barrier, hence a majority, answers, and writes are committed. */
 function sendHealth(replica: Replica, response: ServerResponse): void {
   if (replica.status().diskFull) {
     send(response, 503, { health: 'false', reason: 'no space left on the disk' });
     return;
   }
   replica.barrier({
-    reached: () => send(response, 200, { health: 'true' }),
+    reached: () => {
+      const { stalledMs = 0, health } = replica.status();
+      if (stalledMs === 0) send(response, 200, { health: 'true' });
+      else send(response, 503, { health: 'false', reason: health });
+    },
     failed: (error) => send(response, 503, { health: 'false', reason: error.message }),
   });
 }

@@ -96,7 +96,7 @@ export const ERRORS = {
   LOG_LOST: {
     outcome: 'failed',
     message: 'entries {} to {} of the log are lost: {} is damaged at offset {} ({}); {}',
-    hint: 'restore the data directory of one of these members from a backup and start it again',
+    hint: 'create a new cluster from a backup with `lockstep snapshot restore`',
   },
   DATA_DIRECTORY_UNUSABLE: {
     outcome: 'failed',
@@ -122,6 +122,28 @@ export const ERRORS = {
     outcome: 'failed',
     message: 'this member has run with another data directory and could vote twice',
     hint: 'if that directory is lost, run `lockstep member remove`, then `lockstep member add`',
+  },
+  DATA_DIRECTORY_OUTDATED: {
+    outcome: 'failed',
+    message: 'the data directory is an older copy, or its disk lost synced writes: {}',
+    hint:
+      'start the member on its current directory; if that is lost, run `lockstep member remove` ' +
+      'and `lockstep member add`, and start it with an empty data directory',
+  },
+  HISTORY_DIVERGED: {
+    outcome: 'failed',
+    message:
+      'the histories differ: entry {} is committed here, and the leader, member {}, has another; ' +
+      'a majority was probably formed with an older copy of a data directory',
+    hint:
+      'keep this directory, it may hold acknowledged writes that the cluster lost; either replace ' +
+      'this member (`lockstep member remove`, `lockstep member add`), or stop the others and run ' +
+      '`lockstep recover` here',
+  },
+  DATA_DIRECTORY_REJECTED: {
+    outcome: 'failed',
+    message: 'an earlier start stopped: {}',
+    hint: 'if you have put the current data back since, delete {}',
   },
   CLUSTER_EXISTS: {
     outcome: 'failed',

@@ -254,9 +254,24 @@ export interface RaftConfig {
    * could serve nobody for a while. Left out: any lag will do.
    */
   readonly applyLagMax?: number;
+  /**
+   * Called before a message is acted on that a correct leader could not send to a member whose
+   * disk kept its promises. The driver stops the member by throwing; otherwise the core goes on.
+   */
+  readonly contradicted?: (contradiction: Contradiction) => void;
   /** Told every step of the algorithm, for checking runs against a specification. No cost when
    * left out. */
   readonly trace?: (event: TraceEvent) => void;
+}
+
+export interface Contradiction {
+  /**
+   * `forgotten`: the leader counts an acknowledgement up to `index` that this log does not back.
+   * `diverged`: the leader's entry at `index` differs from the one that is committed here.
+   */
+  readonly kind: 'forgotten' | 'diverged';
+  readonly leader: MemberId;
+  readonly index: Index;
 }
 
 export type TraceName =

@@ -34,6 +34,8 @@ export class Core {
   readonly forwardedReads = new ForwardedReads();
   /** Undefined unless somebody wants to know each step. */
   readonly tracer: Tracer | undefined;
+  /** Term at the start of this process: an earlier process made no promise in a later one. */
+  readonly termAtStart: Term;
   role: Role = 'follower';
   candidacy: Candidacy | undefined;
   leadership: Leadership | undefined;
@@ -70,6 +72,7 @@ export class Core {
     // Only an installed snapshot can be of a later term than the hard state; whoever crashed then
     // had promised nothing in that term.
     this.enterTerm(Math.max(hardState.term, this.log.lastTerm));
+    this.termAtStart = this.#term;
     this.resetElectionTimer();
     if (config.trace !== undefined) this.tracer = new Tracer(this, config.trace);
     this.outbox.tracer = this.tracer;

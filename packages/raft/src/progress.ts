@@ -116,7 +116,8 @@ export class Progress {
     }
     if (this.next - 1 !== rejected) return false;
     const next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
-    // It lost what it had acknowledged: asking again at once would go round for ever.
+    // It lost what it had acknowledged: asking again at once would go round for ever. A member
+    // with a damaged log requests a snapshot; any other stops (`findContradiction`).
     if (next === this.next) return false;
     this.next = next;
     this.probeSent = false;

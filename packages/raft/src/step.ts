@@ -1,5 +1,6 @@
 import { mark, NO_MEMBER } from '@lockstep/model';
 import type { AppendRequest, HeartbeatRequest, Message } from './contract.ts';
+import { findContradiction } from './contradiction.ts';
 import type { Core } from './core.ts';
 import { campaign, handleVoteRequest, handleVoteResponse } from './election.ts';
 import {
@@ -93,6 +94,8 @@ function stepInTerm(core: Core, message: Message): void {
 }
 
 function stepFromLeader(core: Core, message: AppendRequest | HeartbeatRequest): void {
+  const contradiction = findContradiction(core, message);
+  if (contradiction !== undefined) core.config.contradicted?.(contradiction);
   followLeader(core, message.from);
   if (message.kind === 'append') handleAppend(core, message);
   else handleHeartbeat(core, message);

@@ -130,6 +130,9 @@ export interface ReplicaStatus {
   readonly health: 'ok' | string;
   /** The log or the checkpoint cannot grow. */
   readonly diskFull?: boolean;
+  /** Above 0 when this member has applied nothing for far longer than an idle cluster pauses:
+   * writes do not complete here, even if reads do. */
+  readonly stalledMs?: number;
   /** Rounds over log and image, bytes verified, damages found, in this life. */
   readonly scrub?: { readonly rounds: number; readonly bytes: number; readonly damages: number };
   /** Who votes and who learns, as applied here. */

@@ -22,6 +22,7 @@ export {
   type RestoredStart,
   type Tuning,
 } from './options.ts';
+export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LocalImage } from './testing/local-image.ts';
 export {

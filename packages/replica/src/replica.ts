@@ -34,6 +34,8 @@ export interface MemberReplica extends Replica {
   /** First step of an orderly stop: a leader hands over to another voter, if it can, while the
    * doors are still open; what they do meanwhile waits and goes to the new leader. */
   handOver(done: () => void): void;
+  /** Stops the member if the incarnation on record at a peer shows that its directory is older. */
+  checkIncarnation?(recorded: Incarnation): void;
   /** Orderly stop: a leader hands over if it can, what waits is answered, the image is written and
    * synced, files are closed. */
   close(done: () => void): void;
@@ -214,6 +216,14 @@ class Member implements MemberReplica {
     }
     loop.transfers.begin(target, loop.nowMs + 2 * loop.settings.electionMs, done);
     loop.wake();
+  }
+
+  checkIncarnation(recorded: Incarnation): void {
+    try {
+      this.#loop.positions.checkIncarnation(recorded);
+    } catch (error) {
+      this.#loop.fatal(error as Error);
+    }
   }
 
   handOver(done: () => void): void {

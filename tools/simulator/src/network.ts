@@ -67,6 +67,10 @@ export class Wires {
   readonly #fair: Weather;
   /** How often a process turned another away. */
   refusals = 0;
+  /** Frames that were lost ahead of later ones, or came from a link that is gone. */
+  strayFrames = 0;
+  /** Hear of each control frame just before a process gets it. */
+  readonly taps = new Set<(to: SimNetwork, from: MemberId, frame: Uint8Array) => void>();
   /** Called with each frame that comes to a process, just before it does. */
   delivered: (to: MemberId, from: MemberId) => void = () => {};
   /** Called with each control frame that a process sends. */
@@ -114,6 +118,7 @@ export class Wires {
     if (link !== undefined && end !== undefined) {
       // What was held when the connection broke is lost with it.
       const held = link.broken ? [] : end.lane.held;
+      this.strayFrames += end.lane.held.length - held.length;
       end.lane.held = [];
       for (const { frame, channel } of held) this.#travel(link, end, frame, channel);
     }
@@ -201,6 +206,7 @@ export class Wires {
     lane.lastUs[channel] = arrivalUs;
     const to = link.ends[0] === from ? link.ends[1] : link.ends[0];
     const isLost = weather.lossShare > 0 && stream.chance(weather.lossShare);
+    if (isLost) this.strayFrames += 1;
     if (weather.ghostShare > 0 && stream.chance(weather.ghostShare)) {
       this.#haunt(link, from, to, Uint8Array.from(frame), channel);
     }
@@ -227,6 +233,7 @@ export class Wires {
       if (!link.broken || network === undefined || !network.life.alive) return;
       if (to.network === network && to.state !== 'down') return;
       this.world.at(this.world.nowUs, network.life, channel, () => {
+        this.strayFrames += 1;
         this.#deliver(network, link, from, frame, channel);
       });
     });
@@ -234,6 +241,7 @@ export class Wires {
 
   #deliver(to: SimNetwork, link: Link, from: End, frame: Uint8Array, channel: Channel): void {
     this.delivered(to.member, from.network.member);
+    if (channel === 'control') for (const tap of this.taps) tap(to, from.network.member, frame);
     to.handler?.frame(infoOf(link, from), frame, channel);
   }
 

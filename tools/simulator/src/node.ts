@@ -94,6 +94,8 @@ export class SimNode {
   log: LogStore | undefined;
   /** Its disk was lost, and an empty one bears its id now. */
   isWiped = false;
+  /** Runs on this machine in its place, until this one starts again. */
+  standIn: SimNode | undefined;
   #closing = false;
   #atEnd: (() => void)[] = [];
   readonly #cluster: Cluster;
@@ -116,6 +118,15 @@ export class SimNode {
     const disk = new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
     disk.images.logBytesMax = settings.imageLogBytes ?? disk.images.logBytesMax;
     return disk;
+  }
+
+  /** The same member on a copy of the disk as it is now, not started, watched by others. */
+  copy(observer: Observer, defects: Defects): SimNode {
+    const cluster = { ...this.#cluster, observer, defects };
+    const copy = new SimNode(this.id, cluster, this.clock, this.#admission);
+    this.disk.files.copyTo(copy.disk.files);
+    this.disk.images.copyTo(copy.disk.images);
+    return copy;
   }
 
   /** The machine burns; an empty one takes its place. */
@@ -196,6 +207,8 @@ export class SimNode {
 
   /** A new process life on the disk as it is. */
   start(): void {
+    this.standIn?.crash(false);
+    this.standIn = undefined;
     if (this.life.alive || this.retired) return;
     const { world, defects } = this.#cluster;
     this.starts += 1;

@@ -35,6 +35,7 @@ import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
+import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
 import type { Door } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
@@ -221,7 +222,10 @@ function openMember(
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
         ...(observer !== undefined && { observer }),
-        onFatal: (error) => die(error, log),
+        onFatal: (error) => {
+          recordRejection(data.path, data.directory.identity, error);
+          die(error, log);
+        },
         log: (text) => log.info(text),
       },
       (error, replica) => (error === undefined ? resolve(replica) : reject(describe(error))),

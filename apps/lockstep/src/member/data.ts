@@ -15,6 +15,7 @@ import type { Settings } from '../settings/settings.ts';
 import { type Formation, formationFrom, formationOf, hex64 } from './formation.ts';
 import { formOrJoin, joinedFormation } from './joining.ts';
 import { MeasuredFileSystem, MeasuredImages } from './measured-files.ts';
+import { refuseRejected } from './rejection.ts';
 
 /** An operating error of the data directory, with its path. */
 class DataError extends Error {
@@ -57,6 +58,7 @@ export async function openMemberData(
     const { directory, formation } = await openOrCreate(fileSystem, path, settings, (fresh) =>
       formOrJoin(fresh, say, peers),
     );
+    refuseRejected(path, directory.identity);
     const incarnation = await call<Incarnation>(path, (done) => directory.nextIncarnation(done));
     const images = new MeasuredImages(join(path, 'images'), instruments);
     return { path, fileSystem, images, directory, formation, incarnation, release: unlock };

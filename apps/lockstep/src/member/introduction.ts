@@ -23,6 +23,8 @@ export interface DescribedMember {
   readonly learner: boolean;
   /** '' before its first hello bound it to one. */
   readonly dataDirectory: string;
+  /** Of its last hello; releases up to 0.2.0 do not report it. */
+  readonly incarnation?: number;
 }
 
 /** What this member knows, with or without a quorum. */
@@ -37,13 +39,16 @@ export function describeCluster(
   return {
     cluster,
     token,
-    members: state.members().map(({ id, name, peerAddress, learner, dataDirectory }) => ({
-      id,
-      name,
-      peerAddress,
-      learner,
-      dataDirectory,
-    })),
+    members: state
+      .members()
+      .map(({ id, name, peerAddress, learner, dataDirectory, incarnation }) => ({
+        id,
+        name,
+        peerAddress,
+        learner,
+        dataDirectory,
+        incarnation,
+      })),
     removed: state
       .removedMembers()
       .map(({ id }) => id)

@@ -28,6 +28,9 @@ export function watchStanding(
       if (BigInt(`0x${cluster}`) !== formation.clusterId) continue;
       const reason = standingRefusal(description, member, dataDirectory);
       if (reason !== undefined) ended(reason);
+      // Peers also refuse an incarnation that is lower than one they have seen.
+      const record = description.members.find(({ id }) => id === member);
+      replica.checkIncarnation?.(record?.incarnation ?? 0);
     }
   };
   let asking = false;

@@ -122,7 +122,10 @@ function check(door: Door, serializable: boolean, done: (reason: string) => void
     return;
   }
   door.barrier(
-    () => done(''),
+    () => {
+      const { stalledMs = 0, health } = door.replica.status();
+      done(stalledMs === 0 ? '' : health);
+    },
     (error) => done(`RANGE ERROR:${error.message}`),
   );
 }

@@ -23,6 +23,7 @@ import { MembershipKeeper } from '../membership/membership.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { HashChecks } from '../recovery/hash-checks.ts';
 import { LogRepair } from '../recovery/log-repair.ts';
+import { PositionChecks } from '../recovery/position-checks.ts';
 import type { Recovered, Trust } from '../recovery/recovery.ts';
 import { Scrubber } from '../recovery/scrubber.ts';
 import { Applier } from '../requests/applier.ts';
@@ -36,6 +37,7 @@ import type { SnapshotTransfer } from '../snapshot/snapshot-transfer.ts';
 import type { Meter } from './meter.ts';
 import { PeerInput } from './peer-input.ts';
 import { PeerOutbox } from './peer-outbox.ts';
+import { ProgressWatch } from './progress-watch.ts';
 import { raftConfigOf } from './raft-config.ts';
 
 /** A follower whose leader's socket is gone waits 50–200 ms instead of its timeout. */
@@ -73,6 +75,8 @@ export class Loop implements NetworkHandler {
   readonly repair: LogRepair;
   readonly scrubber: Scrubber;
   readonly fitness: Fitness;
+  readonly positions: PositionChecks;
+  readonly progress: ProgressWatch;
 
   readonly #proposer: Proposer;
   readonly #input: PeerInput;
@@ -105,6 +109,8 @@ export class Loop implements NetworkHandler {
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
     this.outbox = new PeerOutbox(options.network);
+    this.positions = new PositionChecks(this, recovered, options.clock.wallMs());
+    this.progress = new ProgressWatch(settings);
     this.membership = new MembershipKeeper(this);
     this.#proposer = new Proposer(member, this.forwarder);
     this.#gatherer = new Gatherer(this, this.#proposer, () => this.#duties.begin());
@@ -160,7 +166,8 @@ export class Loop implements NetworkHandler {
       reset: (link, reason) => this.options.network.reset(link, reason),
       snapshot: (from, message) => this.snapshots?.received(from, message),
       stateHash: (from, sample) => this.#hashChecks.received(from, sample),
-      gossip: (from, door, payload) => this.membership.gossip(from, door, payload),
+      gossip: (from, door, payload) =>
+        this.positions.gossip(from, door, payload) || this.membership.gossip(from, door, payload),
       knows: (command) => this.machine.knows(command),
     });
   }
@@ -281,12 +288,14 @@ export class Loop implements NetworkHandler {
     this.renewals.resend();
     this.snapshots?.linkUp(info);
     this.membership.linkUp(info.member);
+    this.positions.linkUp(info.member);
     this.wake();
   }
 
   linkDown(info: LinkInfo): void {
     if (this.stopped || this.#links.get(info.member)?.link !== info.link) return;
     this.#links.delete(info.member);
+    this.positions.linkDown(info.member);
     this.contact.linkChanged(info.member);
     this.raft.reportUnreachable(info.member);
     this.#input.push(info, undefined);
@@ -333,6 +342,7 @@ export class Loop implements NetworkHandler {
       this.afterTurn();
       return;
     }
+    this.positions.compareHistories();
     this.clusterClock.advance(nowMs, this.quorumLive);
     if (this.#tickDue) this.#tick(nowMs);
     this.#gatherer.followLeader(nowMs);
@@ -378,6 +388,7 @@ export class Loop implements NetworkHandler {
     this.snapshots?.tick(nowMs);
     this.scrubber.tick(nowMs);
     this.membership.follow(nowMs);
+    this.progress.tick(this.machine.appliedIndex);
     const check = this.#hashChecks.tick();
     if (check !== undefined) this.#proposer.takeOwn(check);
     if (!this.leads) return;
@@ -410,6 +421,7 @@ export class Loop implements NetworkHandler {
   }
 
   #flush(nowMs: number): void {
+    this.positions.send(nowMs);
     this.outbox.addGossip(this.#links.keys());
     const { contact, options } = this;
     this.outbox.flush(

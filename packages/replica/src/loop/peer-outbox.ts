@@ -17,6 +17,13 @@ export class PeerOutbox {
     else queue.push(message);
   }
 
+  /** Puts a message at the head of this turn's frame. */
+  addFirst(to: MemberId, message: PeerMessage): void {
+    const queue = this.#queues.get(to);
+    if (queue === undefined) this.#queues.set(to, [message]);
+    else queue.unshift(message);
+  }
+
   /** The newest payload per door replaces one not yet sent; goes to every linked member. */
   gossip(door: string, payload: Uint8Array): void {
     this.#gossip.set(door, payload);

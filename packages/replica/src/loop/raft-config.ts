@@ -1,5 +1,5 @@
 import { mark } from '@lockstep/model';
-import type { Entry, RaftConfig } from '@lockstep/raft';
+import type { Contradiction, Entry, RaftConfig } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { Fitness } from '../leader/fitness.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
@@ -15,6 +15,7 @@ export function raftConfigOf(
     readonly imageLost: boolean;
     readonly fitness: Pick<Fitness, 'longWithoutLeader'>;
     readonly machine: StateMachine;
+    readonly positions: { contradicted(contradiction: Contradiction): void };
   },
   termStart: (last: Entry | undefined, transferred: boolean) => Uint8Array,
 ): RaftConfig {
@@ -44,6 +45,7 @@ export function raftConfigOf(
     mayCampaign: () => !recovered.trust.outOfSpace && (!state.imageLost || isLastResort()),
     priorityOf: (id) => priorityOf(state.machine, id),
     applyLagMax: 10_000,
+    contradicted: (contradiction) => state.positions.contradicted(contradiction),
     mayVote: () => recovered.trust.mayVote,
   };
 }

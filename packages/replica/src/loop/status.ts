@@ -1,3 +1,4 @@
+import { NO_MEMBER } from '@lockstep/model';
 import type { ReplicaStatus } from '../contract.ts';
 import type { Loop } from './loop.ts';
 
@@ -24,6 +25,7 @@ export function statusOf(loop: Loop): ReplicaStatus {
     pendingCommands: forwarder.pending.count,
     health: healthOf(loop),
     diskFull: loop.trust.outOfSpace,
+    stalledMs: loop.progress.stalledMs(machine),
     scrub: loop.scrubber.status,
     configuration: raft.configuration,
     peers: others.map((id) => ({
@@ -44,5 +46,8 @@ function healthOf(loop: Loop): string {
   if (imageLost) return 'image is being replaced';
   if (loop.scrubber.imageDamage !== '') return `damaged image: ${loop.scrubber.imageDamage}`;
   if (trust.outOfSpace) return 'out of space';
-  return 'ok';
+  const stalledMs = loop.progress.stalledMs(loop.machine);
+  if (stalledMs === 0) return 'ok';
+  if (loop.raft.leader === NO_MEMBER) return 'no leader';
+  return `no write was committed for ${Math.floor(stalledMs / 1000)} s`;
 }

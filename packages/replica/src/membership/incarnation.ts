@@ -88,6 +88,8 @@ export class IncarnationKeeper {
   #expired(incarnation: Incarnation): void {
     const { forwarder, options } = this.#loop;
     if (this.#renewing || this.#removed || incarnation !== forwarder.incarnation) return;
+    const { positions, settings } = this.#loop;
+    positions.checkIncarnation(positions.recorded(settings.member));
     this.#renewing = true;
     mark('incarnation expired');
     options.log?.(`incarnation ${incarnation} of this member has expired; starting a new one`);

@@ -95,6 +95,20 @@ export class MemoryDisk {
     inode.flipBit(offset, bit);
   }
 
+  /** Copies the files as reads see them onto an empty disk, durably. */
+  copyTo(target: MemoryDisk, directory = ''): void {
+    for (const name of this.names.list(directory)) {
+      const path = directory === '' ? name : `${directory}/${name}`;
+      const source = this.names.file(path);
+      const copy = source && new MemoryInode();
+      if (source !== undefined) copy?.write(0, source.read(0, source.size));
+      copy?.sync(copy.order);
+      target.names.create(path, copy);
+      if (source === undefined) this.copyTo(target, path);
+    }
+    target.names.sync(directory, target.names.order);
+  }
+
   usedBytes(): number {
     let sum = 0;
     for (const inode of this.names.files()) sum += inode.size;

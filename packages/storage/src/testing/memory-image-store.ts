@@ -122,6 +122,16 @@ export class MemoryImageDisk {
     return new MemoryImageDirectory(this);
   }
 
+  /** Copies the images as reads see them onto an empty disk, durably. */
+  copyTo(target: MemoryImageDisk): void {
+    for (const [name, { records }] of this.images) {
+      const copy = new MemoryImage();
+      copy.records = new Map(records);
+      copy.durable = new Map(records);
+      target.images.set(name, copy);
+    }
+  }
+
   crash(): void {
     this.#life += 1;
     this.failNextWrite = undefined;

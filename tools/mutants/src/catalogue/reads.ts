@@ -34,6 +34,18 @@ export const READS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'read-confirmed-by-its-asker',
+    title: 'a leader takes itself and whoever forwards a read for a quorum, however many voters',
+    catalogue: 'R-5',
+    edits: [
+      {
+        file: 'packages/raft/src/leader.ts',
+        find: 'from !== core.id && leadership.isQuorumWith(from)',
+        replace: 'from !== core.id',
+      },
+    ],
+  },
+  {
     name: 'read-before-applied',
     title: 'a read runs before its member has applied up to the read index',
     catalogue: 'R-7',

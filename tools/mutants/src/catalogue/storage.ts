@@ -1,6 +1,7 @@
 import type { Mutant } from '../mutant.ts';
 
 const WRITER = 'packages/storage/src/wal/segment-writer.ts';
+const POSITIONS = 'packages/replica/src/recovery/position-checks.ts';
 const SCAN = 'packages/storage/src/wal/segment-scan.ts';
 
 /** The write-ahead log and the data directory (catalogue D). */
@@ -64,6 +65,35 @@ export const STORAGE: readonly Mutant[] = [
         file: 'packages/storage/src/data-directory.ts',
         find: '(contents) => ({ ...contents, incarnation: contents.incarnation + 1 }),',
         replace: '(contents) => ({ ...contents, incarnation: Math.max(contents.incarnation, 1) }),',
+      },
+    ],
+  },
+  {
+    name: 'older-log-unnoticed',
+    title: 'a member goes on although a peer saw it apply entries that its log lacks',
+    catalogue: 'design',
+    edits: [
+      { file: POSITIONS, find: 'if (index > lastIndex) return', replace: 'if (false) return' },
+    ],
+  },
+  {
+    name: 'older-incarnation-unnoticed',
+    title: 'a member goes on in an incarnation that another copy of its directory has used',
+    catalogue: 'design',
+    edits: [
+      { file: POSITIONS, find: 'this.checkIncarnation(recorded);', replace: '' },
+      { file: POSITIONS, find: 'earlier.startedMs === this.#startedMs', replace: 'true' },
+    ],
+  },
+  {
+    name: 'position-ahead-of-disk',
+    title: 'a member reports a term to its peers before that is on disk',
+    catalogue: 'design',
+    edits: [
+      {
+        file: POSITIONS,
+        find: 'log.initialState().hardState;',
+        replace: 'this.#host.raft.status();',
       },
     ],
   },

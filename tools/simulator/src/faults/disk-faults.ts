@@ -2,6 +2,7 @@ import type { Medium } from './atlas.ts';
 import { leaderOf } from './leader.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 import { isolate } from './network-faults.ts';
+import { olderCopy } from './older-copy.ts';
 
 /** Disks that are slow, full, lying or rotten. False: the fault is of another kind. */
 export function strikeDisk(field: Battlefield, strike: Strike): boolean {
@@ -31,6 +32,9 @@ export function strikeDisk(field: Battlefield, strike: Strike): boolean {
     case 'bit rot':
     case 'bit rot while running':
       rot(field, strike, kind === 'bit rot');
+      return true;
+    case 'older copy':
+      olderCopy(field, strike);
       return true;
     case 'last copies':
       lastCopies(field, strike);

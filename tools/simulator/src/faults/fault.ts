@@ -48,6 +48,8 @@ const KINDS = {
   exchange: 2,
   demote: 1,
   churn: 1,
+  'older copy': 2,
+  'leader in a minority': 2,
 } as const;
 export type FaultKind = keyof typeof KINDS;
 

@@ -1,5 +1,6 @@
 import type { MemberId } from '@lockstep/model';
 import type { SimNode } from '../node.ts';
+import { leaderOf } from './leader.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 
 /** Partitions of all shapes, resets and bad weather. False: the fault is of another kind. */
@@ -23,6 +24,9 @@ export function strikeNetwork(field: Battlefield, { fault, node, stream }: Strik
       return true;
     case 'halves':
       cut(between(field.nodes, () => stream.chance(0.5)));
+      return true;
+    case 'leader in a minority':
+      leaderInMinority(field, forMs + 1000);
       return true;
     case 'bridge':
       cut(between(others, (_one, at) => at % 2 === 0));
@@ -48,6 +52,24 @@ export function strikeNetwork(field: Battlefield, { fault, node, stream }: Strik
     default:
       return weather(field, kind, forMs, amount);
   }
+}
+
+/**
+ * The leader keeps one member that makes no quorum with it. The others lose their connections and
+ * so elect a successor before it notices. Reads at both members must then go unanswered.
+ */
+function leaderInMinority(field: Battlefield, forMs: number): void {
+  const leader = leaderOf(field.nodes);
+  if (leader?.replica === undefined) return;
+  const { voters } = leader.replica.raft.status().configuration;
+  const others = field.nodes.filter((node) => node !== leader);
+  const companion = others.find(
+    ({ id, isUp }) => isUp && (voters.length > 3 || !voters.includes(id)),
+  );
+  if (companion === undefined) return;
+  const minority = between(field.nodes, (node) => node === leader || node === companion);
+  cutFor(field, minority, forMs);
+  for (const { id } of others) if (id !== companion.id) field.wires.reset(leader.id, id);
 }
 
 function weather(field: Battlefield, kind: string, forMs: number, amount: number): boolean {

@@ -36,6 +36,9 @@ const AT_MARKS: readonly FaultKind[] = [
   'transfer',
 ];
 
+/** Kinds with a random stream of their own, so that they do not shift the rest of a script. */
+const SCENARIOS: readonly FaultKind[] = ['older copy', 'leader in a minority'];
+
 /**
  * The script is drawn before the run: each kind is left out with probability one half (swarm),
  * unless the kinds are given.
@@ -46,7 +49,7 @@ export function drawFaults(
   given: readonly FaultKind[] | undefined,
 ): Fault[] {
   const stream = world.stream('nemesis');
-  const drawn = FAULT_KINDS.filter(() => stream.chance(0.5));
+  const drawn = FAULT_KINDS.filter((kind) => !SCENARIOS.includes(kind) && stream.chance(0.5));
   const kinds = given ?? drawn;
   const weighted = kinds.flatMap((kind) => Array<FaultKind>(weightOf(kind)).fill(kind));
   const markShare = stream.pick([0, 0, 0.2, 0.5]);
@@ -70,7 +73,26 @@ export function drawFaults(
     faults.push({ id, atMs: Math.round(atMs), kind, aim, node, other, forMs, amount, ...trigger });
   }
   if (kinds.includes('unheard candidate')) faults.push(lastOf(settings, faults.length + 1));
+  if (given === undefined) faults.push(...drawScenarios(world, settings, faults.length + 1));
   return faults;
+}
+
+/** Each is in half of the seeds, up to three times: it strikes only when its conditions hold. */
+function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
+  const stream = world.stream('scenarios');
+  const kinds = SCENARIOS.filter(() => stream.chance(0.5));
+  return kinds
+    .flatMap((kind) => Array<FaultKind>(stream.between(1, 3)).fill(kind))
+    .map((kind, at) => ({
+      id: firstId + at,
+      atMs: stream.between(1500, Math.max(1500, faultsMs - 2000)),
+      kind,
+      aim: stream.chance(0.3) ? 'leader' : 'member',
+      node: stream.between(1, members),
+      other: 1,
+      forMs: durationMs(stream, kind),
+      amount: stream.fraction(),
+    }));
 }
 
 /**
@@ -99,6 +121,8 @@ function durationMs(stream: Stream, kind: FaultKind): number {
     case 'bit rot':
       return stream.pick([5, 300, 2500]) * (0.5 + stream.fraction());
     case 'exchange':
+    case 'older copy':
+    case 'leader in a minority':
       return stream.between(500, 2500);
     default:
       return stream.between(100, 5000);

@@ -5,8 +5,8 @@ import type { World } from '../world.ts';
 const EVERY_US = 50_000;
 
 /**
- * Reads at leaders that another one has replaced. A cut-off leader's own clients are soon stuck in
- * their writes, so that nobody would ask it just when it must not answer.
+ * Reads at leaders that another one has replaced, and at their followers. The clients of these
+ * members are soon stuck in their writes, so that nobody would ask just when they must not answer.
  */
 export class DeposedReads {
   readonly #world: World;
@@ -38,10 +38,12 @@ export class DeposedReads {
     );
     if (leaders.length < 2) return;
     const newest = Math.max(...leaders.map(({ replica }) => replica!.raft.term));
-    for (const node of leaders) {
+    for (const node of this.#nodes) {
       const { replica } = node;
-      if (replica === undefined || replica.raft.term === newest) continue;
-      this.#oracle.count('read at a deposed leader');
+      if (!node.isUp || replica === undefined || replica.raft.term >= newest) continue;
+      if (!leaders.some(({ id }) => id === replica.raft.leader)) continue;
+      const role = replica.raft.role === 'leader' ? 'a' : 'the follower of a';
+      this.#oracle.count(`read at ${role} deposed leader`);
       const done = (): void => {};
       this.#oracle.commands.barrier(node, replica, done, done);
     }

@@ -1,0 +1,279 @@
+import {
+  BinaryFormatError,
+  BinaryReader,
+  BinaryWriter,
+  entryStamps,
+  type Incarnation,
+  type Index,
+  LockstepError,
+  type MemberId,
+  mark,
+} from '@lockstep/model';
+import type { Contradiction, HardState, Raft } from '@lockstep/raft';
+import type { StateMachine } from '@lockstep/state-machine';
+import type { LogStore } from '@lockstep/storage';
+import type { PeerMessage } from '@lockstep/transport';
+import type { Settings } from '../options.ts';
+import type { Forwarder } from '../requests/forwarder.ts';
+import {
+  DIVERGED,
+  type EntryId,
+  encodePosition,
+  encodeRemembered,
+  POSITION,
+  type Position,
+  REMEMBERED,
+  type Remembered,
+  readPosition,
+  readRemembered,
+} from './position-message.ts';
+import type { Recovered, Trust } from './recovery.ts';
+
+/** The parts of the loop that the checks use. */
+export interface PositionHost {
+  readonly settings: Settings;
+  readonly raft: Raft;
+  readonly log: LogStore;
+  readonly machine: StateMachine;
+  readonly trust: Trust;
+  readonly forwarder: Forwarder;
+  readonly applier: { readonly midEntry: boolean };
+  readonly options: { readonly log?: (text: string) => void };
+  readonly outbox: {
+    add(to: MemberId, message: PeerMessage): void;
+    addFirst(to: MemberId, message: PeerMessage): void;
+  };
+}
+
+/** State of the current connection to one peer. */
+class Connection {
+  /** When to send the peer what is remembered of it; repeated until its position comes. */
+  remindAtMs = Number.NEGATIVE_INFINITY;
+  /** The peer's memory of this member was checked, so positions may replace it. */
+  isChecked = false;
+  sent: Position | undefined;
+  sentMs = Number.NEGATIVE_INFINITY;
+  /** An entry that the peer applied, not yet compared with this log; one per term. */
+  toCompare: EntryId | undefined;
+  comparedTerm = 0;
+  /** Index at which the peer's history differs; 0 when none is known. */
+  divergedAt: Index = 0;
+  isVerdictSent = false;
+
+  /** A new vote is sent at once, progress only when the last position was sent by `sentByMs`. */
+  wants({ incarnation, term, vote, applied }: Position, sentByMs: number): boolean {
+    if (!this.isChecked) return false;
+    const { sent } = this;
+    if (sent?.incarnation !== incarnation || sent.term !== term || sent.vote !== vote) return true;
+    return sent.applied !== applied && this.sentMs <= sentByMs;
+  }
+}
+
+const NO_ENTRY: EntryId = { index: 0, term: 0, time: 0, wall: 0 };
+
+/**
+ * Stops a member whose data directory went back in time, or whose history is not the leader's.
+ *
+ * An older copy of a directory looks like a member that was merely offline; only its peers can tell.
+ * So members report their durable position to each other, and the first message on a new connection
+ * returns what the sender remembers. A member that has less stops before it answers that peer.
+ * A copy that meets no peer with such a memory goes unnoticed.
+ *
+ * Every check throws a LockstepError, which ends the turn and the member.
+ */
+export class PositionChecks {
+  readonly #host: PositionHost;
+  readonly #startedMs: number;
+  /** What this process found on disk. */
+  readonly #found: { incarnation: Incarnation; hardState: HardState; lastIndex: Index };
+  /** A damaged log is known to lack promises, and the member abstains until it has caught up. */
+  readonly #wasDamaged: boolean;
+  readonly #remembered = new Map<MemberId, Position>();
+  readonly #connections = new Map<MemberId, Connection>();
+  #applied = NO_ENTRY;
+
+  constructor(host: PositionHost, { logState, machine }: Recovered, wallMs: number) {
+    this.#host = host;
+    this.#startedMs = wallMs;
+    this.#wasDamaged = logState.health === 'damaged';
+    this.#found = {
+      incarnation: host.forwarder.incarnation,
+      hardState: logState.hardState,
+      lastIndex: Math.max(logState.lastIndex, machine.appliedIndex),
+    };
+  }
+
+  linkUp(peer: MemberId): void {
+    this.#connections.set(peer, new Connection());
+  }
+
+  linkDown(peer: MemberId): void {
+    this.#connections.delete(peer);
+  }
+
+  /** False when the gossip is for another part of the member. */
+  gossip(from: MemberId, name: string, payload: Uint8Array): boolean {
+    const reader = new BinaryReader(payload);
+    try {
+      if (name === POSITION) this.#remember(from, readPosition(reader));
+      else if (name === REMEMBERED) this.#check(from, readRemembered(reader));
+      else if (name === DIVERGED) this.#peerDiffers(from, reader.varint());
+      else return false;
+    } catch (error) {
+      if (!(error instanceof BinaryFormatError)) throw error;
+      this.#host.options.log?.(`gossip ${name} of member ${from} is malformed: ${error.message}`);
+    }
+    return true;
+  }
+
+  /** Raft's finding about a message of the leader. */
+  contradicted({ kind, leader, index }: Contradiction): void {
+    if (kind === 'diverged') throw diverged(index, leader);
+    if (this.#wasDamaged) return;
+    throw outdated(`this member acknowledged entry ${index} to member ${leader} and has lost it`);
+  }
+
+  /** The cluster has applied a hello of this member with that incarnation. */
+  checkIncarnation(recorded: Incarnation): void {
+    const { incarnation, pending } = this.#host.forwarder;
+    const isHelloUnsent = pending.get(1)?.handed === false;
+    if (recorded < incarnation || (recorded === incarnation && !isHelloUnsent)) return;
+    throw outdated(`the cluster has seen incarnation ${recorded}, the directory has not`);
+  }
+
+  /** Once per turn, before the frames leave: a vote and the position that holds it go together. */
+  send(nowMs: number): void {
+    if (this.#connections.size === 0) return;
+    const { settings, outbox, trust } = this.#host;
+    const own = this.#position();
+    // In term 0 nothing was promised yet.
+    const hasPosition = trust.mayVote && own.term > 0;
+    for (const [peer, connection] of this.#connections) {
+      if (hasPosition && connection.wants(own, nowMs - settings.heartbeatMs)) {
+        connection.sent = own;
+        connection.sentMs = nowMs;
+        outbox.addFirst(peer, gossip(POSITION, encodePosition(own)));
+      }
+      if (nowMs < connection.remindAtMs) continue;
+      connection.remindAtMs = nowMs + settings.electionMs;
+      const remembered = { recorded: this.recorded(peer), position: this.#remembered.get(peer) };
+      outbox.addFirst(peer, gossip(REMEMBERED, encodeRemembered(remembered)));
+    }
+  }
+
+  /** Incarnation in a member's replicated record; 0 when there is none. */
+  recorded(member: MemberId): Incarnation {
+    return this.#host.machine.members().find(({ id }) => id === member)?.incarnation ?? 0;
+  }
+
+  /** Before each turn's apply. Raft compares terms only, and a lost vote allows two leaders in one. */
+  compareHistories(): void {
+    const { raft, outbox } = this.#host;
+    for (const [peer, connection] of this.#connections) {
+      if (raft.role !== 'leader' && raft.leader !== peer) continue;
+      this.#compare(connection);
+      const index = connection.divergedAt;
+      if (index === 0) continue;
+      if (raft.leader === peer) throw diverged(index, peer);
+      if (connection.isVerdictSent) continue;
+      connection.isVerdictSent = true;
+      outbox.add(peer, gossip(DIVERGED, new BinaryWriter(8).varint(index).take()));
+    }
+  }
+
+  #compare(connection: Connection): void {
+    const theirs = connection.toCompare;
+    if (theirs === undefined || theirs.index > this.#applied.index) return;
+    const { log } = this.#host;
+    if (theirs.index > log.lastIndex()) return;
+    const found = log.entries(theirs.index, theirs.index + 1, 1);
+    if (found === 'pending') return;
+    connection.toCompare = undefined;
+    if (found === 'compacted') return;
+    const { term, data } = found[0]!;
+    const { time, wall } = entryStamps(data);
+    const isSame = term === theirs.term && time === theirs.time && wall === theirs.wall;
+    if (!isSame) connection.divergedAt = theirs.index;
+  }
+
+  #peerDiffers(peer: MemberId, index: Index): void {
+    const connection = this.#connections.get(peer);
+    if (connection !== undefined) connection.divergedAt = index;
+  }
+
+  #position(): Position {
+    const { log, machine, applier, forwarder } = this.#host;
+    const { appliedIndex: index, appliedTerm } = machine;
+    // An installed snapshot counts once the durable log continues it.
+    if (index > this.#applied.index && !applier.midEntry && log.term(index) === appliedTerm) {
+      this.#applied = { index, term: appliedTerm, time: machine.time, wall: machine.wall };
+    }
+    const { term, vote } = log.initialState().hardState;
+    const { incarnation } = forwarder;
+    return { startedMs: this.#startedMs, incarnation, term, vote, applied: this.#applied };
+  }
+
+  #remember(peer: MemberId, position: Position): void {
+    const known = this.#remembered.get(peer);
+    if (known !== undefined && isBefore(position, known)) return;
+    this.#remembered.set(peer, position);
+    const connection = this.#connections.get(peer);
+    if (connection === undefined) return;
+    if (connection.remindAtMs > Number.NEGATIVE_INFINITY) {
+      connection.remindAtMs = Number.POSITIVE_INFINITY;
+    }
+    const { applied } = position;
+    if (connection.toCompare !== undefined || applied.term <= connection.comparedTerm) return;
+    connection.toCompare = applied;
+    connection.comparedTerm = applied.term;
+  }
+
+  #check(peer: MemberId, { recorded, position }: Remembered): void {
+    this.checkIncarnation(recorded);
+    const forgotten = position && this.#forgotten(position);
+    if (forgotten !== undefined) throw outdated(`member ${peer} saw this member ${forgotten}`);
+    const connection = this.#connections.get(peer);
+    if (connection !== undefined) connection.isChecked = true;
+  }
+
+  /** What an earlier process of this member had on disk and this one did not find. */
+  #forgotten(earlier: Position): string | undefined {
+    const { incarnation, hardState, lastIndex } = this.#found;
+    if (earlier.incarnation >= incarnation) {
+      if (earlier.startedMs === this.#startedMs) return undefined;
+      return `in incarnation ${earlier.incarnation}, the directory ends at ${incarnation - 1}`;
+    }
+    if (this.#wasDamaged) return undefined;
+    const { index } = earlier.applied;
+    if (index > lastIndex) return `apply entry ${index}, the log ends at ${lastIndex}`;
+    // A process in between may have repaired a damaged log, which does not bring a vote back.
+    if (earlier.incarnation < incarnation - 1) return undefined;
+    const { term, vote } = earlier;
+    if (term > hardState.term) return `in term ${term}, the log ends in term ${hardState.term}`;
+    const isVoteLost = term === hardState.term && vote !== 0 && vote !== hardState.vote;
+    return isVoteLost ? `vote for member ${vote} in term ${term}, the log does not` : undefined;
+  }
+}
+
+/** A frame of a closed connection may arrive late. */
+function isBefore(one: Position, other: Position): boolean {
+  if (one.incarnation !== other.incarnation) return one.incarnation < other.incarnation;
+  if (one.term !== other.term) return one.term < other.term;
+  return one.applied.index < other.applied.index || (one.vote === 0 && other.vote !== 0);
+}
+
+const gossip = (door: string, payload: Uint8Array): PeerMessage => ({
+  kind: 'gossip',
+  door,
+  payload,
+});
+
+function outdated(evidence: string): LockstepError {
+  mark('older copy of the directory found');
+  return new LockstepError('DATA_DIRECTORY_OUTDATED', evidence);
+}
+
+function diverged(index: Index, leader: MemberId): LockstepError {
+  mark('histories differ');
+  return new LockstepError('HISTORY_DIVERGED', index, leader);
+}
