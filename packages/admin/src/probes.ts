@@ -21,7 +21,12 @@ export function sendReadiness(
   else if (!replica.inContact) refuse('the member has no contact with a quorum');
   else {
     replica.barrier({
-      reached: () => (isStopping() ? refuse(STOPPING) : send(response, 200, { ready: true })),
+      reached: () => {
+        const { stalledMs = 0, health } = replica.status();
+        if (isStopping()) refuse(STOPPING);
+        else if (stalledMs > 0) refuse(health);
+        else send(response, 200, { ready: true });
+      },
       failed: (error) => refuse(error.message),
     });
   }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Done, FileError, ImageDirectory, ImageStore } from '@lockstep/model';
 import { ClassicLevel } from 'classic-level';
 import { damagedTable } from './level-damage.ts';
+import { dropLogAfterHole } from './level-hole.ts';
 import { type LevelDatabase, LevelImageStore } from './level-image-store.ts';
 import { syncDirectory, toFileError } from './node-file-system.ts';
 import { IMAGE_DAMAGED, settlePromise } from './promise-edge.ts';
@@ -57,13 +58,18 @@ export class LevelImageDirectory implements ImageDirectory {
 
   /** LevelDB would end the process where it meets a damaged block. */
   #openWhole(location: string, done: Opened): void {
-    settlePromise(damagedTable(location), (_error, damaged) => {
-      if (damaged === undefined) openLevel(location, this.#options, done);
-      else {
-        const message = `checkpoint files are damaged: ${join(location, damaged)}`;
-        done({ code: IMAGE_DAMAGED, message }, undefined as never);
-      }
-    });
+    // What is wrong beyond a hole is reported by the next step, or by LevelDB.
+    const mended = dropLogAfterHole(location).catch(() => {});
+    settlePromise(
+      mended.then(() => damagedTable(location)),
+      (_error, damaged) => {
+        if (damaged === undefined) openLevel(location, this.#options, done);
+        else {
+          const message = `checkpoint files are damaged: ${join(location, damaged)}`;
+          done({ code: IMAGE_DAMAGED, message }, undefined as never);
+        }
+      },
+    );
   }
 
   #create(location: string, done: Opened): void {

@@ -1,48 +1,36 @@
 import { BinaryReader } from '@lockstep/model';
-
-/** Log format of LevelDB (doc/log_format.md): records in blocks, cut where a block ends. */
-const BLOCK_BYTES = 32_768;
-const HEADER_BYTES = 7;
-const LAST_PIECES = new Set([1, 4]);
-
-/** The edits that a MANIFEST holds, whole. What a crash cut at its end is left out. */
-function* edits(manifest: Buffer): Generator<Buffer> {
-  let pieces: Buffer[] = [];
-  for (let at = 0; at + HEADER_BYTES <= manifest.length; ) {
-    const left = BLOCK_BYTES - (at % BLOCK_BYTES);
-    const length = manifest.readUInt16LE(at + 4);
-    const type = manifest[at + 6]!;
-    if (left < HEADER_BYTES || type === 0) {
-      at += left;
-      continue;
-    }
-    pieces.push(manifest.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length));
-    at += HEADER_BYTES + length;
-    if (!LAST_PIECES.has(type)) continue;
-    yield Buffer.concat(pieces);
-    pieces = [];
-  }
-}
+import { logRecords } from './level-log-file.ts';
 
 /** Fields of an edit (version_edit.cc) by their tags. */
 const Tag = {
   Comparator: 1,
+  LogNumber: 2,
   CompactPointer: 5,
   DeletedFile: 6,
   NewFile: 7,
 } as const;
 
-/**
- * Numbers of the tables that belong to a database; other files are left-overs of a crash, which may
- * look like anything. Throws BinaryFormatError when the MANIFEST is none.
- */
+export interface Manifest {
+  /** Numbers of the tables that belong to the database; other files are left-overs of a crash. */
+  readonly live: Set<number>;
+  /** Logs with lower numbers are in the tables already. */
+  readonly firstLog: number;
+}
+
 export function liveTables(manifest: Buffer): Set<number> {
+  return readManifest(manifest).live;
+}
+
+/** Throws BinaryFormatError when the MANIFEST is none. */
+export function readManifest(manifest: Buffer): Manifest {
   const live = new Set<number>();
-  for (const edit of edits(manifest)) {
+  let firstLog = 0;
+  for (const edit of logRecords(manifest)) {
     const reader = new BinaryReader(edit);
     while (reader.remaining > 0) {
       const tag = reader.varint();
       if (tag === Tag.Comparator) reader.bytes();
+      else if (tag === Tag.LogNumber) firstLog = reader.varint();
       else if (tag === Tag.CompactPointer) {
         reader.varint();
         reader.bytes();
@@ -60,5 +48,5 @@ export function liveTables(manifest: Buffer): Set<number> {
       else reader.varint();
     }
   }
-  return live;
+  return { live, firstLog };
 }

@@ -1,4 +1,5 @@
-import { BinaryReader, crc32c } from '@lockstep/model';
+import { BinaryReader } from '@lockstep/model';
+import { maskedChecksum } from './level-log-file.ts';
 import { uncompress } from './snappy.ts';
 
 /** Table format of LevelDB (doc/table_format.md). */
@@ -48,8 +49,5 @@ function block(table: Buffer, handle: BinaryReader): Buffer | undefined {
 function isBlockWhole(table: Buffer, offset: number, size: number): boolean {
   const end = offset + size + 1;
   if (end + TRAILER_BYTES - 1 > table.length) return false;
-  const sum = crc32c(table.subarray(offset, end));
-  // Masked, since it is a checksum among what checksums are taken of.
-  const masked = (((sum >>> 15) | (sum << 17)) + 0xa282ead8) >>> 0;
-  return masked === table.readUInt32LE(end);
+  return maskedChecksum(table.subarray(offset, end)) === table.readUInt32LE(end);
 }

@@ -63,6 +63,34 @@ it('names the table that is damaged, wherever a bit flips, and the process lives
   }
 });
 
+it.each([
+  ['its end', 'ab', (log: Buffer, ends: number[]) => log.subarray(0, ends[1])],
+  ['half a batch', 'ab', (log: Buffer, ends: number[]) => log.subarray(0, ends[2]! - 5)],
+  ['a sector', 'a', (log: Buffer, ends: number[]) => log.fill(0, ends[0]! + 10, ends[1])],
+  ['everything', '', (log: Buffer) => log.subarray(0, 0)],
+  ['nothing', 'abcd', (log: Buffer) => log],
+])('leaves no hole when the older of two logs has lost %s', async (name, kept, damage) => {
+  const { store } = await open(name, true);
+  const path = join(root, name, '000003.log');
+  const ends: number[] = [];
+  for (const key of 'abcd') {
+    const changes = [{ key: bytes(key), value: bytes(key.repeat(50)) }];
+    await new Promise<void>((resolve) => store.write(changes, true, () => resolve()));
+    ends.push(readFileSync(path).length);
+  }
+  await close(store);
+  const log = readFileSync(path);
+  writeFileSync(join(root, name, '000004.log'), log.subarray(ends[2]));
+  writeFileSync(path, damage(log.subarray(0, ends[2]), ends));
+  const again = (await open(name)).store;
+  const values = await new Promise<(Uint8Array | undefined)[]>((resolve) =>
+    again.getMany([...'abcd'].map(bytes), (_error, found) => resolve(found)),
+  );
+  await close(again);
+  // LevelDB drops the rest of a block after a damaged record.
+  expect([...'abcd'].filter((_key, at) => values[at] !== undefined).join('')).toBe(kept);
+});
+
 it('passes over what a crash left behind', async () => {
   cpSync(join(root, 'whole'), join(root, 'crashed'), { recursive: true });
   writeFileSync(join(root, 'crashed', '999999.ldb'), 'half a table');
