@@ -77,10 +77,10 @@ export function drawFaults(
   return faults;
 }
 
-/** Each is in half of the seeds, up to three times: it strikes only when its conditions hold. */
+/** Each comes up to three times. Few clusters have a minority of two, so every seed tries that. */
 function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
   const stream = world.stream('scenarios');
-  const kinds = SCENARIOS.filter(() => stream.chance(0.5));
+  const kinds = SCENARIOS.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
   return kinds
     .flatMap((kind) => Array<FaultKind>(stream.between(1, 3)).fill(kind))
     .map((kind, at) => ({
