@@ -1,0 +1,108 @@
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { VERSION } from '../../../apps/lockstep/src/version.ts';
+import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { Etcd } from '../../support/etcd.ts';
+import { Redis } from '../../support/redis.ts';
+import { isLong } from '../../support/rounds.ts';
+import { installInto, pack, ROOT, run } from '../../support/tarballs.ts';
+import { hasClients, InstalledDemo } from './readme-example.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-install-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+describe('the tarball, installed offline in an empty project', () => {
+  const project = join(directory, 'project');
+  const installed = join(project, 'node_modules/lockstep-server');
+  const bin = join(project, 'node_modules/.bin');
+  let demo: InstalledDemo;
+
+  beforeAll(async () => {
+    await installInto(project, '--offline', ...(await pack(ROOT, directory)));
+    demo = await InstalledDemo.start(bin);
+  }, 600_000);
+  afterAll(() => demo?.stop());
+
+  it.skipIf(!hasClients)("runs the README's example", () => demo.expectReadmeExample());
+
+  it('reports the version of the clone, for itself and for each member', async () => {
+    const lockstep = join(bin, 'lockstep');
+    expect(await run(project, lockstep, '--version')).toBe(`${VERSION}\n`);
+    const admin = `127.0.0.1:${demo.port(7070)}`;
+    const { members } = JSON.parse(
+      await run(project, lockstep, 'status', '--json', '--admin', admin),
+    );
+    expect(members.map(({ version }) => version)).toEqual([VERSION, VERSION, VERSION]);
+    const redis = await Redis.open(demo.port(6379));
+    expect(await redis.call('INFO', 'server')).toContain(`lockstep_version:${VERSION}\r\n`);
+    redis.close();
+  });
+
+  it('has the worker that hashes passwords', async () => {
+    const etcd = new Etcd(demo.port(2379));
+    await etcd.call(AUTH.userAdd, { name: 'app', password: 'secret' });
+    expect((await etcd.call(AUTH.userList)).users).toEqual(['app']);
+    etcd.close();
+  });
+
+  it('can load every command, also those that are imported on demand', async () => {
+    const app = join(installed, 'dist/node_modules/lockstep/dist');
+    const imports = readFileSync(join(app, 'main.js'), 'utf8').match(/await import\(.*?\)/g) ?? [];
+    expect(imports.length).toBeGreaterThan(5);
+    await run(app, process.execPath, '--input-type=module', '-e', imports.join(';'));
+  });
+
+  it('is under 60 MB, with licences and without tests or tools', () => {
+    const files = readdirSync(installed, { recursive: true, encoding: 'utf8' });
+    const bytes = files.reduce((sum, file) => sum + statSync(join(installed, file)).size, 0);
+    expect(bytes).toBeLessThan(60e6);
+    const unwanted = /\.test\.|(^|\/)(tests?|simulator|mutants|vitest|typescript|nx)(\/|$)/;
+    expect(files.filter((file) => unwanted.test(file))).toEqual([]);
+    expect(files).toContain('LICENSE');
+    expect(files).toContain('dist/node_modules/classic-level/deps/snappy/snappy/COPYING');
+    expect(readFileSync(join(installed, 'dist/THIRD-PARTY.txt'), 'utf8')).toMatch(/^ws .*: MIT$/m);
+    expect(existsSync(join(ROOT, 'dist')), 'left in the clone').toBe(false);
+  });
+});
+
+// These start from the last commit, not from the working tree.
+describe.runIf(isLong && hasClients)('from a fresh clone that is deleted afterwards', () => {
+  async function expectWorks(install: (clone: string, target: string) => Promise<string>) {
+    const work = mkdtempSync(join(directory, 'route-'));
+    const clone = join(work, 'clone');
+    await run(work, 'git', 'clone', '--quiet', ROOT, clone);
+    const bin = await install(clone, join(work, 'target'));
+    expect(await run(clone, 'git', 'status', '--porcelain')).toBe('');
+    rmSync(clone, { recursive: true });
+    const demo = await InstalledDemo.start(bin);
+    try {
+      await demo.expectReadmeExample();
+    } finally {
+      await demo.stop();
+    }
+  }
+
+  it('installs by git URL', { timeout: 600_000 }, () =>
+    expectWorks(async (clone, project) => {
+      await installInto(project, `git+file://${clone}`);
+      return join(project, 'node_modules/.bin');
+    }),
+  );
+
+  it('packs before npm ci, and installs globally', { timeout: 600_000 }, () =>
+    expectWorks(async (clone, prefix) => {
+      await run(
+        clone,
+        'npm',
+        'install',
+        '--global',
+        '--prefix',
+        prefix,
+        ...(await pack(clone, clone)),
+      );
+      return join(prefix, 'bin');
+    }),
+  );
+});

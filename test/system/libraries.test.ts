@@ -1,0 +1,55 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { installLibraries, ROOT, run } from '../support/tarballs.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-libraries-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** Compiles main.ts, checking the libraries' declarations too, and runs it. */
+async function compileAndRun(project: string, source: string): Promise<string> {
+  writeFileSync(join(project, 'main.ts'), source);
+  const nodeTypes = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')];
+  const options = ['--strict', '--module', 'nodenext', '--target', 'es2023', ...nodeTypes];
+  await run(project, join(ROOT, 'node_modules/.bin/tsc'), ...options, 'main.ts');
+  return run(project, process.execPath, 'main.js');
+}
+
+it('@lockstep/fencing installs alone, has types, and refuses a stale token', async () => {
+  const project = join(directory, 'fencing');
+  await installLibraries(project, ['fencing']);
+  expect(readdirSync(join(project, 'node_modules/@lockstep'))).toEqual(['fencing']);
+  const output = await compileAndRun(
+    project,
+    `import { FencedResource, FileFenceStore, StaleTokenError } from '@lockstep/fencing';
+
+    const stock = new FencedResource('stock', new FileFenceStore('fences'));
+    const written: number = await stock.guard(3, () => 41);
+    console.log(written);
+    await stock.guard(2, () => console.log('written late')).catch((error) => {
+      if (error instanceof StaleTokenError) console.log('refused', error.token, error.highest);
+    });
+    // @ts-expect-error: a token is not a boolean
+    export const wrong = () => stock.guard(true, () => 0);`,
+  );
+  expect(output).toBe('41\nrefused 2 3\n');
+});
+
+it('the engine packages install together, and each entry point imports with types', async () => {
+  const project = join(directory, 'engine');
+  const libraries = readdirSync(join(ROOT, 'packages')).filter((name) => name !== 'fencing');
+  await installLibraries(project, libraries);
+  const entryPoints = libraries.flatMap((library) => {
+    const installed = join(project, 'node_modules/@lockstep', library);
+    const files = readdirSync(installed);
+    expect(files, library).toEqual(expect.arrayContaining(['LICENSE', 'README.md']));
+    expect(files, library).not.toContain('test');
+    const { name, exports } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
+    return Object.keys(exports).map((path) => name + path.slice(1));
+  });
+  const lines = entryPoints.map(
+    (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
+  );
+  expect(await compileAndRun(project, lines.join('\n'))).toBe(`${entryPoints.join('\n')}\n`);
+});
