@@ -48,7 +48,7 @@ function runtimePackages() {
       (name) => !peerDependenciesMeta?.[name]?.optional,
     );
     for (const name of [...Object.keys(dependencies ?? {}), ...peers]) {
-      found.add(locate(name, directory));
+      if (!name.startsWith('@types/')) found.add(locate(name, directory));
     }
   }
   return found;

@@ -58,7 +58,7 @@ describe('the tarball, installed offline in an empty project', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8' });
     const bytes = files.reduce((sum, file) => sum + statSync(join(installed, file)).size, 0);
     expect(bytes).toBeLessThan(60e6);
-    const unwanted = /\.test\.|(^|\/)(tests?|simulator|mutants|vitest|typescript|nx)(\/|$)/;
+    const unwanted = /\.test\.|(^|\/)(tests?|simulator|mutants|vitest|typescript|nx|@types)(\/|$)/;
     expect(files.filter((file) => unwanted.test(file))).toEqual([]);
     expect(files).toContain('LICENSE');
     expect(files).toContain('dist/node_modules/classic-level/deps/snappy/snappy/COPYING');
