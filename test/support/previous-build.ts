@@ -4,10 +4,22 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { TOOLS } from './tools.ts';
 
-/** The release before this one, by the tag that a rolling upgrade must start from. */
-export const PREVIOUS = '0.1.0';
-/** For clones without tags. */
-const PREVIOUS_COMMIT = '59ea6a8';
+export interface Release {
+  readonly version: string;
+  /** For clones without tags. */
+  readonly commit: string;
+  readonly featureLevel: number;
+}
+
+/** Every release, oldest first. A cluster of any of them must upgrade to this build. */
+export const RELEASES: readonly Release[] = [
+  { version: '0.1.0', commit: '59ea6a8', featureLevel: 1 },
+  { version: '0.2.0', commit: 'e1a3074', featureLevel: 2 },
+];
+
+const LATEST = RELEASES.at(-1)!;
+/** The release before this build. */
+export const PREVIOUS = LATEST.version;
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -16,16 +28,18 @@ export type PreviousBuild =
   | { readonly main?: undefined; readonly missing: string };
 
 /**
- * The previous release, built once into the cache of tools (LOCKSTEP_TOOLS). A clone without the
+ * A release, built once into the cache of tools (LOCKSTEP_TOOLS). A clone without the
  * history cannot have it, and says so; that it cannot be built is an error where CI is set.
  */
-export function previousBuild(): PreviousBuild {
-  const directory = join(TOOLS, `previous-${PREVIOUS}`);
+export function previousBuild(release: Release = LATEST): PreviousBuild {
+  const directory = join(TOOLS, `previous-${release.version}`);
   const main = join(directory, 'apps/lockstep/dist/main.js');
   if (existsSync(main)) return { main };
-  const commit = previousCommit();
+  const commit = commitOf(release);
   if (commit === undefined) {
-    return { missing: `neither tag v${PREVIOUS} nor commit ${PREVIOUS_COMMIT} is in this clone` };
+    return {
+      missing: `neither tag v${release.version} nor commit ${release.commit} is in this clone`,
+    };
   }
   // Another process may be building it too: whoever is done first gives it its name.
   const draft = `${directory}.${process.pid}`;
@@ -39,7 +53,7 @@ export function previousBuild(): PreviousBuild {
     return { main };
   } catch (error) {
     if (process.env.CI !== undefined) throw error;
-    return { missing: `the previous release cannot be built: ${(error as Error).message}` };
+    return { missing: `release ${release.version} cannot be built: ${(error as Error).message}` };
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
@@ -54,12 +68,12 @@ function build(commit: string, directory: string): void {
     maxBuffer: 64 * 1024 * 1024,
   });
   execFileSync('tar', ['-x'], { cwd: directory, input: archive });
-  run('npm', 'ci', '--prefer-offline', '--no-audit', '--no-fund');
-  run('npx', 'tsc', '-b');
+  run('npm', 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
+  run('npx', 'tsc', '-b', 'apps/lockstep');
 }
 
-function previousCommit(): string | undefined {
-  for (const name of [`v${PREVIOUS}`, PREVIOUS_COMMIT]) {
+function commitOf({ version, commit }: Release): string | undefined {
+  for (const name of [`v${version}`, commit]) {
     try {
       const args = ['rev-parse', '--verify', '--quiet', `${name}^{commit}`];
       return execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim();

@@ -6,7 +6,7 @@ import * as replica from '@lockstep/replica';
 import * as stateMachine from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { Random } from '../chaos/random.ts';
-import { PREVIOUS, previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES, type Release } from '../support/previous-build.ts';
 
 type Table = typeof import('../../packages/adapter-redis/src/commands/command-table.ts');
 
@@ -17,11 +17,8 @@ interface Build {
   readonly stateMachine: typeof stateMachine;
 }
 
-const previous = previousBuild();
-if (previous.missing !== undefined) console.log(`skipped: ${previous.missing}`);
-
-async function previousModule<T>(path: string): Promise<T> {
-  const root = join(previous.main ?? '', '../../../..');
+async function moduleOf<T>(main: string, path: string): Promise<T> {
+  const root = join(main, '../../../..');
   return import(/* @vite-ignore */ pathToFileURL(join(root, 'packages', path)).href) as Promise<T>;
 }
 
@@ -32,8 +29,8 @@ const clock: Clock = {
 };
 let nowMs = 0;
 
-/** A member as it is while the cluster still has one of the release before: at level 1. */
-function open(build: Build): replica.LocalReplica {
+/** A member as it is while the cluster still has one of an older release: at its level. */
+function open(build: Build, { version, featureLevel }: Release) {
   const image = new build.replica.LocalImage();
   const bootstrap = {
     clusterId: 1n,
@@ -43,13 +40,31 @@ function open(build: Build): replica.LocalReplica {
   };
   const extensions = [build.redis.redisExtension];
   const machine = build.stateMachine.createStateMachine({ extensions, image, bootstrap });
-  const hello = build.stateMachine.encodeHello({
-    ...{ member: 1, incarnation: 1, name: 'n1', version: PREVIOUS, featureLevel: 1 },
-    ...{ dataDirectory: 'test', addresses: {} },
-  });
+  const hello = helloOf(build, version, featureLevel, 1);
   const scheduler = { post() {} };
   const ports = { clock, scheduler, image, hello, incarnation: 1 };
-  return build.replica.createLocalReplica({ stateMachine: machine, ...ports });
+  const member = build.replica.createLocalReplica({ stateMachine: machine, ...ports });
+  if (featureLevel > 1) apply(member, build.stateMachine.encodeRaiseFeatureLevel(featureLevel));
+  expect(member.state.featureLevel ?? 1).toBe(featureLevel);
+  /** Restarts on the same state as a member that knows this build's level. */
+  const upgrade = () => {
+    const level = stateMachine.FEATURE_LEVEL;
+    const restart = { hello: helloOf(build, 'next', level, 2), incarnation: 2 };
+    const next = build.replica.createLocalReplica({ stateMachine: machine, ...ports, ...restart });
+    apply(next, stateMachine.encodeRaiseFeatureLevel(level));
+    return next;
+  };
+  return Object.assign(member, { upgrade });
+}
+
+function helloOf(build: Build, version: string, featureLevel: number, incarnation: number) {
+  const record = { member: 1, name: 'n1', dataDirectory: 'test', addresses: {} };
+  return build.stateMachine.encodeHello({ ...record, version, featureLevel, incarnation });
+}
+
+function apply(member: replica.LocalReplica, command: Uint8Array): void {
+  member.submit(command);
+  member.step();
 }
 
 const CLIENT = { principal: ANONYMOUS, db: 0, client: undefined };
@@ -106,29 +121,40 @@ class Commands {
   }
 }
 
-it.skipIf(previous.missing !== undefined)(
-  `random Redis commands leave the state that they left in ${PREVIOUS}`,
-  async () => {
-    const table = await previousModule<Table>('adapter-redis/dist/command-table.js');
-    const before = open({
-      redis: await previousModule('adapter-redis/dist/index.js'),
-      replica: await previousModule('replica/dist/index.js'),
-      stateMachine: await previousModule('state-machine/dist/index.js'),
-    });
-    const after = open({ redis, replica, stateMachine });
-    const commands = new Commands(table);
-    for (let applied = 0; applied < 10_000; ) {
-      const argv = commands.next();
-      const spec = table.resolveCommand(argv, 1);
-      // A door of that release would not have let it into the log.
-      if ('kind' in spec || spec.run === undefined) continue;
-      nowMs += 50;
-      for (const member of [before, after]) {
-        member.submit(redis.encodeWords(new BinaryWriter(256), CLIENT, argv));
-        member.step();
+for (const release of RELEASES) {
+  const previous = previousBuild(release);
+  if (previous.missing !== undefined) console.log(`skipped: ${previous.missing}`);
+  const previousModule = <T>(path: string) => moduleOf<T>(previous.main ?? '', path);
+
+  it.skipIf(previous.missing !== undefined)(
+    `random Redis commands leave the state that they left in ${release.version}`,
+    async () => {
+      const table = await previousModule<Table>('adapter-redis/dist/command-table.js');
+      const before = open(
+        {
+          redis: await previousModule('adapter-redis/dist/index.js'),
+          replica: await previousModule('replica/dist/index.js'),
+          stateMachine: await previousModule('state-machine/dist/index.js'),
+        },
+        release,
+      );
+      const build = { redis, replica, stateMachine };
+      const after = open(build, release);
+      const commands = new Commands(table);
+      for (let applied = 0; applied < 10_000; ) {
+        const argv = commands.next();
+        const spec = table.resolveCommand(argv, release.featureLevel);
+        // A door of that release would not have let it into the log.
+        if ('kind' in spec || spec.run === undefined) continue;
+        nowMs += 50;
+        for (const member of [before, after]) {
+          member.submit(redis.encodeWords(new BinaryWriter(256), CLIENT, argv));
+          member.step();
+        }
+        expect(after.state.stateHash(), argv.join(' ')).toBe(before.state.stateHash());
+        applied++;
       }
-      expect(after.state.stateHash(), argv.join(' ')).toBe(before.state.stateHash());
-      applied++;
-    }
-  },
-);
+      expect(after.upgrade().state.featureLevel).toBe(stateMachine.FEATURE_LEVEL);
+    },
+  );
+}

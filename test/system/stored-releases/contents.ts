@@ -1,0 +1,105 @@
+import { AUTH, LEASE } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import type { Member } from '../../support/cluster.ts';
+import { Etcd } from '../../support/etcd.ts';
+import { Redis, RedisError } from '../../support/redis.ts';
+import { body, Op, ZooKeeper } from '../../support/zookeeper.ts';
+
+export const PASSWORD = 'stored-secret';
+export const LEASE_SECONDS = 20 * 365 * 86_400;
+/** The high-water mark of the resource `invoices` is the token of this lock. */
+export const LOCK = 'order:7';
+
+/** Clients of all three protocols at one member. */
+export async function connect({ ports }: Member) {
+  const etcd = new Etcd(ports.etcd);
+  const redis = await Redis.open(ports.redis);
+  const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
+  const close = async () => {
+    await zookeeper.call(Op.closeSession, body.none()).catch(() => undefined);
+    for (const client of [etcd, redis, zookeeper]) client.close();
+  };
+  /** A Redis command that has to succeed. */
+  const call = async (line: string) => {
+    const reply = await redis.call(...line.split(' '));
+    if (reply instanceof RedisError) throw new Error(`${line}: ${reply.message}`);
+    return reply;
+  };
+  return { etcd, redis, zookeeper, call, close };
+}
+
+export type Clients = Awaited<ReturnType<typeof connect>>;
+
+/** Keys of every kind that a feature level has, named after `part`. */
+export async function writeKeys({ etcd, zookeeper, call }: Clients, part: string, level: number) {
+  await etcd.put(`${part}/config`, 'first');
+  await etcd.put(`${part}/config`, 'zweite Größe');
+  await etcd.put(`${part}/deleted`, 'gone');
+  await etcd.delete(`${part}/deleted`);
+  await etcd.put(`${part}/leased`, 'alive', undefined, await etcd.grant(LEASE_SECONDS));
+
+  await zookeeper.call(Op.create, body.create(`/${part}`, 'first'));
+  await zookeeper.call(Op.setData, body.setData(`/${part}`, 'second'));
+  await zookeeper.call(Op.create, body.create(`/${part}/item-`, 'sequential', 2));
+
+  await call(`SET ${part}:text Größe`);
+  await call(`INCRBY ${part}:counter 41`);
+  await call(`SET ${part}:expiring soon EX ${LEASE_SECONDS}`);
+  if (level < 2) return;
+  await call(`HSET ${part}:hash a 1 b 2`);
+  await call(`RPUSH ${part}:list a b c`);
+  await call(`SADD ${part}:set a b`);
+  await call(`ZADD ${part}:zset 1.5 a 2 b`);
+  await call(`XADD ${part}:stream 1-1 a 1`);
+}
+
+export async function writeLockAndUsers({ etcd, call }: Clients, level: number) {
+  const token = await call(`LOCK ACQUIRE ${LOCK} worker-1 EX ${LEASE_SECONDS}`);
+  await call(`GUARD HIGH invoices ${token} SET invoice:7 paid`);
+  if (level < 2) return;
+  await call(`ACL SETUSER shop on >${PASSWORD} ~invoice:* +get`);
+  await etcd.call(AUTH.roleAdd, { name: 'root' });
+  await etcd.call(AUTH.userAdd, { name: 'root', password: PASSWORD });
+  await etcd.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+}
+
+const READ_BY_TYPE = {
+  string: 'GET #',
+  hash: 'HGETALL #',
+  list: 'LRANGE # 0 -1',
+  set: 'SORT_RO # ALPHA',
+  zset: 'ZRANGE # 0 -1 WITHSCORES',
+  stream: 'XRANGE # - +',
+};
+
+/** Everything that clients can list, as plain JSON. */
+export async function readAll({ etcd, zookeeper, call }: Clients, level: number) {
+  const { kvs } = await etcd.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
+  const etcdKeys = kvs.map(
+    (kv) =>
+      `${kv.key}=${kv.value} created ${kv.createRevision} modified ${kv.modRevision} ` +
+      `version ${kv.version} lease ${kv.lease}`,
+  );
+  const leases = (await etcd.call(LEASE.leases)).leases.map(({ ID }) => String(ID)).sort();
+
+  const nodes: Record<string, string> = {};
+  const paths = (await zookeeper.children('/'))
+    .filter((n) => n !== 'zookeeper')
+    .map((n) => `/${n}`);
+  for (const path of paths) {
+    // The reply holds the data and the whole stat.
+    nodes[path] = (await zookeeper.call(Op.getData, body.read(path))).body.toString('hex');
+    paths.push(...(await zookeeper.children(path)).map((child) => `${path}/${child}`));
+  }
+
+  const redisKeys: Record<string, unknown> = {};
+  for (const key of ((await call('KEYS *')) as string[]).sort()) {
+    const value = await call(READ_BY_TYPE[await call(`TYPE ${key}`)].replace('#', key));
+    redisKeys[key] = { value, expires: Number(await call(`TTL ${key}`)) > 0 };
+  }
+  const token = (await call(`LOCK TOKEN ${LOCK} worker-1`)) as number;
+  const users =
+    level < 2
+      ? undefined
+      : { redis: await call('ACL LIST'), etcd: (await etcd.call(AUTH.userList)).users };
+  return { etcdKeys, leases, nodes, redisKeys, token, users };
+}

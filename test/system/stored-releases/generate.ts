@@ -1,0 +1,74 @@
+// Writes golden/VERSION.* with that release's own build:
+//   npx tsx test/system/stored-releases/generate.ts VERSION
+// Run it once for each new release. Never regenerate the files of an older one.
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { brotliCompressSync, constants } from 'node:zlib';
+import { Cluster } from '../../support/cluster.ts';
+import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
+import { until } from '../../support/until.ts';
+import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
+
+const release = RELEASES.find(({ version }) => version === process.argv[2]);
+if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
+const level = release.featureLevel;
+
+function mainOf(which: Release): string {
+  const { main, missing } = previousBuild(which);
+  if (main === undefined) throw new Error(missing);
+  return main;
+}
+
+const golden = (ending: string) => new URL(`golden/${release.version}.${ending}`, import.meta.url);
+const compress = (bytes: Buffer) =>
+  brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
+
+/** Writes before and after a clean restart, so that both checkpoint and log hold data. */
+async function fill(cluster: Cluster, name: string): Promise<void> {
+  const member = cluster.members[0]!;
+  await until(async () => ((await member.status())?.self.featureLevel ?? 1) === level, 60_000);
+  let clients = await connect(member);
+  await writeKeys(clients, 'early', level);
+  await writeLockAndUsers(clients, level);
+  await clients.close();
+  await member.stop('SIGTERM');
+  member.start();
+  await cluster.allHealthy();
+  clients = await connect(member);
+  await writeKeys(clients, 'late', level);
+  writeFileSync(
+    golden(`${name}.json`),
+    `${JSON.stringify(await readAll(clients, level), null, 2)}\n`,
+  );
+  await clients.close();
+}
+
+const alone = await Cluster.start(1, [], { main: mainOf(release) });
+try {
+  await fill(alone, 'data');
+  await alone.members[0]!.stop('SIGKILL');
+  const args = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', alone.directory, 'n1'];
+  writeFileSync(golden('data.tar.br'), compress(execFileSync('tar', args, { maxBuffer: 2 ** 30 })));
+} finally {
+  await alone.stop();
+}
+
+const three = await Cluster.start(3, [], { main: mainOf(release) });
+try {
+  await fill(three, 'snapshot');
+  const member = three.members[0]!;
+  // 0.1.0 cannot save snapshots. One of level 1 comes from the first member upgraded to 0.2.0.
+  if (level === 1) {
+    await member.stop('SIGTERM');
+    member.main = mainOf(RELEASES[1]!);
+    member.start();
+    await three.allHealthy();
+  }
+  const file = join(three.directory, 'snapshot');
+  const admin = `127.0.0.1:${member.ports.admin}`;
+  execFileSync(process.execPath, [member.main, 'snapshot', 'save', file, '--admin', admin]);
+  writeFileSync(golden('snapshot.br'), compress(readFileSync(file)));
+} finally {
+  await three.stop();
+}

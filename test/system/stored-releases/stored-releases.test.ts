@@ -1,0 +1,82 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { brotliDecompressSync } from 'node:zlib';
+import { FEATURE_LEVEL } from '@lockstep/state-machine';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { Member } from '../../support/cluster.ts';
+import { freePorts } from '../../support/ports.ts';
+import { RELEASES } from '../../support/previous-build.ts';
+import { startRestored } from '../../support/restore.ts';
+import { until } from '../../support/until.ts';
+import { connect, LEASE_SECONDS, LOCK, PASSWORD, readAll } from './contents.ts';
+
+const golden = (name: string) => readFileSync(new URL(`golden/${name}`, import.meta.url));
+
+/** The member serves what the old release served, and locks, leases and users still work. */
+async function expectWhole(member: Member, answers: Buffer, level: number): Promise<void> {
+  const isUpgraded = async () => (await member.status())?.self.featureLevel === FEATURE_LEVEL;
+  await until(isUpgraded, 120_000, () => member.output);
+  const clients = await connect(member);
+  onTestFinished(() => clients.close());
+  const { etcd, redis, call } = clients;
+  const expected = JSON.parse(answers.toString());
+  expect(await readAll(clients, level)).toEqual(expected);
+
+  const { token, leases } = expected;
+  const stale = await redis.call(
+    'GUARD',
+    'HIGH',
+    'invoices',
+    token - 1,
+    'SET',
+    'invoice:7',
+    'late',
+  );
+  expect(String(stale)).toContain('FENCED');
+  expect(await call(`LOCK ACQUIRE ${LOCK} worker-2 EX 60`)).toBeNull();
+  expect(await call(`LOCK RELEASE ${LOCK} worker-1`)).toBe(1);
+  expect(await call(`LOCK ACQUIRE ${LOCK} worker-2 EX 60`)).toBeGreaterThan(token);
+
+  expect(leases).toHaveLength(2);
+  for (const lease of leases.map(BigInt)) {
+    expect((await etcd.timeToLive(lease)).TTL).toBeGreaterThan(LEASE_SECONDS - 3600);
+    await etcd.revoke(lease);
+  }
+  expect((await etcd.prefix('early/leased')).kvs).toEqual([]);
+
+  if (level < 2) return;
+  expect(await call(`AUTH shop ${PASSWORD}`)).toBe('OK');
+  expect(String(await redis.call('GET', 'early:text'))).toContain('NOPERM');
+  await etcd.call(AUTH.enable);
+  const login = (password: string) => etcd.call(AUTH.authenticate, { name: 'root', password });
+  expect((await login(PASSWORD)).token).not.toBe('');
+  await expect(login('wrong')).rejects.toThrow('authentication failed');
+}
+
+describe.each(RELEASES)('what release $version stored', ({ version, featureLevel }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+  it('opens whole from its data directory', async () => {
+    const input = brotliDecompressSync(golden(`${version}.data.tar.br`));
+    execFileSync('tar', ['-x', '-f', '-', '-C', directory], { input });
+    const [peer, etcd, zookeeper, redis, admin] = await freePorts(5);
+    const ports = { peer, etcd, zookeeper, redis, admin };
+    const flags = Object.entries(ports).map(([name, port]) => `--listen-${name}=127.0.0.1:${port}`);
+    const member = new Member('n1', ports, ['--data-dir', join(directory, 'n1'), ...flags]);
+    member.start();
+    onTestFinished(() => member.stop());
+    await expectWhole(member, golden(`${version}.data.json`), featureLevel);
+  });
+
+  it('opens whole from its snapshot', async () => {
+    const file = join(directory, 'snapshot');
+    writeFileSync(file, brotliDecompressSync(golden(`${version}.snapshot.br`)));
+    const cluster = await startRestored(1, file);
+    onTestFinished(() => cluster.stop());
+    await expectWhole(cluster.members[0], golden(`${version}.snapshot.json`), featureLevel);
+  });
+});
