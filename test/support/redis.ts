@@ -46,6 +46,11 @@ export class Redis {
     return replies;
   }
 
+  /** The next message that comes without a request; ask for it before it can arrive. */
+  next(): Promise<Reply> {
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+  }
+
   close(): void {
     this.#socket.destroy();
   }

@@ -361,19 +361,6 @@ describe('the door', () => {
     expect(await client.call('GET', 'k')).toBe('$-1\r\n');
   });
 
-  it('counts the subscribers that other members gossip', async () => {
-    const { clock, replica } = await open();
-    const client = await connect();
-    await client.call('SUBSCRIBE', 'ch');
-    clock.advance(100);
-    const counts = replica.gossiped.get('redis')!;
-    replica.receiveGossip(2, 'redis', counts);
-    replica.receiveGossip(3, 'redis', Buffer.from([0xff]));
-    const other = await connect();
-    expect(await other.call('PUBLISH', 'ch', 'x')).toBe(':2\r\n');
-    expect(await other.call('PUBSUB', 'NUMSUB', 'ch')).toBe('*2\r\n$2\r\nch\r\n:2\r\n');
-  });
-
   it('survives anything at its port', async () => {
     await open();
     const inputs = ['\0\0\0\0', '*1\r\n$9999999999\r\n', '*-1\r\n*0\r\n', '\xff'.repeat(70_000)];

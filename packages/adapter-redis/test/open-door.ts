@@ -36,18 +36,21 @@ export function openDoor(
   options: Partial<RedisDoorOptions> = {},
   loaded?: StateMachine,
   featureLevel = FEATURE_LEVEL,
+  softwareLevel = featureLevel,
+  changes: Partial<Bootstrap> = {},
 ): Promise<OpenDoor> {
   const image = new LocalImage();
   const clock = new ManualClock();
   const extensions = [redisExtension];
-  const stateMachine = loaded ?? createStateMachine({ extensions, image, bootstrap: BOOTSTRAP });
+  const stateMachine =
+    loaded ?? createStateMachine({ extensions, image, bootstrap: { ...BOOTSTRAP, ...changes } });
   const incarnation = loaded === undefined ? 1 : 2;
   const hello = encodeHello({
     member: 1,
     incarnation,
     name: 'n1',
     version: '0.1.0',
-    featureLevel,
+    featureLevel: softwareLevel,
     dataDirectory: 'test',
     addresses: {},
   });

@@ -10,6 +10,8 @@ export function timedOf({ replica }: SimNode): string[] {
   if (replica === undefined) return found;
   for (const kind of KINDS) {
     for (const { id, deadline } of replica.state.leases(kind)) {
+      // A member's subscriptions hang on a lease that lasts as long as its incarnation.
+      if (deadline === 0) continue;
       found.push(`lease ${kind}:${id} till ${deadline}`);
     }
   }

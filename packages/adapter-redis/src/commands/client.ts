@@ -72,6 +72,7 @@ export function describeClient(session: DoorSession): ByteString {
 function list(session: DoorSession, argv: readonly ByteString[]): Reply {
   const { sessions } = session.door;
   let chosen = [...sessions.values()];
+  let elsewhere = session.door.pubsub.clientsElsewhere();
   const filter = argv[2]?.toUpperCase();
   if (filter === 'ID' && argv.length > 3) {
     const ids = argv.slice(3).map((text) => {
@@ -80,12 +81,16 @@ function list(session: DoorSession, argv: readonly ByteString[]): Reply {
       return id;
     });
     // Each once: a line takes longer to write than its ID.
-    chosen = [...new Set(ids)].map((id) => sessions.get(id)).filter((found) => found !== undefined);
+    const wanted = new Set(ids);
+    chosen = [...wanted].map((id) => sessions.get(id)).filter((found) => found !== undefined);
+    elsewhere = elsewhere.filter(([id]) => wanted.has(id));
   } else if (filter === 'TYPE' && argv.length === 4) {
     const type = clientType(argv[3]!);
     chosen = chosen.filter((one) => (one.subscribed ? 'pubsub' : 'normal') === type);
+    if (type !== 'pubsub') elsewhere = [];
   } else if (filter !== undefined) return error(SYNTAX_ERROR);
-  const text = chosen.map((one) => `${describeClient(one)}\n`).join('');
+  const lines = [...chosen.map(describeClient), ...elsewhere.map(([, line]) => line)];
+  const text = lines.map((line) => `${line}\n`).join('');
   return { kind: 'verbatim', format: 'txt', text };
 }
 
@@ -155,7 +160,25 @@ function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilt
   return filter;
 }
 
-function killMatches(one: DoorSession, filter: KillFilter): boolean {
+type Victim = Pick<
+  DoorSession,
+  'id' | 'address' | 'localAddress' | 'user' | 'connectedMs' | 'subscribed'
+>;
+
+/** A subscriber of another member, from its line. Its age is not known, so MAXAGE spares it. */
+function victimOf(id: number, line: ByteString): Victim {
+  const field = (name: string) => line.split(` ${name}=`, 2)[1]?.split(' ', 1)[0] ?? '';
+  return {
+    id,
+    address: field('addr'),
+    localAddress: field('laddr'),
+    user: field('user'),
+    connectedMs: Number.POSITIVE_INFINITY,
+    subscribed: true,
+  };
+}
+
+function killMatches(one: Victim, filter: KillFilter): boolean {
   if (filter.id !== undefined && one.id !== filter.id) return false;
   if (filter.address !== undefined && one.address !== filter.address) return false;
   if (filter.localAddress !== undefined && one.localAddress !== filter.localAddress) return false;
@@ -174,6 +197,11 @@ function kill(session: DoorSession, argv: readonly ByteString[]): Reply {
     killed++;
     if (one === session) one.end();
     else one.destroy();
+  }
+  for (const [id, line] of session.door.pubsub.clientsElsewhere()) {
+    if (!killMatches(victimOf(id, line), filter)) continue;
+    killed++;
+    session.killElsewhere(id);
   }
   if (!oldForm) return killed;
   return killed > 0 ? OK : error('ERR No such client');
@@ -247,8 +275,8 @@ const rows: readonly Row[] = [
     'Describes this connection.',
     (session) => ({ kind: 'verbatim', format: 'txt', text: `${describeClient(session)}\n` }),
   ],
-  ['list', -2, 'Describes the connections of this member.', list],
-  ['kill', -3, 'Closes connections of this member.', kill],
+  ['list', -2, 'Describes the connections of this member, and subscribers of all.', list],
+  ['kill', -3, 'Closes connections of this member, and subscribers of all.', kill],
   ['unblock', -3, 'Ends the wait of a blocked connection of this member.', unblock],
   ['pause', -3, 'Holds commands, or writes, at this member for a time.', pause],
   ['unpause', 2, 'Ends a pause of writes.', unpause],
@@ -264,7 +292,16 @@ const flags = ['noscript', 'loading', 'stale'] as const;
 const subcommands = new Map<string, SessionCommand>(
   rows.map(([name, arity, summary, door]) => [
     name,
-    { name: `client|${name}`, arity, flags, keys: [0, 0, 0], summary, door, exclusive: true },
+    {
+      name: `client|${name}`,
+      arity,
+      flags,
+      keys: [0, 0, 0],
+      summary,
+      door,
+      exclusive: true,
+      ...((door === list || door === kill) && { seesSubscribers: 'if-possible' as const }),
+    },
   ]),
 );
 

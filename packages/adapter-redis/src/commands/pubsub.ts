@@ -3,7 +3,9 @@ import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
 import type { Execution } from '../state/command.ts';
 import { DOOR, type MessageEvent } from '../state/notification.ts';
+import { subscriptionsOf } from '../state/subscription-table.ts';
 import { writing } from '../values/access.ts';
+import { matches } from '../values/scan-options.ts';
 import { CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
@@ -14,7 +16,7 @@ function countShown(session: DoorSession, kind: SubscriptionKind): number {
   return kind === 'shard' ? counts.shard : counts.channel + counts.pattern;
 }
 
-/** Longer names are nobody's: they would be gossiped, and patterns tried on each message. */
+/** Longer names are nobody's: they would be replicated, and patterns tried on each message. */
 export const NAME_BYTES_MAX = 4096;
 
 /** The error for a connection that may not listen to so many more. */
@@ -52,7 +54,30 @@ function unsubscriber(kind: SubscriptionKind, word: string) {
   };
 }
 
-/** Its own number is known only at the door: within scripts PUBLISH answers 0. */
+/** Characters that patterns may compare at worst for one message of a script. */
+const COMPARED_MAX = 200_000;
+
+/** Subscriptions that a message reaches, by the replicated counts alone; none below level 3. */
+function announcedReceivers(execution: Execution, channel: ByteString, sharded: boolean): number {
+  let total = 0;
+  let compared = 0;
+  const patterns: (readonly [ByteString, number])[] = [];
+  for (const { counts } of subscriptionsOf(execution.reader).values()) {
+    total += counts[sharded ? 'shard' : 'channel'].get(channel) ?? 0;
+    if (sharded) continue;
+    execution.spend(counts.pattern.size);
+    for (const entry of counts.pattern) {
+      patterns.push(entry);
+      compared += entry[0].length * (channel.length + 1);
+    }
+  }
+  // All patterns or none: which of them come first differs between members.
+  if (compared > COMPARED_MAX) return total;
+  for (const [pattern, count] of patterns) if (matches(execution, pattern, channel)) total += count;
+  return total;
+}
+
+/** Outside of scripts and GUARD the adapter replaces the number by that of `receivers`. */
 function publish(sharded: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const event: MessageEvent = {
@@ -62,7 +87,7 @@ function publish(sharded: boolean) {
       sharded,
     };
     writing(execution).emit(DOOR, event);
-    return 0;
+    return execution.nested ? announcedReceivers(execution, event.channel, sharded) : 0;
   };
 }
 
@@ -115,7 +140,7 @@ function asking(
 ): [string, SessionCommand] {
   const flags = ['pubsub', 'loading', 'stale'] as const;
   const spec = { name: `pubsub|${name}`, arity, flags, keys: NO_KEYS, summary, door };
-  return [name, { ...spec, exclusive: true }];
+  return [name, { ...spec, exclusive: true, seesSubscribers: 'always' }];
 }
 
 const asks = new Map<string, SessionCommand>([

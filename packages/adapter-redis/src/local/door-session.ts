@@ -29,6 +29,9 @@ export interface SessionCommand extends CommandSpec {
     result: unknown,
     db: number,
   ) => Reply;
+  /** Its reply includes subscriptions at other members, so it waits for a read index. Without a
+   * quorum it fails, or with `if-possible` goes by what this member has applied. */
+  readonly seesSubscribers?: 'always' | 'if-possible';
   readonly subcommands?: ReadonlyMap<string, SessionCommand>;
 }
 
@@ -125,6 +128,8 @@ export interface DoorSession extends Subscriber {
   readonly counts: Readonly<Record<SubscriptionKind, number>>;
   subscribe(kind: SubscriptionKind, name: ByteString): void;
   unsubscribe(kind: SubscriptionKind, name: ByteString): void;
+  /** Has another member close one of its subscribers. */
+  killElsewhere(id: number): void;
   /** In the order in which it subscribed. */
   subscriptions(kind: SubscriptionKind): ByteString[];
   /** Checks and takes over a user; false when refused. */

@@ -1,11 +1,17 @@
-import { BinaryReader, BinaryWriter, type ByteString, type MemberId } from '@lockstep/model';
+import {
+  BinaryReader,
+  BinaryWriter,
+  type ByteString,
+  type MemberId,
+  NameMap,
+} from '@lockstep/model';
+import type { Counts, MemberSubscriptions, SubscriptionKind } from '../state/subscription-table.ts';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
 import type { Face } from '../wire/wire.ts';
 import { ListenerMatching } from './listener-matching.ts';
 
-/** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */
-export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
+export type { SubscriptionKind };
 
 export interface Subscriber {
   readonly face: Face;
@@ -23,7 +29,7 @@ type Table = Map<ByteString, Set<Subscriber>>;
 
 /** Subscribers of another member by name, as that member last gossiped them. */
 interface RemoteCounts {
-  readonly tables: Readonly<Record<SubscriptionKind, ReadonlyMap<ByteString, number>>>;
+  readonly tables: Counts;
   readonly receivedMs: number;
 }
 
@@ -44,7 +50,8 @@ const GOSSIP_ROW_BYTES = 32;
 
 /**
  * Subscriptions of this member's connections, and how many the other members have: messages ride
- * the log to all, only the numbers of PUBLISH and PUBSUB need gossip.
+ * the log to all, only PUBLISH and PUBSUB need the numbers. Those are replicated state, or gossip
+ * from a member that has not announced them yet.
  */
 export class PubSub {
   readonly #local = noSubscriptions();
@@ -54,8 +61,44 @@ export class PubSub {
   readonly matching = new ListenerMatching();
   /** For the numbers that PUBLISH answers in one transaction. */
   #counting: Matcher | undefined;
-  /** Called when what `encodeCounts` gives has changed. */
-  changed: () => void = () => {};
+  /** Called when the number of this member's subscribers to a name has changed. */
+  changed: (kind: SubscriptionKind, name: ByteString) => void = () => {};
+  readonly #member: MemberId;
+  readonly #announced: () => ReadonlyMap<MemberId, MemberSubscriptions>;
+
+  constructor(member: MemberId, announced: () => ReadonlyMap<MemberId, MemberSubscriptions>) {
+    this.#member = member;
+    this.#announced = announced;
+  }
+
+  /** The counts of each other member. */
+  #others(): Counts[] {
+    const others: Counts[] = [];
+    for (const [member, { counts, isComplete }] of this.#announced()) {
+      if (isComplete) this.#remote.delete(member);
+      if (member !== this.#member && !this.#remote.has(member)) others.push(counts);
+    }
+    for (const { tables } of this.#remote.values()) others.push(tables);
+    return others;
+  }
+
+  /** Subscribed connections of the other members: id, and line of CLIENT LIST. */
+  clientsElsewhere(): [id: number, line: ByteString][] {
+    const others = [...this.#announced()].filter(([member]) => member !== this.#member);
+    return others.flatMap(([, { clients }]) => [...clients]);
+  }
+
+  /** Subscribers of one name at this member. */
+  countHere(kind: SubscriptionKind, name: ByteString): number {
+    return this.#local[kind].get(name)?.size ?? 0;
+  }
+
+  /** Every name with subscribers at this member. */
+  namesHere(): [kind: SubscriptionKind, name: ByteString][] {
+    return KINDS.flatMap((kind) =>
+      [...this.#local[kind].keys()].map((name): [SubscriptionKind, ByteString] => [kind, name]),
+    );
+  }
 
   /** The news of another transaction begins. */
   renew(): void {
@@ -71,7 +114,7 @@ export class PubSub {
       if (name.startsWith(LOCK_CHANNELS)) this.#aboutLocks[kind].set(name, subscribers);
     }
     subscribers.add(subscriber);
-    this.changed();
+    this.changed(kind, name);
   }
 
   unsubscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
@@ -81,7 +124,7 @@ export class PubSub {
       this.#local[kind].delete(name);
       this.#aboutLocks[kind].delete(name);
     }
-    this.changed();
+    this.changed(kind, name);
   }
 
   /** With a face: only for those who came in by such a port. */
@@ -142,7 +185,7 @@ export class PubSub {
       if (matcher.isSpent) return total;
       if (matcher.matches(pattern, channel)) total += subscribers.size;
     }
-    for (const { tables } of this.#remote.values()) {
+    for (const tables of this.#others()) {
       for (const [pattern, count] of tables.pattern) {
         if (matcher.isSpent) return total;
         if (matcher.matches(pattern, channel)) total += count;
@@ -153,15 +196,15 @@ export class PubSub {
 
   /** Subscribers of one name in the cluster. */
   count(kind: SubscriptionKind, name: ByteString): number {
-    let total = this.#local[kind].get(name)?.size ?? 0;
-    for (const { tables } of this.#remote.values()) total += tables[kind].get(name) ?? 0;
+    let total = this.countHere(kind, name);
+    for (const tables of this.#others()) total += tables[kind].get(name) ?? 0;
     return total;
   }
 
   /** Names with subscribers in the cluster. */
   names(kind: SubscriptionKind): ByteString[] {
     const names = new Set(this.#local[kind].keys());
-    for (const { tables } of this.#remote.values()) {
+    for (const tables of this.#others()) {
       for (const name of tables[kind].keys()) names.add(name);
     }
     return [...names];
@@ -207,7 +250,7 @@ export class PubSub {
   receiveCounts(from: MemberId, payload: Uint8Array, nowMs: number): void {
     const reader = new BinaryReader(payload);
     const read = () => {
-      const table = new Map<ByteString, number>();
+      const table = new NameMap<number>();
       for (let left = reader.varint(); left > 0; left--) {
         table.set(reader.byteString(), reader.varint());
       }

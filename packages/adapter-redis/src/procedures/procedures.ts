@@ -13,6 +13,7 @@ import {
 import {
   type Extension,
   isClosed,
+  type Lease,
   type Procedure,
   type Transaction,
 } from '@lockstep/state-machine';
@@ -38,6 +39,12 @@ import {
 import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
 import { notifyKeyspaceEvents } from '../state/notification.ts';
+import {
+  announceSubscriptions,
+  endSubscriptions,
+  isSubscriptionLease,
+  subscriptionKeyspace,
+} from '../state/subscription-table.ts';
 import { reportedVersion } from '../state/version.ts';
 import { fenceKeySuffix } from '../state/virtual-token.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -89,7 +96,7 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
-  // The next is that of `postSentries`.
+  // The next are those of `postSentries` and `announceSubscriptions`.
 } as const;
 const VERSION = 1;
 /** Of a transaction: it depends on locks or sentries as well, or has turns. */
@@ -312,6 +319,11 @@ const endConnection: Procedure<number, boolean> = {
   },
 };
 
+function endLease(tx: Transaction, lease: Lease): void {
+  if (isSubscriptionLease(lease)) endSubscriptions(tx, lease);
+  else loseSessionLocks(tx, lease);
+}
+
 const blockingPops = new Map([...blockingListPops, ...blockingSortedSetPops]);
 
 /** What the Redis door contributes to the state machine. */
@@ -325,8 +337,17 @@ export const redisExtension: Extension = {
     functionKeyspace,
     userKeyspace,
     scriptUseKeyspace,
+    subscriptionKeyspace,
   ],
-  procedures: [command, read, transaction, transactionUnderLocks, endConnection, postSentries],
+  procedures: [
+    command,
+    read,
+    transaction,
+    transactionUnderLocks,
+    endConnection,
+    postSentries,
+    announceSubscriptions,
+  ],
   waiters: [
     ...popWaiterKinds(blockingPops, (tx, db) => {
       const { time, wall, principal } = tx;
@@ -348,5 +369,5 @@ export const redisExtension: Extension = {
   leaseKinds: [
     { kind: LeaseKind.RedisConnection, graceAfterElection: false, endsWithIncarnation: true },
   ],
-  leaseEnded: new Map([[LeaseKind.RedisConnection, loseSessionLocks]]),
+  leaseEnded: new Map([[LeaseKind.RedisConnection, endLease]]),
 };

@@ -38,12 +38,14 @@ import {
   type RedisDoorEvent,
 } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
+import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { KeyMisses } from './key-miss.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
 import type { Slot } from './slot.ts';
 import { StallDetector } from './stall-detector.ts';
+import { SubscriptionAnnouncer } from './subscription-announcer.ts';
 import { WaitTable } from './wait-table.ts';
 
 export interface DoorCoreOptions {
@@ -61,9 +63,7 @@ export interface DoorCoreOptions {
   readonly log: (level: number, text: string) => void;
 }
 
-/** Counts are gossiped this long after they changed, so that many changes make one message. */
-const GOSSIP_DELAY_MS = 50;
-const GOSSIP_REFRESH_MS = 5_000;
+const REFRESH_MS = 5_000;
 /** Level of redis.log. */
 const WARNING = 3;
 
@@ -74,12 +74,13 @@ export class RedisDoorCore implements EventSink {
   readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
   readonly stalls: StallDetector;
+  readonly announcer: SubscriptionAnnouncer;
   /** Commands found by their name alone, in the two spellings clients use. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
   readonly #options: DoorCoreOptions;
   readonly #sessions = new Map<number, Session>();
   readonly #watches = new WatchTable();
-  readonly #pubsub = new PubSub();
+  readonly #pubsub: PubSub;
   readonly #tracking = new TrackingTable(this.#sessions);
   readonly #unsubscribe: () => void;
   readonly #called = (event: CalledEvent) => showCall(this.door, event);
@@ -93,9 +94,7 @@ export class RedisDoorCore implements EventSink {
   /** The last transaction that changed users: it may have removed thousands. */
   #usersSeen: AppliedTransaction | undefined;
   #lastConnection = 0;
-  #gossip: Timer | undefined;
   #refresh: Timer | undefined;
-  #closed = false;
 
   constructor(options: DoorCoreOptions) {
     this.#options = options;
@@ -103,7 +102,8 @@ export class RedisDoorCore implements EventSink {
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
     this.waits = new WaitTable(replica, this.encoder);
-    this.stalls = new StallDetector(clock);
+    this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
+    this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port);
     const statistics: DoorStatistics = {
       connections: 0,
@@ -144,7 +144,8 @@ export class RedisDoorCore implements EventSink {
         replica.submit(encodeEndConnection(connection));
       },
     };
-    this.#pubsub.changed = () => this.#gossipSoon();
+    this.announcer = new SubscriptionAnnouncer(this.door, this.scheduler);
+    this.#pubsub.changed = (kind, name) => this.announcer.changedCount(kind, name);
     this.#unsubscribe = replica.subscribe(this);
     this.#refreshLater();
   }
@@ -198,8 +199,7 @@ export class RedisDoorCore implements EventSink {
   }
 
   close(): void {
-    this.#closed = true;
-    this.#gossip?.cancel();
+    this.announcer.close();
     this.#refresh?.cancel();
     this.stalls.close();
     for (const session of [...this.#sessions.values()]) session.destroy();
@@ -282,6 +282,9 @@ export class RedisDoorCore implements EventSink {
       case 'turn':
         this.#sessions.get(event.connection)?.takeTurn(event.results);
         return;
+      case 'kill':
+        this.#sessions.get(event.connection)?.destroy();
+        return;
       case 'called':
         this.#called(event);
         return;
@@ -356,22 +359,13 @@ export class RedisDoorCore implements EventSink {
     }
   }
 
-  #gossipSoon(): void {
-    if (this.#gossip !== undefined || this.#closed) return;
-    this.#gossip = this.door.clock.setTimer(GOSSIP_DELAY_MS, () => {
-      this.#gossip = undefined;
-      this.door.replica.gossip(DOOR, this.#pubsub.encodeCounts());
-    });
-  }
-
   #refreshLater(): void {
     const { statistics } = this.door;
     const { commands } = statistics;
-    this.#refresh = this.door.clock.setTimer(GOSSIP_REFRESH_MS, () => {
+    this.#refresh = this.door.clock.setTimer(REFRESH_MS, () => {
       const recent = Math.max(0, statistics.commands - commands);
-      statistics.commandsPerSecond = Math.round((1000 * recent) / GOSSIP_REFRESH_MS);
+      statistics.commandsPerSecond = Math.round((1000 * recent) / REFRESH_MS);
       this.#pubsub.forgetSilent(this.door.clock.monotonicMs());
-      if (!this.#pubsub.isEmpty) this.#gossipSoon();
       this.#refreshLater();
     });
   }

@@ -61,7 +61,7 @@ export class ReplyQueue {
     return this.#slots.unanswered;
   }
 
-  /** Replies wait for the client to read. */
+  /** Replies wait for the client to read, or are withheld. */
   get isBehind(): boolean {
     return this.#slots.head?.reply !== undefined;
   }
@@ -108,7 +108,7 @@ export class ReplyQueue {
    */
   pump(): void {
     for (let head = this.#slots.head; head?.reply !== undefined; head = this.#slots.head) {
-      if (this.#isFull()) break;
+      if (head.isWithheld || this.#isFull()) break;
       this.#slots.shift();
       this.#bytesInFlight -= head.sizeBytes;
       if (isError(head.reply)) this.#statistics.errors++;

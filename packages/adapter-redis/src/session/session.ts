@@ -91,6 +91,12 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
   #hasSentAll = false;
   /** What it has received may have waited through a stall of this member. */
   #mayBeStale = false;
+  /** The command that is being answered changed what other members have to know of subscribers. */
+  #hasAnnounced = false;
+  /** Replies that wait until they do. */
+  #withheld = 0;
+  /** Set when the waiting request has its read index, or the error instead. */
+  #current: { readonly failure?: Reply } | undefined;
   /** The log tells what its scripts and transactions read. */
   #isToldReads = false;
   readonly #subscriptions: Subscriptions;
@@ -208,6 +214,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     }
     const started = this.#start(request);
     this.#waiting = started ? undefined : request;
+    if (started) this.#current = undefined;
     return started;
   }
 
@@ -232,6 +239,12 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
       return true;
     }
     if (this.#postpones(spec, request) || this.#checksClient(spec, request)) return false;
+    if (this.#awaitsSubscribers(spec)) return false;
+    const failure = this.#current?.failure;
+    if (failure !== undefined) {
+      this.#answer(spec, failure, size);
+      return true;
+    }
     if (this.door.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
@@ -259,8 +272,39 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     return true;
   }
 
+  /** A reply about subscribers starts once this member knows all that were confirmed anywhere. */
+  #awaitsSubscribers(spec: SessionCommand): boolean {
+    const { transaction } = this;
+    if (spec.seesSubscribers === undefined && transaction === undefined) return false;
+    if (this.#current !== undefined || (transaction !== undefined && spec.name !== 'exec')) {
+      return false;
+    }
+    const { announcer } = this.#core;
+    const wants = (transaction?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
+    const isNeeded = wants.includes('always');
+    const isPossible = announcer.usesLog && this.door.replica.inContact;
+    if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
+    this.#postponed = true;
+    const goOn = (failure?: Reply) => {
+      this.#current = failure === undefined ? {} : { failure };
+      this.resume();
+    };
+    announcer.whenCurrent({
+      reached: () => goOn(),
+      failed: (failure) => {
+        const reply = replyOf(failure);
+        if (!isNeeded) goOn();
+        else if (reply === undefined || transaction !== undefined) this.destroy();
+        else goOn(reply);
+      },
+    });
+    return true;
+  }
+
   #atDoor(spec: SessionCommand, request: Request, size: number): boolean {
-    if (spec.exclusive === true && this.#replies.length > 0) return false;
+    // Subscriptions in a pipeline share one commit.
+    const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
+    if (spec.exclusive === true && this.#replies.length > passed) return false;
     this.lastCommand = spec.name;
     const argv = request.argv();
     const reply = runAtDoor(this, spec, argv);
@@ -377,7 +421,24 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
   #answer(spec: SessionCommand, reply: Reply, size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
+    this.#complete(slot, reply);
+  }
+
+  /** A change of subscriptions is confirmed only when every member counts it. */
+  #complete(slot: Slot, reply: Reply): void {
+    const { announcer } = this.#core;
+    // A Sentinel has to work without a quorum.
+    slot.isWithheld = this.#hasAnnounced && this.face !== 'sentinel';
+    this.#hasAnnounced = false;
     this.#replies.complete(slot, reply);
+    if (!slot.isWithheld) return;
+    this.#withheld++;
+    announcer.whenKnown((isKnown) => {
+      this.#withheld--;
+      slot.isWithheld = !isKnown;
+      if (isKnown) this.drained();
+      else this.destroy();
+    });
   }
 
   get libraryName(): ByteString {
@@ -541,10 +602,28 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
 
   subscribe(kind: SubscriptionKind, name: ByteString): void {
     this.#subscriptions.add(kind, name);
+    this.#announce();
   }
 
   unsubscribe(kind: SubscriptionKind, name: ByteString): void {
     this.#subscriptions.delete(kind, name);
+    this.#announce();
+  }
+
+  #unsubscribeAll(): void {
+    if (!this.subscribed) return;
+    this.#subscriptions.clear();
+    this.#announce();
+  }
+
+  #announce(): void {
+    this.#hasAnnounced = true;
+    this.#core.announcer.changedClient(this.id);
+  }
+
+  killElsewhere(id: number): void {
+    this.#hasAnnounced = true;
+    this.#core.announcer.kill(id);
   }
 
   subscriptions(kind: SubscriptionKind): ByteString[] {
@@ -636,7 +715,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
   #settle(slot: Slot, reply: Reply): void {
     if (this.closed) return;
     if (this.#blocking === slot) this.#blocking = undefined;
-    this.#replies.complete(slot, reply);
+    this.#complete(slot, reply);
     this.#process();
   }
 
@@ -658,7 +737,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
       : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
     if (spec.watches) this.#watching--;
-    this.#replies.complete(slot, completedReply(this, slot, reply));
+    this.#complete(slot, completedReply(this, slot, reply));
   }
 
   failed(slots: readonly Slot[], failure: LockstepError): void {
@@ -700,7 +779,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     this.door.watches.clear(this);
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
-    this.#subscriptions.clear();
+    this.#unsubscribeAll();
     this.monitoring = false;
     this.name = '';
     this.protocol = 2;
@@ -729,7 +808,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     this.setLockInterest(NO_INTEREST);
     this.monitoring = false;
     this.door.watches.clear(this);
-    this.#subscriptions.clear();
+    this.#unsubscribeAll();
     this.#lease.end();
     this.#core.forget(this, this.#blocking);
   }

@@ -36,6 +36,8 @@ export class Slot implements SlotBase {
   readonly startedMs: number;
   /** Undefined until it is answered. */
   reply: Reply | undefined;
+  /** Its reply confirms a change that the other members cannot see yet. */
+  isWithheld = false;
 
   constructor({ spec, sizeBytes, silent, tracked, startedMs }: SlotBase) {
     this.spec = spec;

@@ -21,7 +21,7 @@ export class StallDetector {
   #backlogUntilMs = Number.NEGATIVE_INFINITY;
   #timer: Timer;
 
-  constructor(clock: Clock, onBeat: (nowMs: number) => void = () => {}) {
+  constructor(clock: Clock, onBeat: (nowMs: number) => void) {
     this.#clock = clock;
     this.#onBeat = onBeat;
     this.#beatMs = clock.monotonicMs();

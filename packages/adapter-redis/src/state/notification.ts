@@ -18,6 +18,7 @@ export type RedisDoorEvent =
   | ReadEvent
   | TurnEvent
   | FlushedEvent
+  | KillEvent
   | RefusedOwnerEvent;
 
 /** redis.log of a script; written by the member whose client ran it. */
@@ -59,6 +60,12 @@ export interface TurnEvent {
   readonly connection: number;
   /** Of the commands in the entry. */
   readonly results: readonly Reply[];
+}
+
+/** CLIENT KILL at another member has named a subscriber. */
+export interface KillEvent {
+  readonly kind: 'kill';
+  readonly connection: number;
 }
 
 /** FLUSHALL: those who track are told even when there was nothing. */

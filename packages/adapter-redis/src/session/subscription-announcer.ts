@@ -1,0 +1,185 @@
+import type { ByteString, Incarnation, Scheduler, Timer } from '@lockstep/model';
+import type { BarrierWaiter } from '@lockstep/replica';
+import { describeClient } from '../commands/client.ts';
+import type { Door } from '../local/door-session.ts';
+import { DOOR } from '../state/notification.ts';
+import {
+  type Announcement,
+  encodeAnnouncements,
+  Row,
+  SUBSCRIPTIONS_LEVEL,
+  type SubscriptionKind,
+  subscriberGraceMs,
+} from '../state/subscription-table.ts';
+
+/** Counts are gossiped this long after they changed, so that many changes make one message. */
+const GOSSIP_DELAY_MS = 50;
+/** Gossip is not acknowledged: after this long it is taken to have arrived. */
+const GOSSIP_WAIT_MS = 3 * GOSSIP_DELAY_MS;
+const GOSSIP_REFRESH_MS = 5_000;
+/** Of one command. */
+const ROWS_MAX = 1000;
+const BYTES_MAX = 256 * 1024;
+
+/**
+ * Makes this member's subscriptions known to the others: through the log, one command at a time
+ * with all that has changed since the last, or by gossip while an older member is in the cluster.
+ */
+export class SubscriptionAnnouncer {
+  readonly #door: Door;
+  readonly #scheduler: Scheduler;
+  /** Rows to announce, oldest first, each with how to get its present value. */
+  #changed = new Map<ByteString, () => ByteString>();
+  /** Rows that ever entered `#changed`, and how many of them have been applied. */
+  #added = 0;
+  #applied = 0;
+  /** Each waits until `#applied` has reached `upTo`. */
+  #waiting: { readonly upTo: number; readonly done: (isKnown: boolean) => void }[] = [];
+  /** A command is about to be sent, or under way. */
+  #isBusy = false;
+  /** The incarnation that has begun to announce. */
+  #incarnation: Incarnation | undefined;
+  #gossip: Timer | undefined;
+  #gossipedMs = 0;
+  #contactMs = 0;
+  #closed = false;
+
+  constructor(door: Door, scheduler: Scheduler) {
+    this.#door = door;
+    this.#scheduler = scheduler;
+  }
+
+  get usesLog(): boolean {
+    return this.#door.replica.state.featureLevel >= SUBSCRIPTIONS_LEVEL;
+  }
+
+  changedCount(kind: SubscriptionKind, name: ByteString): void {
+    if (!this.usesLog) this.#gossipSoon();
+    else this.#add(Row[kind] + name, () => String(this.#door.pubsub.countHere(kind, name) || ''));
+  }
+
+  changedClient(id: number): void {
+    if (!this.usesLog) return;
+    this.#add(Row.client + id, () => {
+      const session = this.#door.sessions.get(id);
+      return session?.subscribed === true ? describeClient(session) : '';
+    });
+  }
+
+  /** Asks the member that has this connection to close it. */
+  kill(id: number): void {
+    this.#add(Row.kill + id, () => '');
+  }
+
+  /** Calls back once every member can see the changes so far; with false when that has failed. */
+  whenKnown(done: (isKnown: boolean) => void): void {
+    if (!this.usesLog) this.#afterGossip(() => done(true));
+    else if (this.#applied === this.#added) done(true);
+    else {
+      this.#waiting.push({ upTo: this.#added, done });
+      this.#sendSoon();
+    }
+  }
+
+  /** Calls back once this member sees every subscription that was confirmed anywhere. */
+  whenCurrent(waiter: BarrierWaiter): void {
+    if (this.usesLog) this.#door.replica.barrier(waiter);
+    else this.#afterGossip(() => this.#door.replica.barrier(waiter));
+  }
+
+  /** Called several times a second. */
+  tick(nowMs: number): void {
+    const { pubsub, replica } = this.#door;
+    const { isEmpty } = pubsub;
+    if (isEmpty || !this.usesLog || replica.inContact) this.#contactMs = nowMs;
+    if (!this.usesLog) {
+      if (!isEmpty && nowMs - this.#gossipedMs > GOSSIP_REFRESH_MS) this.#gossipSoon();
+      return;
+    }
+    if (!isEmpty) this.#begin();
+    this.#sendSoon();
+    if (nowMs - this.#contactMs <= subscriberGraceMs(replica.state)) return;
+    // The others are about to stop counting them. A Sentinel's subscribers wait for just this news.
+    for (const one of pubsub.subscribers()) if (one.face !== 'sentinel') one.destroy();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#gossip?.cancel();
+  }
+
+  #add(row: ByteString, value: () => ByteString): void {
+    this.#begin();
+    if (this.#changed.has(row)) return;
+    this.#changed.set(row, value);
+    this.#added++;
+    this.#sendSoon();
+  }
+
+  /** An incarnation first announces all it has: some may date from before the feature level. */
+  #begin(): void {
+    const { pubsub, replica, sessions } = this.#door;
+    if (this.#incarnation === replica.incarnation) return;
+    this.#incarnation = replica.incarnation;
+    for (const [kind, name] of pubsub.namesHere()) this.changedCount(kind, name);
+    for (const { id, subscribed } of sessions.values()) if (subscribed) this.changedClient(id);
+    this.#add(Row.complete, () => '1');
+  }
+
+  #sendSoon(): void {
+    if (this.#isBusy || this.#changed.size === 0 || this.#closed) return;
+    this.#isBusy = true;
+    this.#scheduler.post(() => this.#send());
+  }
+
+  #send(): void {
+    const taken = new Map<ByteString, () => ByteString>();
+    const rows: Announcement[] = [];
+    let bytes = 0;
+    for (const [row, present] of this.#changed) {
+      if (rows.length === ROWS_MAX || bytes > BYTES_MAX) break;
+      const value = present();
+      rows.push([row, value]);
+      bytes += row.length + value.length;
+      taken.set(row, present);
+      this.#changed.delete(row);
+    }
+    this.#door.replica.submit(encodeAnnouncements(rows), {
+      applied: ({ kind }) => (kind === 'done' ? this.#confirm(rows.length) : this.#fail(taken)),
+      failed: () => this.#fail(taken),
+    });
+  }
+
+  #confirm(rows: number): void {
+    this.#applied += rows;
+    this.#isBusy = false;
+    const due = this.#waiting.filter(({ upTo }) => upTo <= this.#applied);
+    this.#waiting = this.#waiting.slice(due.length);
+    for (const { done } of due) done(true);
+    this.#sendSoon();
+  }
+
+  /** Rows hold whole values, so sending one twice does no harm. The next tick tries again. */
+  #fail(taken: ReadonlyMap<ByteString, () => ByteString>): void {
+    const kept = [...taken, ...this.#changed].filter(([row]) => row[0] !== Row.kill);
+    this.#changed = new Map(kept);
+    this.#applied = this.#added - this.#changed.size;
+    for (const { done } of this.#waiting.splice(0)) done(false);
+    this.#isBusy = false;
+  }
+
+  #afterGossip(done: () => void): void {
+    if (this.#door.replica.state.members().length === 1) done();
+    else this.#door.clock.setTimer(GOSSIP_WAIT_MS, done);
+  }
+
+  #gossipSoon(): void {
+    if (this.#gossip !== undefined || this.#closed) return;
+    const { clock, replica, pubsub } = this.#door;
+    this.#gossip = clock.setTimer(GOSSIP_DELAY_MS, () => {
+      this.#gossip = undefined;
+      this.#gossipedMs = clock.monotonicMs();
+      replica.gossip(DOOR, pubsub.encodeCounts());
+    });
+  }
+}

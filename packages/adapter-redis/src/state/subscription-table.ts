@@ -1,0 +1,169 @@
+import {
+  BinaryWriter,
+  type ByteString,
+  EMPTY_BYTES,
+  LeaseKind,
+  type MemberId,
+  NameMap,
+  NO_LEASE,
+  ProcedureFamily,
+  writeCommandHead,
+} from '@lockstep/model';
+import {
+  ELECTION_TIMEOUT_OPTION,
+  type KeyspaceDefinition,
+  type KeyspaceIndex,
+  type Lease,
+  type LiveRecord,
+  type Procedure,
+  type StateReader,
+  type Transaction,
+} from '@lockstep/state-machine';
+import { SUBSCRIPTIONS_TABLE } from './keyspace-numbers.ts';
+import { DOOR, type KillEvent } from './notification.ts';
+
+/*
+ * What each member's connections are subscribed to, as replicated state. Lock libraries take the
+ * number of subscribers for the number of holders, so it has to be linearizable like any read.
+ * A member's records hang on one lease, which ends with the member's incarnation.
+ */
+
+/** Below this feature level members gossip their counts instead. */
+export const SUBSCRIPTIONS_LEVEL = 3;
+
+/** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */
+export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
+
+/** The first character of a row's name. The rest of the name, and the row's value, follow here. */
+export const Row = {
+  /** A name, and the number of its subscribers. */
+  channel: 'c',
+  pattern: 'p',
+  shard: 's',
+  /** The id of a subscribed connection, and its line of CLIENT LIST. */
+  client: 'i',
+  /** Nothing: the member has announced all it had, and its gossip is obsolete. */
+  complete: '!',
+  /** The id of a connection that its member is asked to close. Not stored. */
+  kill: 'k',
+} as const;
+
+/** A row's name and its new value; an empty value deletes the row. */
+export type Announcement = readonly [row: ByteString, value: ByteString];
+
+export type Counts = Readonly<Record<SubscriptionKind, NameMap<number>>>;
+
+export class MemberSubscriptions {
+  readonly counts: Counts = {
+    channel: new NameMap(),
+    pattern: new NameMap(),
+    shard: new NameMap(),
+  };
+  readonly clients = new Map<number, ByteString>();
+  isComplete = false;
+}
+
+const KINDS: Readonly<Record<string, SubscriptionKind>> = {
+  [Row.channel]: 'channel',
+  [Row.pattern]: 'pattern',
+  [Row.shard]: 'shard',
+};
+
+class SubscriptionIndex implements KeyspaceIndex<ByteString> {
+  readonly members = new Map<MemberId, MemberSubscriptions>();
+
+  changed(key: ByteString, _: unknown, after: LiveRecord<ByteString> | undefined): void {
+    const colon = key.indexOf(':');
+    const id = Number(key.slice(0, colon));
+    const [row, name] = [key[colon + 1]!, key.slice(colon + 2)];
+    const member = this.members.get(id) ?? new MemberSubscriptions();
+    this.members.set(id, member);
+    if (row === Row.complete) member.isComplete = after !== undefined;
+    else if (row === Row.client) {
+      if (after === undefined) member.clients.delete(Number(name));
+      else member.clients.set(Number(name), after.value);
+    } else if (after === undefined) member.counts[KINDS[row]!].delete(name);
+    else member.counts[KINDS[row]!].set(name, Number(after.value));
+  }
+}
+
+/** Keys are the member's id, a colon and the row's name. */
+export const subscriptionKeyspace: KeyspaceDefinition<ByteString> = {
+  id: SUBSCRIPTIONS_TABLE,
+  name: 'redis/subscriptions',
+  unnumbered: true,
+  leftByRestore: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer, value) => void writer.byteString(value),
+    decode: (reader) => reader.byteString(),
+    sizeBytes: (value) => value.length,
+  },
+  index: () => new SubscriptionIndex(),
+};
+
+/** The order of all its maps depends on history: procedures may only add up what they find. */
+export function subscriptionsOf(reader: StateReader): ReadonlyMap<MemberId, MemberSubscriptions> {
+  return reader.index<SubscriptionIndex>(subscriptionKeyspace).members;
+}
+
+/** Connections have positive ids. */
+const leaseIdOf = (member: MemberId): bigint => BigInt(-member);
+
+export const isSubscriptionLease = ({ id }: Lease): boolean => id < 0n;
+
+export const announceSubscriptions: Procedure<readonly Announcement[], undefined> = {
+  id: ProcedureFamily.Redis + 5,
+  version: 1,
+  since: SUBSCRIPTIONS_LEVEL,
+  name: 'redis.announceSubscriptions',
+  readOnly: false,
+  decode(reader) {
+    const rows: Announcement[] = [];
+    for (let left = reader.varint(); left > 0; left--) {
+      rows.push([reader.byteString(), reader.byteString()]);
+    }
+    return rows;
+  },
+  run(tx, rows) {
+    const id = leaseIdOf(tx.origin);
+    const { handle: lease } =
+      tx.leaseById(LeaseKind.RedisConnection, id) ??
+      tx.grantLease(LeaseKind.RedisConnection, id, 0, EMPTY_BYTES);
+    for (const [row, value] of rows) {
+      const key = `${tx.origin}:${row}`;
+      if (row[0] === Row.kill) {
+        const event: KillEvent = { kind: 'kill', connection: Number(row.slice(1)) };
+        tx.emit(DOOR, event);
+      } else if (value === '') tx.delete(subscriptionKeyspace, key);
+      else tx.put(subscriptionKeyspace, key, value, { lease, deadline: 0 });
+    }
+    return undefined;
+  },
+};
+
+export function encodeAnnouncements(rows: readonly Announcement[]): Uint8Array {
+  const { id, version } = announceSubscriptions;
+  const writer = writeCommandHead(new BinaryWriter(512), id, version).varint(rows.length);
+  for (const [row, value] of rows) writer.byteString(row).byteString(value);
+  return writer.take();
+}
+
+/**
+ * How long a member that has lost contact keeps its subscribers. It notices the loss before its
+ * lease can end, and the cluster counts them this long after the end, so they are closed first.
+ */
+export function subscriberGraceMs(reader: StateReader): number {
+  return 4 * reader.option(ELECTION_TIMEOUT_OPTION);
+}
+
+/** A member's incarnation has ended. Unless it says so itself, its subscribers may be there yet. */
+export function endSubscriptions(tx: Transaction, { handle, origin }: Lease): void {
+  const deadline = tx.time + subscriberGraceMs(tx);
+  for (const { key } of tx.leaseKeys(handle)) {
+    const { value } = tx.get(subscriptionKeyspace, key)!;
+    if (tx.origin === origin) tx.delete(subscriptionKeyspace, key);
+    else tx.put(subscriptionKeyspace, key, value, { lease: NO_LEASE, deadline });
+  }
+}

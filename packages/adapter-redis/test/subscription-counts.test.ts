@@ -1,0 +1,65 @@
+import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
+import { afterEach, expect, it } from 'vitest';
+import { subscriberGraceMs, subscriptionsOf } from '../src/state/subscription-table.ts';
+import { type OpenDoor, openDoor } from './open-door.ts';
+import { RawClient } from './raw-client.ts';
+
+let door: OpenDoor;
+const clients: RawClient[] = [];
+
+async function connect(): Promise<RawClient> {
+  clients.push(await RawClient.open(door.port));
+  return clients.at(-1)!;
+}
+
+afterEach(() => {
+  for (const client of clients.splice(0)) client.close();
+  return door.close();
+});
+
+const announced = (name: string) =>
+  subscriptionsOf(door.replica.state).get(1)?.counts.channel.get(name);
+
+it('below feature level 3 counts go by gossip, and are announced when the level rises', async () => {
+  door = await openDoor({}, undefined, 2, 3);
+  const { clock, replica } = door;
+  const [client, other] = [await connect(), await connect()];
+  await client.call('SUBSCRIBE', 'ch');
+  clock.advance(100);
+  replica.receiveGossip(2, 'redis', replica.gossiped.get('redis')!);
+  replica.receiveGossip(3, 'redis', Buffer.from([0xff]));
+  expect(await other.call('PUBLISH', 'ch', 'x')).toBe(':2\r\n');
+  expect(await other.call('PUBSUB', 'NUMSUB', 'ch')).toBe('*2\r\n$2\r\nch\r\n:2\r\n');
+  expect(announced('ch')).toBeUndefined();
+  replica.submit(encodeRaiseFeatureLevel(3));
+  await other.call('SET', 'k', 'v');
+  clock.advance(100);
+  await expect.poll(() => announced('ch')).toBe(1);
+  expect(await other.call('PUBLISH', 'ch', 'x')).toBe(':2\r\n');
+});
+
+it('a pipeline of subscriptions shares commits, takes no revision, and is confirmed in order', async () => {
+  door = await openDoor();
+  const client = await connect();
+  const { appliedIndex, revision } = door.replica.state;
+  const names = Array.from({ length: 1500 }, (_, i) => `c${i}`);
+  client.write(names.map((name) => `SUBSCRIBE ${name}\r\n`).join(''));
+  for (const name of names) {
+    expect(await client.next()).toContain(`\n${name}\r`);
+    expect(announced(name)).toBe(1);
+  }
+  expect(door.replica.state.appliedIndex - appliedIndex).toBeLessThan(20);
+  expect(door.replica.state.revision).toBe(revision);
+});
+
+it('a member out of contact closes its subscribers before the others forget them', async () => {
+  const bootstrap = { electionTimeoutMs: 1000 };
+  door = await openDoor({}, undefined, 3, 3, bootstrap);
+  const client = await connect();
+  await client.call('SUBSCRIBE', 'ch');
+  door.replica.setContact(false);
+  door.clock.advance(subscriberGraceMs(door.replica.state) - 200);
+  expect(await client.call('PING')).toContain('pong');
+  door.clock.advance(400);
+  await client.whenClosed();
+});
