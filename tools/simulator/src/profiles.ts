@@ -32,6 +32,7 @@ function plain(settings: Settings): Settings {
   return {
     ...settings,
     members: 3,
+    repeatingClients: 0,
     heartbeatMs: 100,
     electionMs: 1000,
     tuning: {},

@@ -38,6 +38,8 @@ export interface Settings {
   readonly thinkMs: number;
   /** The cluster option of that name; left out: nobody is preferred. */
   readonly preferredLeaders?: string;
+  /** Clients that abandon lock requests and repeat them at another member; left out: none. */
+  readonly repeatingClients?: number;
   /** Size of a log file of the image store, see `MemoryImageDisk`; left out: LevelDB's. */
   readonly imageLogBytes?: number;
 }
@@ -78,6 +80,7 @@ export function drawSettings(world: World): Settings {
     doorClients: narrow ? 1 : stream.between(1, 3),
     thinkMs: stream.pick([40, 100, 300]),
     scriptClients: 0,
+    repeatingClients: narrow ? 0 : world.stream('repeating clients').pick([0, 3]),
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),

@@ -2,6 +2,9 @@ import type { Mutant } from '../mutant.ts';
 
 const RECORDS = 'packages/state-machine/src/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
+const LIFETIMES = 'packages/state-machine/src/lock/lock-lifetimes.ts';
+const TABLE = 'packages/state-machine/src/lock/lock-table.ts';
+const SESSION = 'packages/adapter-redis/src/session/session.ts';
 const FENCE = 'packages/adapter-redis/src/state/fence.ts';
 
 /** Locks, waiters, tokens and fences (design). */
@@ -73,6 +76,119 @@ export const LOCKS: readonly Mutant[] = [
         find: 'if (current === token) return;',
         replace: 'if (current !== undefined) return;',
       },
+    ],
+  },
+  {
+    name: 'late-acquire-resets',
+    title: 'a late ACQUIRE sets the time and the connection of a lock',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: TABLE,
+        find: 'const isUnordered = mayBeLate(tx, keyspace, name, request.sender);',
+        replace: 'const isUnordered = false;',
+      },
+    ],
+  },
+  {
+    name: 'late-extend-shortens',
+    title: 'a late EXTEND shortens a lock',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: TABLE,
+        find: 'if (mayBeLate(tx, keyspace, name, sender)) extendLifetimes',
+        replace: 'if (false) extendLifetimes',
+      },
+    ],
+  },
+  {
+    name: 'late-share-shortens',
+    title: 'a late request shortens a share',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: 'packages/state-machine/src/lock/lock-sharing.ts',
+        find: 'former.deadline > sharer.deadline ? former : sharer',
+        replace: 'false ? former : sharer',
+      },
+    ],
+  },
+  {
+    name: 'grantee-never-late',
+    title: 'the connection that got a lock may shorten it after another has extended it',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: LIFETIMES,
+        find: '|| reader.lockNote(keyspace, name)?.lifetimes !== undefined',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'lock-ends-with-first-lease',
+    title: 'a lock ends with one connection although another was promised it',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: 'packages/adapter-redis/src/state/lock-delay.ts',
+        find: 'if (outliveLease(tx, keyspace, key, handle)) continue;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'late-waiter-replaces',
+    title: 'a late request puts a live one out of the queue',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: TABLE,
+        find: 'const joins = former !== undefined && request.sender !== undefined;',
+        replace: 'const joins = false;',
+      },
+    ],
+  },
+  {
+    name: 'give-back-unconditional',
+    title: 'a member gives back a lock that its owner has asked for again',
+    catalogue: 'design',
+    killedBy: ['ConfirmedStands'],
+    edits: [
+      {
+        file: 'packages/adapter-redis/src/commands/lock.ts',
+        find: 'tx.principal === MEMBER && isWantedAgain(tx, keyspace, argv[2]!)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'subscription-confirmed-early',
+    title: 'SUBSCRIBE is confirmed before the other members can count it',
+    catalogue: 'design',
+    killedBy: ['SubscriptionCounts'],
+    edits: [
+      {
+        file: SESSION,
+        find: "slot.isWithheld = this.#hasAnnounced && this.face !== 'sentinel';",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'subscribers-counted-stale',
+    title: 'PUBSUB NUMSUB is answered without a read index',
+    catalogue: 'design',
+    killedBy: ['SubscriptionCounts'],
+    edits: [
+      { file: SESSION, find: 'if (this.#awaitsSubscribers(spec)) return false;', replace: '' },
     ],
   },
 ];

@@ -32,6 +32,11 @@ export class Pipe {
     });
   }
 
+  /** What is sent from now on arrives `us` after all that is under way, or later. */
+  delay(us: number): void {
+    this.#lastUs = Math.max(this.#lastUs, this.#world.nowUs) + Math.round(us);
+  }
+
   /** The receiver takes nothing any more until `resume`. */
   hold(): void {
     this.#held ??= [];

@@ -117,6 +117,11 @@ export class SimSocket {
     this.#toServer.send(() => this.server?.receive(Buffer.from(bytes.subarray(cut))));
   }
 
+  /** The network holds back what the client sends next, its close included. */
+  delay(us: number): void {
+    this.#toServer.delay(us);
+  }
+
   /** The client goes away; it is not told of it. */
   close(): void {
     if (this.#clientOver) return;

@@ -1,4 +1,5 @@
 import type { World } from '../world.ts';
+import { ConfirmedLocks } from './confirmed-locks.ts';
 import { EtcdWatches } from './etcd-watches.ts';
 import { Expiries } from './expiries.ts';
 import { Guards } from './guards.ts';
@@ -15,6 +16,7 @@ export class Promises {
   readonly realTime: RealTime;
   readonly messages: Messages;
   readonly expiries: Expiries;
+  readonly confirmedLocks: ConfirmedLocks;
   readonly sessions: Sessions;
   readonly guards: Guards;
   readonly views: TreeViews;
@@ -25,6 +27,7 @@ export class Promises {
     this.realTime = new RealTime(world, this.registers);
     this.messages = new Messages(world, history);
     this.expiries = new Expiries(world, history);
+    this.confirmedLocks = new ConfirmedLocks(world, history);
     this.guards = new Guards(world, history);
     this.sessions = new Sessions(world, history);
     this.views = new TreeViews(world, history, this.registers);

@@ -1,5 +1,5 @@
 import { LeaseKind, type Revision, type Token } from '@lockstep/model';
-import type { AppliedTransaction, ChangeEvent } from '@lockstep/state-machine';
+import type { AppliedTransaction, ChangeEvent, Waiter } from '@lockstep/state-machine';
 import { CLOCK_RATE_MAX } from '../clock.ts';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
@@ -19,7 +19,7 @@ export class Tokens {
   readonly #grants = new Map<string, string>();
   readonly #renewals = new Map<string, { sentUs: number; ttlMs: number }>();
   readonly #expiredUs = new Map<string, number>();
-  readonly #waitersDone = new Set<number>();
+  readonly #waitersDone = new Set<string>();
   #revision: Revision = 1;
   grants = 0;
   expiries = 0;
@@ -67,7 +67,7 @@ export class Tokens {
     if (revision !== 0) this.#revision = revision;
     for (const event of events) {
       if (event.kind === 'change') this.#change(event, revision);
-      if (event.kind === 'waiter') this.#waiter(event.waiter.id);
+      if (event.kind === 'waiter') this.#waiter(event.waiter);
       if (event.kind !== 'lease-ended' || event.cause !== 'expired') continue;
       if (event.lease.kind === LeaseKind.Member) continue;
       this.expiries += 1;
@@ -77,7 +77,9 @@ export class Tokens {
     }
   }
 
-  #waiter(id: number): void {
+  /** A request that takes over its owner's place in a queue takes over its id too. */
+  #waiter({ id: place, origin, incarnation, request }: Waiter): void {
+    const id = `${place} of ${origin}/${incarnation}/${request}`;
     if (this.#waitersDone.has(id)) this.#world.fail('WaiterOnce', `waiter ${id} ends twice`);
     this.#waitersDone.add(id);
   }

@@ -15,7 +15,9 @@ import { EtcdWatcher } from './etcd-watcher.ts';
 import { RedisClient } from './redis-client.ts';
 import { RedisDataClient, RedisScriptClient } from './redis-door-client.ts';
 import { RedisLockClient } from './redis-lock-client.ts';
+import { RedisRepeatingClient } from './redis-repeating-client.ts';
 import { RedisSubscriber } from './redis-subscriber.ts';
+import { RedisSubscriberCounter } from './redis-subscriber-counter.ts';
 import { OpenSessions, ZooKeeperClient } from './zookeeper-client.ts';
 import { ZooKeeperLockClient } from './zookeeper-lock-client.ts';
 import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
@@ -104,6 +106,11 @@ export class Workload {
       clients.push(new EtcdWatcher(context(`watcher${i}`)));
       clients.push(new RedisSubscriber(context(`ear${i}`), world.seed % 2 === 0));
     }
+    const repeating = settings.doorClients > 0 ? (settings.repeatingClients ?? 0) : 0;
+    for (let i = 0; i < repeating; i++) {
+      clients.push(new RedisRepeatingClient(context(`repeater${i}`)));
+    }
+    if (repeating > 0) clients.push(new RedisSubscriberCounter(context('counter')));
     return clients;
   }
 

@@ -1,0 +1,46 @@
+import { LATE_REQUESTS_LEVEL } from '@lockstep/state-machine';
+import { RedisConnection, type RespValue } from './redis-connection.ts';
+import { RedisDoorClient } from './redis-door-client.ts';
+
+/** Election timeouts for which the subscribers of a silent member still count, less a margin. */
+const COUNTED_TIMEOUTS = 3;
+
+/**
+ * SubscriptionCounts: subscribes at one member and, once that is confirmed, counts the subscribers
+ * at another. The count may miss the subscription only if its connection is gone.
+ */
+export class RedisSubscriberCounter extends RedisDoorClient {
+  protected use(asker: RedisConnection): void {
+    const { doorways, stream, world, settings } = this.context;
+    const doors = doorways.pick(stream, false);
+    const level = doors?.node.replica?.state.featureLevel ?? 0;
+    if (doors === undefined || level < LATE_REQUESTS_LEVEL) {
+      this.done(300);
+      return;
+    }
+    const channel = this.unique();
+    const endUs = world.nowUs + COUNTED_TIMEOUTS * settings.electionMs * 1000;
+    const question = stream.chance(0.5) ? ['PUBSUB', 'NUMSUB', channel] : ['PUBLISH', channel, ''];
+    const subscriber = new RedisConnection(doors, { closed: () => {}, surplus: () => {} });
+    const finish = (): void => {
+      subscriber.close();
+      this.done(300);
+    };
+    const counted = (value: RespValue | undefined): void => {
+      const count = Array.isArray(value) ? value[1] : value;
+      if (count === 1) this.count('subscriber counted');
+      if (count !== 0 || world.nowUs > endUs || !subscriber.isOpen) {
+        finish();
+        return;
+      }
+      subscriber.ask(['PING'], (pong) => {
+        if (pong !== undefined) world.fail('SubscriptionCounts', `${question.join(' ')} is 0`);
+        finish();
+      });
+    };
+    subscriber.ask(['SUBSCRIBE', channel], (confirmation) => {
+      if (Array.isArray(confirmation) && asker.isOpen) asker.ask(question, counted);
+      else finish();
+    });
+  }
+}
