@@ -132,7 +132,7 @@ const BUMP_MAX = 9 * 10 ** 13;
 const bumpOption = () =>
   new Flag(
     '--bump-revision <count>',
-    'raise the revision by at least this much; pass the highest token issued if clocks may be wrong',
+    'raise the revision by at least this much; if clocks may be wrong, pass the highest token',
   ).argParser(wholeNumber(1, BUMP_MAX));
 
 program

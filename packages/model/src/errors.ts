@@ -136,9 +136,9 @@ export const ERRORS = {
       'the histories differ: entry {} is committed here, and the leader, member {}, has another; ' +
       'a majority was probably formed with an older copy of a data directory',
     hint:
-      'keep this directory, it may hold acknowledged writes that the cluster lost; either replace ' +
-      'this member (`lockstep member remove`, `lockstep member add`), or stop the others and run ' +
-      '`lockstep recover` here',
+      'keep this directory, it may hold acknowledged writes that the cluster lost; either ' +
+      'replace this member (`lockstep member remove`, `lockstep member add`), or stop the ' +
+      'others and run `lockstep recover` here',
   },
   DATA_DIRECTORY_REJECTED: {
     outcome: 'failed',

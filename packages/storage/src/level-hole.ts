@@ -8,9 +8,9 @@ const BATCH_HEAD_BYTES = 12;
 
 /**
  * Releases up to 0.2.0 did not sync every batch. After a power loss the older of LevelDB's two logs
- * may then lack its end, and LevelDB would apply the newer log over the hole, for good. This renames
- * the newer log of a closed database instead: the checkpoint is then older but consistent, and the
- * write-ahead log supplies the rest.
+ * may then lack its end, and LevelDB would apply the newer log over the hole, for good. This
+ * renames the newer log of a closed database instead: the checkpoint is then older but consistent,
+ * and the write-ahead log supplies the rest.
  */
 export async function dropLogAfterHole(location: string): Promise<void> {
   const logs = (await readdir(location)).filter((name) => /^\d+\.log$/.test(name));

@@ -122,7 +122,7 @@ function conclusion(
   made: Restored,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
-  const same = `the same for ${others.join(', ')}, with the same file and flags, then start them all: `;
+  const same = `repeat for ${others.join(', ')} with the same file and flags, then start all: `;
   const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,

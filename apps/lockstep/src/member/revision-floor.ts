@@ -55,10 +55,10 @@ export function describeFloor(
       : 'Lua scripts print tokens of 15 digits rounded.',
   ];
   return [
-    `  At its first start the cluster raises the revision from ${made.revisionBefore} to about ${revision}.`,
-    '  The new revision comes from the clock. No revision or fencing token is issued twice, provided',
-    '  that the clocks are right, that clusters restored earlier have stopped, and that none of them',
-    `  averaged over ${rate} writes a second or was bumped. Otherwise use --bump-revision.`,
+    `  The first start raises the revision from ${made.revisionBefore} to about ${revision}.`,
+    '  The new revision comes from the clock. No revision or fencing token is issued twice if',
+    '  the clocks are right, clusters restored earlier have stopped, and none of them was bumped',
+    `  or averaged over ${rate} writes a second. Otherwise use --bump-revision.`,
     ...warnings.filter((text) => text !== undefined).map((text) => `  Warning: ${text}`),
   ];
 }

@@ -109,7 +109,7 @@ export class Loop implements NetworkHandler {
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
     this.outbox = new PeerOutbox(options.network);
-    this.positions = new PositionChecks(this, recovered, options.clock.wallMs());
+    this.positions = new PositionChecks(this, recovered.logState, options.clock.wallMs());
     this.progress = new ProgressWatch(settings);
     this.membership = new MembershipKeeper(this);
     this.#proposer = new Proposer(member, this.forwarder);

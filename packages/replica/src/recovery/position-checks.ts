@@ -11,7 +11,7 @@ import {
 } from '@lockstep/model';
 import type { Contradiction, HardState, Raft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
-import type { LogStore } from '@lockstep/storage';
+import type { LogState, LogStore } from '@lockstep/storage';
 import type { PeerMessage } from '@lockstep/transport';
 import type { Settings } from '../options.ts';
 import type { Forwarder } from '../requests/forwarder.ts';
@@ -27,7 +27,6 @@ import {
   readPosition,
   readRemembered,
 } from './position-message.ts';
-import type { Recovered, Trust } from './recovery.ts';
 
 /** The parts of the loop that the checks use. */
 export interface PositionHost {
@@ -35,7 +34,7 @@ export interface PositionHost {
   readonly raft: Raft;
   readonly log: LogStore;
   readonly machine: StateMachine;
-  readonly trust: Trust;
+  readonly trust: { readonly mayVote: boolean };
   readonly forwarder: Forwarder;
   readonly applier: { readonly midEntry: boolean };
   readonly options: { readonly log?: (text: string) => void };
@@ -74,8 +73,8 @@ const NO_ENTRY: EntryId = { index: 0, term: 0, time: 0, wall: 0 };
 /**
  * Stops a member whose data directory went back in time, or whose history is not the leader's.
  *
- * An older copy of a directory looks like a member that was merely offline; only its peers can tell.
- * So members report their durable position to each other, and the first message on a new connection
+ * An older copy of a directory looks like a member that was offline; only its peers can tell. So
+ * members report their durable position to each other, and the first message on a new connection
  * returns what the sender remembers. A member that has less stops before it answers that peer.
  * A copy that meets no peer with such a memory goes unnoticed.
  *
@@ -92,14 +91,14 @@ export class PositionChecks {
   readonly #connections = new Map<MemberId, Connection>();
   #applied = NO_ENTRY;
 
-  constructor(host: PositionHost, { logState, machine }: Recovered, wallMs: number) {
+  constructor(host: PositionHost, logState: LogState, wallMs: number) {
     this.#host = host;
     this.#startedMs = wallMs;
     this.#wasDamaged = logState.health === 'damaged';
     this.#found = {
       incarnation: host.forwarder.incarnation,
       hardState: logState.hardState,
-      lastIndex: Math.max(logState.lastIndex, machine.appliedIndex),
+      lastIndex: Math.max(logState.lastIndex, host.machine.appliedIndex),
     };
   }
 
@@ -166,7 +165,7 @@ export class PositionChecks {
     return this.#host.machine.members().find(({ id }) => id === member)?.incarnation ?? 0;
   }
 
-  /** Before each turn's apply. Raft compares terms only, and a lost vote allows two leaders in one. */
+  /** Before each apply. Raft compares terms only, and a lost vote allows two leaders in one. */
   compareHistories(): void {
     const { raft, outbox } = this.#host;
     for (const [peer, connection] of this.#connections) {
