@@ -158,12 +158,13 @@ export function subscriberGraceMs(reader: StateReader): number {
   return 4 * reader.option(ELECTION_TIMEOUT_OPTION);
 }
 
-/** A member's incarnation has ended. Unless it says so itself, its subscribers may be there yet. */
-export function endSubscriptions(tx: Transaction, { handle, origin }: Lease): void {
+/** A member's incarnation has ended. Until its next one begins, its subscribers may be there yet. */
+export function endSubscriptions(tx: Transaction, { handle, origin, incarnation }: Lease): void {
+  const hasRestarted = tx.origin === origin && tx.incarnation > incarnation;
   const deadline = tx.time + subscriberGraceMs(tx);
   for (const { key } of tx.leaseKeys(handle)) {
     const { value } = tx.get(subscriptionKeyspace, key)!;
-    if (tx.origin === origin) tx.delete(subscriptionKeyspace, key);
+    if (hasRestarted) tx.delete(subscriptionKeyspace, key);
     else tx.put(subscriptionKeyspace, key, value, { lease: NO_LEASE, deadline });
   }
 }
