@@ -46,7 +46,7 @@ describe('an existing data directory', () => {
     expect(moved.incarnation).toBe(first.incarnation + 1);
     expect(moved.warnings).toEqual([
       '--listen-peer is 127.0.0.1:9999, but the cluster knows this member at 127.0.0.1:2380',
-      "--initial-cluster-token is not that of the data directory, 'lockstep-cluster'",
+      "--initial-cluster-token differs from the data directory's token 'lockstep-cluster'",
     ]);
     expect((await open({ 'listen-peer': '0.0.0.0:2380' })).warnings).toEqual([]);
     expect(moved.directory.identity.cluster).toBe(hex64(first.formation.clusterId));
