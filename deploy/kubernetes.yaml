@@ -80,9 +80,6 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: DOMAIN
               value: lockstep-peers.$(NAMESPACE).svc
-            # The state is held in memory. Raise the heap, the quota and the limit together.
-            - name: NODE_OPTIONS
-              value: --max-old-space-size=1536
           args:
             - serve
             - --name=$(POD)
@@ -98,7 +95,6 @@ spec:
             - --advertise-zookeeper=$(POD).$(DOMAIN):2181
             - --advertise-redis=$(POD).$(DOMAIN):6379
             - --advertise-admin=$(POD).$(DOMAIN):7070
-            - --quota-backend-bytes=134217728
             - --log-format=json
           ports:
             - { name: peer, containerPort: 2380 }
@@ -120,6 +116,7 @@ spec:
             httpGet: { path: /readyz, port: admin }
             periodSeconds: 5
             timeoutSeconds: 3
+          # A member sizes its heap and its limit for data from this limit.
           resources:
             requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }

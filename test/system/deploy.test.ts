@@ -63,8 +63,8 @@ it.runIf(process.platform === 'linux')(
       );
       expect(command).toBe('serve');
       const ports = Object.fromEntries(container.ports.map((p) => [p.name, p.containerPort]));
-      const NODE_OPTIONS = `${env.NODE_OPTIONS} ${resolving.NODE_OPTIONS}`;
-      const member = new Member(name, ports, flags, { ...env, ...resolving, NODE_OPTIONS });
+      const member = new Member(name, ports, flags, { ...env, ...resolving });
+      member.main = join(ROOT, 'apps/lockstep/bin/lockstep.js');
       started.push(member);
       member.start();
       const probe = async ({ httpGet }) => {
