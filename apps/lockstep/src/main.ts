@@ -1,17 +1,8 @@
 #!/usr/bin/env node
 import { LockstepError, printable } from '@lockstep/model';
 import { Command, Option as Flag, InvalidArgumentError } from 'commander';
-import { DEFAULT_ADMIN, DEFAULT_REDIS, trustMembers } from './client/admin-client.ts';
+import { DEFAULT_ADMIN, DEFAULT_REDIS } from './client/default-addresses.ts';
 import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from './commands/demo.ts';
-import { printLocks } from './commands/locks.ts';
-import {
-  addMember,
-  printMembers,
-  promoteMember,
-  removeMember,
-  updateMember,
-} from './commands/member.ts';
-import { printStatus } from './commands/status.ts';
 import { EXIT_CODES, exitCodeOf } from './exit-code.ts';
 import { handleSignals } from './member/signals.ts';
 import { ETCD_NAMES } from './settings/etcd-flags.ts';
@@ -27,6 +18,7 @@ import { describeUnknownVariables } from './settings/variables.ts';
 import { VERSION } from './version.ts';
 
 // What a member consists of takes longer to load than most commands take: only who needs it waits.
+const loadMemberCommands = () => import('./commands/member.ts');
 
 const OPTIONS_FIRST = 'options come before the name: lockstep lock [options] NAME -- COMMAND';
 
@@ -40,10 +32,11 @@ const program = new Command('lockstep')
   .option('--cacert <file>', 'who signs the certificates of https:// members [LOCKSTEP_CACERT]')
   .option('--cert <file>', 'certificate to show them [LOCKSTEP_CERT]')
   .option('--key <file>', 'its key [LOCKSTEP_KEY]')
-  .hook('preAction', () => {
+  .hook('preAction', async () => {
     const { LOCKSTEP_CACERT, LOCKSTEP_CERT, LOCKSTEP_KEY } = process.env;
     const named = { cacert: LOCKSTEP_CACERT, cert: LOCKSTEP_CERT, key: LOCKSTEP_KEY };
     const given = { ...named, ...program.opts<typeof named>() };
+    const { trustMembers } = await import('./client/admin-client.ts');
     trustMembers(given);
   })
   .showSuggestionAfterError()
@@ -192,14 +185,20 @@ program
   .description('every member: role, term, applied index, state hash')
   .addOption(adminOption)
   .option('--json', 'for programs')
-  .action(({ admin, json }: { admin: string[]; json?: true }) => printStatus(admin, json === true));
+  .action(async ({ admin, json }: { admin: string[]; json?: true }) => {
+    const { printStatus } = await import('./commands/status.ts');
+    await printStatus(admin, json === true);
+  });
 
 program
   .command('locks')
   .description('every lock of every door: name, holder, token, lease left, waiters')
   .addOption(adminOption)
   .option('--json', 'for programs')
-  .action(({ admin, json }: { admin: string[]; json?: true }) => printLocks(admin, json === true));
+  .action(async ({ admin, json }: { admin: string[]; json?: true }) => {
+    const { printLocks } = await import('./commands/locks.ts');
+    await printLocks(admin, json === true);
+  });
 
 program
   .command('option [name] [value]')
@@ -223,7 +222,9 @@ member
   .description('every member: id, name, role, addresses')
   .addOption(adminOption)
   .option('--json', 'for programs')
-  .action(({ admin, json }: AdminFlags) => printMembers(admin, json === true));
+  .action(async ({ admin, json }: AdminFlags) =>
+    (await loadMemberCommands()).printMembers(admin, json === true),
+  );
 
 member
   .command('add <name>')
@@ -231,29 +232,34 @@ member
   .addOption(adminOption)
   .requiredOption('--peer <host:port>', 'where it will listen for the other members')
   .option('--voter', 'it gets its vote by itself, as soon as it has caught up')
-  .action((name: string, { admin, peer, voter }: AdminFlags & { peer: string; voter?: true }) =>
-    addMember(admin, name, peer, voter !== true),
+  .action(
+    async (name: string, { admin, peer, voter }: AdminFlags & { peer: string; voter?: true }) =>
+      (await loadMemberCommands()).addMember(admin, name, peer, voter !== true),
   );
 
 member
   .command('promote <member>')
   .description(`give a learner that has caught up its vote (${MEMBER})`)
   .addOption(adminOption)
-  .action((which: string, { admin }: AdminFlags) => promoteMember(admin, which));
+  .action(async (which: string, { admin }: AdminFlags) =>
+    (await loadMemberCommands()).promoteMember(admin, which),
+  );
 
 member
   .command('remove <member>')
   .description(`take a member out for good; it stops by itself (${MEMBER})`)
   .addOption(adminOption)
-  .action((which: string, { admin }: AdminFlags) => removeMember(admin, which));
+  .action(async (which: string, { admin }: AdminFlags) =>
+    (await loadMemberCommands()).removeMember(admin, which),
+  );
 
 member
   .command('update <member>')
   .description(`tell the others where a member listens for them now (${MEMBER})`)
   .addOption(adminOption)
   .requiredOption('--peer <host:port>', 'its new peer address')
-  .action((which: string, { admin, peer }: AdminFlags & { peer: string }) =>
-    updateMember(admin, which, peer),
+  .action(async (which: string, { admin, peer }: AdminFlags & { peer: string }) =>
+    (await loadMemberCommands()).updateMember(admin, which, peer),
   );
 
 const snapshot = program

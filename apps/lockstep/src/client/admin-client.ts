@@ -6,10 +6,6 @@ import { LockstepError } from '@lockstep/model';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
-/** Where the demo's members listen; the first that answers is asked. */
-export const DEFAULT_ADMIN = ['127.0.0.1:7070', '127.0.0.1:27070', '127.0.0.1:37070'];
-export const DEFAULT_REDIS = ['127.0.0.1:6379', '127.0.0.1:26379', '127.0.0.1:36379'];
-
 /** Asks the members in turn for a JSON document. Throws one line that names all that were tried. */
 export function askAny<T>(addresses: readonly string[], path: string): Promise<T> {
   return fetchAny<T>(addresses, path, undefined, ANSWER_MS_MAX);
