@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster, type Member } from '../support/cluster.ts';
+import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { isLong, rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op } from '../support/zookeeper.ts';
@@ -46,6 +48,7 @@ describe('three members with a small heap', () => {
   let holder: Clients;
   let stopRenewing: () => Promise<Error | undefined>;
   let last: Member;
+  let pings: NodeJS.Timeout;
   const statusOf = async (member: Member) => (await member.status())!.self;
 
   beforeAll(async () => {
@@ -57,11 +60,14 @@ describe('three members with a small heap', () => {
     const limit = Math.floor((heapOf('n3') - 40) * 0.4) * 2 ** 20;
     await until(async () => (await statusOf(first)).memoryLimitBytes === limit, PATIENCE_MS);
     writer = await Clients.open(first.ports);
+    const { zookeeper } = writer;
+    pings = setInterval(() => zookeeper.write(zookeeper.encode(Op.ping, body.none()).frame), 2000);
     holder = await Clients.open(second.ports);
     stopRenewing = await holdLocks(holder);
   });
 
   afterAll(async () => {
+    clearInterval(pings);
     await stopRenewing?.();
     for (const clients of [writer, holder]) clients?.close();
     await cluster?.stop();
@@ -73,7 +79,6 @@ describe('three members with a small heap', () => {
     let error: string | undefined;
     for (; error === undefined && count < ITEMS_MAX; count += BATCH) {
       error = await fill(writer, range(count, BATCH));
-      await writer.zookeeper.call(Op.ping, body.none());
     }
     expect(error).toMatch(refusal);
     expect(cluster.members.map(({ running }) => running)).toEqual([true, true, true]);
@@ -84,15 +89,13 @@ describe('three members with a small heap', () => {
   async function inBatches(count: number, remove: (first: number) => Promise<unknown>) {
     for (let first = 0; first < count; first += BATCH) {
       await remove(first);
-      await writer.zookeeper.call(Op.ping, body.none());
     }
   }
 
   async function overwriteUntilLogIsCompacted(): Promise<void> {
-    const { redis, zookeeper } = writer;
+    const { redis } = writer;
     for (let i = 0; i < 400; i++) {
       expect(await redis.call('SET', 'large', String(i % 10).repeat(500_000))).toBe('OK');
-      await zookeeper.call(Op.ping, body.none());
       await pass(20);
     }
   }
@@ -105,6 +108,12 @@ describe('three members with a small heap', () => {
     expect(await statusOf(last)).toMatchObject({ outOfSpace: true, health: 'ok' });
     const metrics = await fetch(`http://127.0.0.1:${last.ports.admin}/metrics`);
     expect(await metrics.text()).toContain('\nlockstep_out_of_space 1\n');
+
+    const locks = [MAIN, 'locks', '--admin', `127.0.0.1:${last.ports.admin}`];
+    const { stdout } = await promisify(execFile)(process.execPath, locks, { maxBuffer: 2 ** 28 });
+    expect(stdout.match(/^item-\d+\tredis\t/gm)).toHaveLength(
+      Number(await redis.call('DBSIZE')) - 3,
+    );
 
     await last.stop('SIGTERM');
     if (isLong) await overwriteUntilLogIsCompacted();

@@ -15,13 +15,19 @@ export async function printLocks(addresses: readonly string[], json: boolean): P
     console.log('no locks are held');
     return;
   }
-  const table = new Table({
-    head: ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'],
-    style: { head: [], border: [], compact: true },
-  });
-  for (const lock of forTerminal(locks)) table.push(...linesOf(lock));
+  const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
+  const lines = forTerminal(locks).flatMap(linesOf);
+  if (lines.length > TABLE_LINES_MAX) {
+    console.log([head, ...lines].map((cells) => cells.join('\t')).join('\n'));
+    return;
+  }
+  const table = new Table({ head, style: { head: [], border: [], compact: true } });
+  table.push(...lines);
   console.log(table.toString());
 }
+
+/** The time to lay out a table grows with the square of its lines; more are separated by tabs. */
+const TABLE_LINES_MAX = 1000;
 
 /** `--json` lists the rest of a longer queue. */
 const WAITERS_SHOWN = 10;
