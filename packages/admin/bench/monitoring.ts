@@ -1,5 +1,5 @@
 // The longest turn of the event loop that each admin and monitoring request causes on a member with
-// much data. After `npm run build`: npx tsx packages/admin/bench/monitoring.ts [scale]
+// much data. After `npm run build`: npx tsx packages/admin/bench/monitoring.ts [scale] [pattern]
 // At scale 1 the member holds 600,000 Redis locks, and 100,000 each of etcd leases, etcd locks,
 // ZooKeeper locks and ZooKeeper watches. The times include pauses of the garbage collector.
 import { once } from 'node:events';
@@ -17,6 +17,7 @@ import { ADMIN_COMMANDS } from '../../adapter-zookeeper/src/admin/admin-commands
 import { FOUR_LETTER_WORDS } from '../../adapter-zookeeper/src/admin/four-letter.ts';
 
 const COUNT = 100_000 * Number(process.argv[2] ?? 1);
+const CHOSEN = new RegExp(process.argv[3] ?? '');
 const BATCH = 500;
 const PATIENCE_MS = 600_000;
 
@@ -115,7 +116,7 @@ const requests: Request[] = [
 try {
   await fill();
   await pass(5000);
-  for (const [name, ask] of requests) {
+  for (const [name, ask] of requests.filter(([name]) => CHOSEN.test(name))) {
     await longestTurnMs();
     const startMs = performance.now();
     await ask();

@@ -23,7 +23,7 @@ export function sendAny<T>(
 
 const ANSWER_MS_MAX = 3000;
 /** A member with many keys sends the headers of `/locks` at once and the list much later. */
-const LISTING_MS_MAX = 120_000;
+const LISTING_MS_MAX = 300_000;
 
 let security: ConnectionOptions = {};
 

@@ -6,7 +6,7 @@ export interface ImageRow {
 }
 
 /** Read in one go: a few milliseconds of work between turns of the member. */
-const PAGE_BYTES = 128 * 1024;
+const PAGE_BYTES = 32 * 1024;
 
 /** Pages of a view from `key` on. Throws when the image cannot be read. */
 export async function* imageRows(

@@ -101,12 +101,8 @@ export async function* versionPages(
 const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table & 255);
 
 /** All but the versions of keys: a machine that holds the small tables of the view. */
-export async function readState(view: ImageSnapshot, extension: Extension): Promise<StateMachine> {
-  const state = createStateMachine({
-    extensions: [extension],
-    image: { set: () => {} },
-    bootstrap: { clusterId: 0n, members: [], options: {} },
-  });
+async function readState(view: ImageSnapshot, extension: Extension): Promise<StateMachine> {
+  const state = emptyState(extension);
   const tables = new Set(extension.keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
   const wanted = (row: ImageRow): boolean => {
     const table = tableOf(row);
@@ -123,4 +119,13 @@ export async function readState(view: ImageSnapshot, extension: Extension): Prom
   await load(EMPTY_BYTES, ETCD.id);
   if (tables.size > 0) await load(tableKey(ETCD.id + 1), Math.max(...tables) + 1);
   return state;
+}
+
+/** Enough to verify rows. */
+export function emptyState(extension: Extension): StateMachine {
+  return createStateMachine({
+    extensions: [extension],
+    image: { set: () => {} },
+    bootstrap: { clusterId: 0n, members: [], options: {} },
+  });
 }

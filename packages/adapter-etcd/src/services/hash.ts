@@ -1,7 +1,7 @@
 import { crc32c, type ImageSnapshot, type Revision, utf8Bytes } from '@lockstep/model';
 import type { StateReader, VersionRow } from '@lockstep/state-machine';
 import { revisionKey, revisionValue } from '../backup/revision-key.ts';
-import { type BucketSink, readState, versionPages, writeBuckets } from '../backup/view-buckets.ts';
+import { type BucketSink, emptyState, versionPages, writeBuckets } from '../backup/view-buckets.ts';
 import type { HashKVRequest, HashKVResponse, HashRequest, HashResponse } from '../gen/rpc.ts';
 import type { Door } from '../local/door.ts';
 import { etcdExtension } from '../procedures/procedures.ts';
@@ -55,7 +55,7 @@ async function hashVersions(
   revision: Revision,
 ): Promise<number> {
   const compacted = state.compactedRevision(ETCD);
-  const checker = await readState(view, etcdExtension);
+  const checker = emptyState(etcdExtension);
   const hasKeys = compacted > 0 && (await hasKeysAt(versionPages(view, checker), state, revision));
   const isKept = keptBy(state, compacted, hasKeys ? revision : compacted);
   let hash = crc32c(utf8Bytes('key'));

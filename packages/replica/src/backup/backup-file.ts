@@ -5,7 +5,7 @@ import { decodeChunk, encodeChunk } from '../snapshot/snapshot-chunk.ts';
 /** How a backup of all doors begins; then chunks, each behind its length, an empty one, a hash. */
 export const BACKUP_HEAD: Uint8Array = utf8Bytes('lockstep snapshot 1\n');
 const HASH_BYTES = 32;
-const CHUNK_BYTES = 256 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 type Records = readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
 
