@@ -112,8 +112,8 @@ export const DOORS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/adapter-redis/src/commands/pubsub.ts',
-        find: 'writing(execution).emit(DOOR, event); return 0;',
-        replace: 'writing(execution).emit(DOOR, event); return ++publishedHere;',
+        find: 'announcedReceivers(execution, event.channel, sharded) : 0;',
+        replace: '++publishedHere : 0;',
       },
       {
         file: 'packages/adapter-redis/src/commands/pubsub.ts',
