@@ -29,7 +29,7 @@ describe('the mutants', () => {
 
   it('are refused when a text to find occurs twice or not at all', () => {
     const edits = [{ file: 'a.ts', find: 'x  = 1', replace: 'x = 2' }];
-    const mutant = { name: 'm', title: '', catalogue: '', edits };
+    const mutant = { name: 'm', title: '', edits };
     expect(applyEdits(mutant, 'a.ts', 'x = 1;')).toBe('x = 2;');
     expect(() => applyEdits(mutant, 'a.ts', 'x = 1; x = 1;')).toThrow('mutant m: in a.ts');
     expect(() => applyEdits(mutant, 'a.ts', 'y = 1;')).toThrow('0 times');

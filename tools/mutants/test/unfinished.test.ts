@@ -9,7 +9,7 @@ it('goes on with what an interrupted run left, and then with all', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-unfinished-'));
   const file = join(directory, 'unfinished.json');
   const mutants: Mutant[] = ['a', 'b', 'c'].map((name) => {
-    return { name, title: '', catalogue: '', edits: [] };
+    return { name, title: '', edits: [] };
   });
   const left = (run: Unfinished): string[] =>
     mutants.filter((mutant) => run.has(mutant)).map(({ name }) => name);

@@ -3,12 +3,11 @@ import type { Mutant } from '../mutant.ts';
 const DUPLICATES = 'packages/state-machine/src/duplicate-table.ts';
 const FORWARDER = 'packages/replica/src/requests/forwarder.ts';
 
-/** Commands on their way through the cluster (design, catalogue A-1). */
+/** Commands on their way through the cluster. */
 export const COMMANDS: readonly Mutant[] = [
   {
     name: 'duplicate-applies',
     title: 'a command that was resent applies again',
-    catalogue: 'A-1',
     edits: [
       {
         file: DUPLICATES,
@@ -20,7 +19,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'gap-applies',
     title: 'a run that leaves out numbers of its origin applies',
-    catalogue: 'design',
     edits: [
       {
         file: DUPLICATES,
@@ -42,7 +40,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'dead-incarnation-applies',
     title: 'commands of an incarnation whose lease has expired still apply',
-    catalogue: 'design',
     edits: [
       {
         file: DUPLICATES,
@@ -54,7 +51,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'replied-before-commit',
     title: 'a command is answered when it is handed to the leader',
-    catalogue: 'D-2, design',
     edits: [
       {
         file: FORWARDER,
@@ -70,7 +66,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'unknown-told-as-failed',
     title: 'a command that a leader may hold is reported as certainly failed',
-    catalogue: 'A-1, design',
     edits: [
       {
         file: FORWARDER,
@@ -82,7 +77,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'failed-command-sent',
     title: 'a command whose client was told that it failed is handed to a leader later',
-    catalogue: 'design',
     edits: [
       {
         file: FORWARDER,
@@ -94,7 +88,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'resent-from-wrong-number',
     title: 'after a change of leader commands are resent from where the last one stopped',
-    catalogue: 'A-2, design',
     edits: [
       {
         file: FORWARDER,
@@ -106,7 +99,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'applies-where-wanted',
     title: 'a command takes effect only on the member whose client waits',
-    catalogue: 'A-11',
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
@@ -118,7 +110,6 @@ export const COMMANDS: readonly Mutant[] = [
   {
     name: 'former-connection-writes',
     title: 'a connection goes on writing for a session that has moved to another',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',

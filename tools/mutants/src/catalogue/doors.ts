@@ -2,12 +2,11 @@ import type { Mutant } from '../mutant.ts';
 
 const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
-/** Events, former versions and the procedures of the doors (catalogue ). */
+/** Events, former versions and the procedures of the doors. */
 export const DOORS: readonly Mutant[] = [
   {
     name: 'watch-skips-on-install',
     title: 'subscribers are not told that a snapshot skipped events',
-    catalogue: 'A-6, A-7',
     edits: [
       {
         file: INSTALL,
@@ -19,7 +18,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'former-value-from-image-only',
     title: 'a former value is read past the batch that is not written yet',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/replica/src/image/image-writer.ts',
@@ -31,7 +29,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'insertion-order-visible',
     title: 'what hangs on a lease goes in the order in which it came to memory',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/lease/lease-table.ts',
@@ -43,7 +40,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'ephemeral-outlives-session',
     title: 'an ephemeral node does not hang on its session',
-    catalogue: 'A-13',
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/state/tree-change.ts',
@@ -55,7 +51,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'watch-fires-twice',
     title: 'a one-shot watch stays when it has fired',
-    catalogue: 'A-12',
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/local/watches.ts',
@@ -67,7 +62,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'watch-skips-on-catch-up',
     title: 'a watch that is set again is not told what happened meanwhile',
-    catalogue: 'A-6, A-8',
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/session/watch-restoration.ts',
@@ -84,7 +78,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'messages-skipped-on-install',
     title: 'subscribers stay connected when a snapshot skips messages',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/adapter-redis/src/session/door.ts',
@@ -96,7 +89,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'script-time-from-own-clock',
     title: "TIME in a script is the member's own",
-    catalogue: 'A-11, design',
     edits: [
       {
         file: 'packages/adapter-redis/src/commands/server.ts',
@@ -108,7 +100,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'publish-count-in-script',
     title: 'PUBLISH in a script answers with a count that each member keeps for itself',
-    catalogue: 'A-11, design',
     edits: [
       {
         file: 'packages/adapter-redis/src/commands/pubsub.ts',
@@ -125,7 +116,6 @@ export const DOORS: readonly Mutant[] = [
   {
     name: 'sequence-number-reused',
     title: 'the number of a sequential node is that of its living siblings',
-    catalogue: 'zookeeper sequence',
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/state/tree-change.ts',

@@ -4,12 +4,11 @@ const ELECTION = 'packages/raft/src/election.ts';
 const CORE = 'packages/raft/src/core.ts';
 const READY = 'packages/raft/src/ready.ts';
 
-/** Elections, terms, pre-vote and check-quorum (catalogue E). */
+/** Elections, terms, pre-vote and check-quorum. */
 export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'vote-before-durable',
     title: 'a vote leaves before it is on disk',
-    catalogue: 'E-3',
     edits: [
       {
         file: ELECTION,
@@ -21,7 +20,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'vote-not-recorded',
     title: 'a new vote in a known term is not written to the log',
-    catalogue: 'E-3',
     edits: [
       {
         file: READY,
@@ -38,7 +36,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'log-not-compared',
     title: 'votes are given without comparing the logs',
-    catalogue: 'E-2',
     edits: [
       {
         file: CORE,
@@ -50,7 +47,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'own-vote-at-once',
     title: 'a candidate asks for votes before its own term, vote and log are on disk',
-    catalogue: 'contract of the core',
     edits: [
       {
         file: ELECTION,
@@ -75,7 +71,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'any-campaign-counts',
     title: 'votes for an earlier process life or round are counted',
-    catalogue: 'contract of the core',
     edits: [
       {
         file: ELECTION,
@@ -97,7 +92,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'quorum-of-half',
     title: 'an election is won with half of the votes',
-    catalogue: 'E-4',
     edits: [
       {
         file: 'packages/raft/src/quorum.ts',
@@ -109,7 +103,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'pre-vote-adopts-term',
     title: 'a request for a pre-vote raises the term of whoever receives it',
-    catalogue: 'E-5',
     edits: [
       {
         file: ELECTION,
@@ -121,7 +114,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'vote-cleared-on-step-down',
     title: 'stepping down forgets the vote although the term is the same',
-    catalogue: 'E-1',
     edits: [
       {
         file: CORE,
@@ -133,7 +125,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'no-check-quorum',
     title: 'a leader that reaches no majority goes on leading',
-    catalogue: 'E-10',
     edits: [
       {
         file: 'packages/raft/src/leader.ts',
@@ -145,7 +136,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'stale-term-silence',
     title: 'a leader of an earlier term is not told of the present one',
-    catalogue: 'E-8, E-14',
     edits: [
       {
         file: 'packages/raft/src/step.ts',
@@ -157,7 +147,6 @@ export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'damaged-member-votes',
     title: 'a member with a damaged log votes like any other',
-    catalogue: 'D-5, D-10',
     edits: [
       {
         file: 'packages/raft/src/core.ts',

@@ -12,7 +12,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'token-from-clock',
     title: 'the fencing token is the time of the grant',
-    catalogue: 'design',
     edits: [
       {
         file: RECORDS,
@@ -24,7 +23,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'two-waiters-woken',
     title: 'a lock is handed to the next waiter while it is held',
-    catalogue: 'design',
     edits: [
       {
         file: WAITER,
@@ -36,7 +34,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'waiter-of-dead-incarnation',
     title: 'a lock is handed to a waiter whose process is gone',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/system/incarnation.ts',
@@ -50,7 +47,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'waiter-not-served',
     title: 'a lock that is freed by expiry wakes nobody',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
@@ -62,14 +58,12 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'fence-accepts-stale',
     title: 'a resource accepts a token below the highest it has seen',
-    catalogue: 'design',
     killedBy: ['GuardedWrite'],
     edits: [{ file: FENCE, find: 'if (token < highest) {', replace: 'if (token < 0) {' }],
   },
   {
     name: 'guard-not-compared',
     title: 'GUARD is content when somebody holds the lock',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/adapter-redis/src/commands/guard.ts',
@@ -81,7 +75,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'late-acquire-resets',
     title: 'a late ACQUIRE sets the time and the connection of a lock',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -94,7 +87,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'late-extend-shortens',
     title: 'a late EXTEND shortens a lock',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -107,7 +99,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'late-share-shortens',
     title: 'a late request shortens a share',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -120,7 +111,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'grantee-never-late',
     title: 'the connection that got a lock may shorten it after another has extended it',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -133,7 +123,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'lock-ends-with-first-lease',
     title: 'a lock ends with one connection although another was promised it',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -146,7 +135,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'late-waiter-replaces',
     title: 'a late request puts a live one out of the queue',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -159,7 +147,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'give-back-unconditional',
     title: 'a member gives back a lock that its owner has asked for again',
-    catalogue: 'design',
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -172,7 +159,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'subscription-confirmed-early',
     title: 'SUBSCRIBE is confirmed before the other members can count it',
-    catalogue: 'design',
     killedBy: ['SubscriptionCounts'],
     edits: [
       {
@@ -185,7 +171,6 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'subscribers-counted-stale',
     title: 'PUBSUB NUMSUB is answered without a read index',
-    catalogue: 'design',
     killedBy: ['SubscriptionCounts'],
     edits: [
       { file: SESSION, find: 'if (this.#awaitsSubscribers(spec)) return false;', replace: '' },

@@ -5,12 +5,11 @@ const LOG = 'packages/raft/src/log.ts';
 const READY = 'packages/raft/src/ready.ts';
 const REPLICATION = 'packages/raft/src/replication.ts';
 
-/** Log, commit rule, flow control and asynchronous storage (catalogue B). */
+/** Log, commit rule, flow control and asynchronous storage. */
 export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-by-count',
     title: 'an entry of an earlier term is committed by counting its replicas',
-    catalogue: 'B-1',
     edits: [
       {
         file: REPLICATION,
@@ -22,7 +21,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'heartbeat-commit',
     title: 'a heartbeat carries the plain commit index',
-    catalogue: 'B-3',
     edits: [
       {
         file: 'packages/raft/src/leader.ts',
@@ -34,7 +32,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'conflict-kept',
     title: 'an entry of another term at the same index is taken for the same entry',
-    catalogue: 'Raft §5.3',
     edits: [
       {
         file: LOG,
@@ -46,7 +43,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledged-before-durable',
     title: 'an append is acknowledged before it is on disk',
-    catalogue: 'D-6, contract of the core',
     edits: [
       {
         file: FOLLOWER,
@@ -61,7 +57,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'promise-past-writes',
     title: 'an acknowledgement does not wait for earlier appends that are still being written',
-    catalogue: 'contract of the core',
     edits: [
       {
         file: READY,
@@ -73,7 +68,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'leader-counts-itself',
     title: 'a leader counts itself before its own disk holds the entry',
-    catalogue: 'thesis §10.2.1',
     edits: [
       {
         file: READY,
@@ -85,7 +79,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'applied-before-durable',
     title: 'a member applies what is committed but not on its own disk',
-    catalogue: 'D-3, D-4',
     edits: [
       {
         file: READY,
@@ -97,7 +90,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'write-over-in-flight',
     title: 'the end of any write makes all entries handed out since stable',
-    catalogue: 'B-11, B-12',
     edits: [
       {
         file: 'packages/raft/src/tail.ts',
@@ -109,7 +101,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-goes-back',
     title: 'an old message takes the commit index back',
-    catalogue: 'B-9',
     edits: [
       {
         file: LOG,
@@ -121,7 +112,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'page-cut-short',
     title: 'committed entries beyond the end of a page are never applied',
-    catalogue: 'B-9',
     edits: [
       { file: READY, find: 'this.#delivered = last;', replace: 'this.#delivered = end - 1;' },
     ],
@@ -129,7 +119,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'probe-not-resumed',
     title: 'a follower whose append was lost is never asked again',
-    catalogue: 'B-8',
     edits: [
       {
         file: REPLICATION,
@@ -141,7 +130,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'previous-term-not-compared',
     title: 'an append is accepted whatever the term of the entry before it',
-    catalogue: 'B-5, Raft §5.3',
     edits: [
       {
         file: 'packages/raft/src/follower.ts',
@@ -153,7 +141,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'old-append-truncates',
     title: 'an append that repeats known entries cuts off those behind them',
-    catalogue: 'Raft §5.3, B-14',
     edits: [
       {
         file: 'packages/raft/src/log.ts',

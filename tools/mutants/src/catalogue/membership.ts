@@ -2,12 +2,11 @@ import type { Mutant } from '../mutant.ts';
 
 const LEADER = 'packages/raft/src/leader.ts';
 
-/** Changes of membership (catalogue M). */
+/** Changes of membership. */
 export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'two-changes',
     title: 'a change is proposed while an earlier one is under way',
-    catalogue: 'M-1',
     edits: [
       {
         file: LEADER,
@@ -19,7 +18,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'snapshot-keeps-configuration',
     title: 'the configuration of a snapshot is not taken over',
-    catalogue: 'M-8, M-14',
     edits: [
       {
         file: 'packages/raft/src/follower.ts',
@@ -31,7 +29,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'image-keeps-configuration',
     title: 'the image is written with the configuration that the member started from',
-    catalogue: 'M-10, M-13',
     edits: [
       {
         file: 'packages/replica/src/requests/applier.ts',
@@ -43,7 +40,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'joint-never-left',
     title: 'nobody proposes to leave a joint configuration',
-    catalogue: 'M-2',
     edits: [
       {
         file: 'packages/replica/src/membership/next-configuration.ts',
@@ -55,7 +51,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'learner-counts',
     title: 'learners count in the quorum that commits',
-    catalogue: 'M-6',
     edits: [
       {
         file: 'packages/raft/src/leadership.ts',
@@ -69,7 +64,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'joint-commit-by-one-half',
     title: 'in a joint configuration the incoming half alone commits',
-    catalogue: 'thesis §4.3',
     edits: [
       {
         file: 'packages/raft/src/quorum.ts',
@@ -81,7 +75,6 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'joint-elected-by-one-half',
     title: 'in a joint configuration the incoming half alone elects',
-    catalogue: 'thesis §4.3',
     edits: [
       {
         file: 'packages/raft/src/quorum.ts',

@@ -2,12 +2,11 @@ import type { Mutant } from '../mutant.ts';
 
 const READER = 'packages/replica/src/requests/reader.ts';
 
-/** Linearizable reads (catalogue R). */
+/** Linearizable reads. */
 export const READS: readonly Mutant[] = [
   {
     name: 'read-before-first-commit',
     title: 'a new leader gives read indexes before the first commit of its term',
-    catalogue: 'R-1',
     edits: [
       {
         file: 'packages/raft/src/leader.ts',
@@ -19,7 +18,6 @@ export const READS: readonly Mutant[] = [
   {
     name: 'read-without-quorum',
     title: 'a leader answers reads without asking a quorum whether it still leads',
-    catalogue: 'R-5',
     edits: [
       {
         file: 'packages/raft/src/leadership.ts',
@@ -36,7 +34,6 @@ export const READS: readonly Mutant[] = [
   {
     name: 'read-confirmed-by-its-asker',
     title: 'a leader takes itself and whoever forwards a read for a quorum, however many voters',
-    catalogue: 'R-5',
     edits: [
       {
         file: 'packages/raft/src/leader.ts',
@@ -48,7 +45,6 @@ export const READS: readonly Mutant[] = [
   {
     name: 'read-before-applied',
     title: 'a read runs before its member has applied up to the read index',
-    catalogue: 'R-7',
     edits: [
       {
         file: READER,
@@ -60,7 +56,6 @@ export const READS: readonly Mutant[] = [
   {
     name: 'read-dropped',
     title: 'a read that its leader did not answer is forgotten',
-    catalogue: 'R-8',
     edits: [
       {
         file: READER,

@@ -3,18 +3,16 @@ import type { Mutant } from '../mutant.ts';
 const LOAD = 'packages/state-machine/src/image-load.ts';
 const WRITER = 'packages/replica/src/image/image-writer.ts';
 
-/** Snapshots, images and the border of the log (catalogue S, D-8, A-13). */
+/** Snapshots, images and the border of the log. */
 export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'snapshot-loses-sessions',
     title: 'records of a snapshot are not hung on their sessions and leases',
-    catalogue: 'A-13',
     edits: [{ file: LOAD, find: 'store.moveLease(slot, 0, record.lease);', replace: '' }],
   },
   {
     name: 'snapshot-loses-deadlines',
     title: 'leases of a snapshot have lost their deadlines',
-    catalogue: 'A-13',
     edits: [
       {
         file: LOAD,
@@ -26,7 +24,6 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'snapshot-loses-duplicates',
     title: 'a snapshot has lost which commands were applied',
-    catalogue: 'A-1',
     edits: [
       {
         file: 'packages/state-machine/src/duplicate-table.ts',
@@ -38,19 +35,16 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'snapshot-loses-fences',
     title: 'a snapshot has lost the highest tokens seen by resources',
-    catalogue: 'design',
     edits: [{ file: LOAD, find: 'store.fences.add(row);', replace: '' }],
   },
   {
     name: 'snapshot-loses-waiters',
     title: 'a snapshot has lost who waits for a lock',
-    catalogue: 'design',
     edits: [{ file: LOAD, find: 'store.queues.add(waiter);', replace: '' }],
   },
   {
     name: 'revision-repeated-on-reload',
     title: 'a reload takes the revision back by one, so that a token is given twice',
-    catalogue: 'D-9',
     edits: [
       {
         file: LOAD,
@@ -62,7 +56,6 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'position-not-with-data',
     title: 'the applied index is written in another batch than the data',
-    catalogue: 'D-8',
     edits: [
       {
         file: WRITER,
@@ -79,7 +72,6 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'unsynced-image-counts',
     title: 'log entries go after an image batch that was not synced',
-    catalogue: 'S-7',
     edits: [
       {
         file: WRITER,
@@ -91,7 +83,6 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'sync-covers-earlier-batches',
     title: 'only some checkpoint batches are synced, as if a sync covered the earlier ones',
-    catalogue: 'S-7',
     edits: [
       {
         file: WRITER,
@@ -103,7 +94,6 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'snapshot-not-durable',
     title: 'a snapshot is acknowledged before it is on disk',
-    catalogue: 'contract of the core',
     edits: [
       {
         file: 'packages/replica/src/snapshot/snapshot-receiver.ts',

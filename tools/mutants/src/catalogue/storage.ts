@@ -4,18 +4,16 @@ const WRITER = 'packages/storage/src/wal/segment-writer.ts';
 const POSITIONS = 'packages/replica/src/recovery/position-checks.ts';
 const SCAN = 'packages/storage/src/wal/segment-scan.ts';
 
-/** The write-ahead log and the data directory (catalogue D). */
+/** The write-ahead log and the data directory. */
 export const STORAGE: readonly Mutant[] = [
   {
     name: 'record-not-synced',
     title: 'a log record counts as durable without a sync',
-    catalogue: 'D-5, D-6',
     edits: [{ file: WRITER, find: '.writeDurably(open.file,', replace: '.write(open.file,' }],
   },
   {
     name: 'failed-sync-ignored',
     title: 'a failed sync is taken for a good one',
-    catalogue: 'D-1',
     edits: [
       {
         file: WRITER,
@@ -33,7 +31,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'torn-tail-kept',
     title: 'a record that fails its checksum at the end of the log is replayed',
-    catalogue: 'D-7',
     edits: [
       {
         file: SCAN,
@@ -47,7 +44,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'damage-called-torn',
     title: 'damage of what was durable is taken for a torn tail and cut off',
-    catalogue: 'D-5, D-12',
     edits: [
       {
         file: SCAN,
@@ -59,7 +55,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'incarnation-reused',
     title: 'a restarted member calls itself by its former incarnation',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/storage/src/data-directory.ts',
@@ -71,7 +66,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'older-log-unnoticed',
     title: 'a member goes on although a peer saw it apply entries that its log lacks',
-    catalogue: 'design',
     edits: [
       { file: POSITIONS, find: 'if (index > lastIndex) return', replace: 'if (false) return' },
     ],
@@ -79,7 +73,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'older-incarnation-unnoticed',
     title: 'a member goes on in an incarnation that another copy of its directory has used',
-    catalogue: 'design',
     edits: [
       { file: POSITIONS, find: 'this.checkIncarnation(recorded);', replace: '' },
       { file: POSITIONS, find: 'earlier.startedMs === this.#startedMs', replace: 'true' },
@@ -88,7 +81,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'position-ahead-of-disk',
     title: 'a member reports a term to its peers before that is on disk',
-    catalogue: 'design',
     edits: [
       {
         file: POSITIONS,
@@ -100,7 +92,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'log-dropped-early',
     title: 'log entries go when they are applied, though the image does not hold them yet',
-    catalogue: 'S-1, S-7',
     edits: [
       {
         file: 'packages/replica/src/log/log-compaction.ts',
@@ -112,7 +103,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'group-keeps-first-state',
     title: 'of several hard states in one write the first one is kept',
-    catalogue: 'B-15',
     edits: [
       {
         file: 'packages/storage/src/log-change.ts',
@@ -124,7 +114,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'tear-called-damage',
     title: 'a record that a power loss tore is taken for damage',
-    catalogue: 'D-7',
     edits: [
       {
         file: 'packages/storage/src/wal/segment-scan.ts',
@@ -137,7 +126,6 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'header-not-synced',
     title: 'a new segment is used before its header is on disk',
-    catalogue: 'D-7, D-11',
     edits: [
       {
         file: 'packages/storage/src/wal/segment-writer.ts',

@@ -2,12 +2,11 @@ import type { Mutant } from '../mutant.ts';
 
 const RENEWAL = 'packages/state-machine/src/lease/renewal.ts';
 
-/** Cluster time and leases (design, catalogue ). */
+/** Cluster time and leases. */
 export const TIME: readonly Mutant[] = [
   {
     name: 'leases-reset-at-election',
     title: 'every change of leader gives leases their full time again',
-    catalogue: 'A-5',
     edits: [
       {
         file: RENEWAL,
@@ -19,7 +18,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'no-grace-at-election',
     title: 'leases get no time to find the new leader after an election',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
@@ -31,7 +29,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'expires-early',
     title: 'deadlines are looked at 200 ms ahead',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
@@ -43,7 +40,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'renewed-from-memory',
     title: 'a keep-alive is answered before it is in the log',
-    catalogue: 'A-4',
     edits: [
       {
         file: 'packages/replica/src/requests/renewals.ts',
@@ -62,7 +58,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'time-from-own-clock',
     title: 'a leader stamps entries with its own clock',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/replica/src/loop/loop.ts',
@@ -75,7 +70,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'time-runs-fast',
     title: 'cluster time counts each turn twice',
-    catalogue: 'R-3',
     edits: [
       {
         file: 'packages/replica/src/leader/cluster-clock.ts',
@@ -87,7 +81,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'renewed-though-ended',
     title: 'a keep-alive of a lease that has ended is answered with success',
-    catalogue: 'A-4',
     edits: [
       { file: RENEWAL, find: 'alive.push(lease !== undefined);', replace: 'alive.push(true);' },
     ],
@@ -95,7 +88,6 @@ export const TIME: readonly Mutant[] = [
   {
     name: 'time-from-remembered-maximum',
     title: 'the clock of a former leader runs on, and cluster time with it when it leads again',
-    catalogue: 'design',
     edits: [
       {
         file: 'packages/replica/src/loop/loop.ts',
