@@ -52,8 +52,10 @@ export interface EtcdDoorHandle {
   close(done: () => void): void;
 }
 
-/** A client that has not shown by then which protocol it speaks is cut off. */
-const FIRST_BYTES_TIMEOUT_MS = 10_000;
+/** A client that has not shown by then which protocol it speaks is cut off. As long as
+ * in etcd, because proxies and pools connect ahead of their first request. */
+const FIRST_BYTES_TIMEOUT_MS = 300_000;
+const IDLE_CHECK_MS = 50;
 /**
  * How a connection begins that is not plain HTTP/1. Gateway paths take POST only: whoever asks for
  * one with GET wants a WebSocket. Node lets no server have a say in which upgrades it takes, and
@@ -98,7 +100,7 @@ function start(
     ? all.map((route) => timed(route, ports.clock, door.callTimes))
     : all;
   const grpc = new Transport(new GrpcMethods(door, monitor, served), createShared(ports));
-  const gateway = new Gateway(door, served);
+  const gateway = new Gateway(door, monitor, served);
   const http = createHttpServer(door, gateway, options.metrics);
   const webSocket = createHttpServer(door, gateway, options.metrics);
   acceptWebSockets(webSocket, door, gateway);
@@ -136,6 +138,9 @@ class Connections {
   readonly #grpc: GrpcTransport;
   readonly #servers: HttpServers;
   readonly #sockets = new Set<Socket>();
+  /** Connections that have not yet shown their protocol. */
+  readonly #silent = new Set<Socket>();
+  #idleTimer: NodeJS.Timeout | undefined;
   #listener: Listener | undefined;
 
   constructor(grpc: GrpcTransport, servers: HttpServers) {
@@ -149,7 +154,10 @@ class Connections {
   ): void {
     const accept = (socket: Socket): void => {
       this.#admit(socket);
+      this.#silent.add(socket);
+      socket.once('close', () => this.#silent.delete(socket));
       tellProtocol(socket, (protocol) => {
+        this.#silent.delete(socket);
         if (protocol === 'http2') this.#grpc.accept(socket);
         else this.#servers[protocol].emit('connection', socket);
       });
@@ -183,7 +191,14 @@ class Connections {
   drain(done: () => void): void {
     this.#listener?.close(done);
     this.#grpc.drain();
-    for (const server of Object.values(this.#servers)) server.close();
+    const servers: HttpServer[] = Object.values(this.#servers);
+    for (const server of servers) server.close();
+    for (const socket of this.#silent) socket.destroy();
+    // Idle HTTP connections have no timeout, so each is closed once its last response has left.
+    this.#idleTimer ??= setInterval(() => {
+      for (const server of servers) server.closeIdleConnections();
+      if (this.#sockets.size === 0) clearInterval(this.#idleTimer);
+    }, IDLE_CHECK_MS).unref();
   }
 
   close(done: () => void): void {

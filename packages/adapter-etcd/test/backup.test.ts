@@ -133,7 +133,7 @@ describe('a bbolt file whose pages name others again and again', () => {
         file.writeUInt32LE(next, page * PAGE + 16 + i * 16 + 8);
       }
     }
-    expect(() => rowsOf(file, 'many')).toThrow('its pages go round in circles');
+    expect(() => rowsOf(file, 'many')).toThrow('its pages form a cycle');
   });
 
   it('is refused when a page is in it twice', () => {

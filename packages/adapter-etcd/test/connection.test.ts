@@ -205,7 +205,7 @@ describe('against clients that mean harm', () => {
     ],
     [
       'more resets than anybody needs',
-      [many(20_000, (at) => Buffer.concat([headers(2 * at + 1), reset(2 * at + 1)]))],
+      [many(60_000, (at) => Buffer.concat([headers(2 * at + 1), reset(2 * at + 1)]))],
     ],
     ['a window that changes all the time', [many(200, (at) => firstWindow(at))]],
   ])('ends a connection over %s', async (_, frames) => {
@@ -217,7 +217,7 @@ describe('against clients that mean harm', () => {
   it('ends a connection whose faults make it reset one stream after the other', async () => {
     const socket = open();
     await send(socket);
-    for (let from = 1; from < 40_000; from += 2000) {
+    for (let from = 1; from < 200_000 && socket.farewell === undefined; from += 2000) {
       const fault = (id: number): Buffer => Buffer.concat([headers(id), widen(id, 0)]);
       socket.push(many(1000, (at) => fault(from + 2 * at)));
       await turn();

@@ -1,5 +1,5 @@
 import { on, once } from 'node:events';
-import type { ServerResponse } from 'node:http';
+import { request as httpRequest, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';
 import { LockstepError } from '@lockstep/model';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -13,7 +13,7 @@ import { DoorFixture } from './door-fixture.ts';
 let door: DoorFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open();
+  door = await DoorFixture.open({ featureLevel: 2 });
 });
 
 afterEach(async () => {
@@ -128,8 +128,9 @@ describe('requests', () => {
     ['illegal base64', { key: '***' }],
     ['an integer that is none', { key: base64('a'), limit: 'many' }],
     ['an integer out of range', { key: base64('a'), limit: '9223372036854775808' }],
-    ['an unknown name', { key: base64('a'), sort_order: 'SIDEWAYS' }],
-    ['a name that every object has', { key: base64('a'), sort_target: 'constructor' }],
+    ['a fraction that a double would round away', '{"key":"YQ==","limit":1.00000000000000000001}'],
+    ['a long number for bytes', '{"key":1234567890123456}'],
+    ['an exponent out of range', '{"key":"YQ==","limit":1e999999}'],
     ['a list instead of an object', []],
     ['an object that has no text', { key: base64('a'), limit: { toString: 1, valueOf: 1 } }],
     ['a name that has none', { key: base64('a'), sort_order: { toString: 1, valueOf: 1 } }],
@@ -231,6 +232,106 @@ describe('streams', () => {
   });
 });
 
+describe('what the gateway of etcd reads', () => {
+  it('takes 64-bit numbers exactly, in every notation', async () => {
+    for (const id of ['4101136880512699229', '9007199254740992', '9007199254740993']) {
+      expect((await post('/v3/lease/grant', `{"TTL": 6e1, "ID": ${id}}`))[1]).toMatchObject({
+        ID: id,
+        TTL: '60',
+      });
+    }
+    const put = '{"note": "\\":1.5", "key": "YQ==", "lease": 4.101136880512699229e18}';
+    expect((await post('/v3/kv/put', put))[0]).toBe(200);
+    await post('/v3/lease/revoke', '{"ID": 9007199254740993}');
+    const { leases } = (await post('/v3/lease/leases', ''))[1] as { leases: { ID: string }[] };
+    expect(leases.map(({ ID }) => ID).sort()).toEqual(['4101136880512699229', '9007199254740992']);
+  });
+
+  it('ignores unknown names of enums, line breaks in base64, and what follows a request', async () => {
+    await post('/v3/kv/put', { key: base64('abcdef') });
+    const body = { key: 'YWJj\r\nZGVm\r\n', sort_order: 'SIDEWAYS', sort_target: 'constructor' };
+    expect(await post('/v3/kv/%72ange', `${JSON.stringify(body)} {]`)).toMatchObject([
+      200,
+      { count: '1' },
+    ]);
+  });
+
+  it('takes several watch requests in one body', async () => {
+    const create = (key: string) =>
+      JSON.stringify({ create_request: { key: base64(key), '}': '"{' } });
+    const answers = lines(
+      await request('/v3/watch', `${create('a')}${create('b')}\n${create('c')},`),
+    );
+    for (const _ of 'abc')
+      expect((await answers.next()).value).toMatchObject({ result: { created: true } });
+    await post('/v3/kv/put', { key: base64('c') });
+    expect((await answers.next()).value).toMatchObject({ result: { watch_id: '2', events: [{}] } });
+    await answers.return(undefined);
+  });
+
+  it('renews a lease with each keep-alive of a body that is still open', async () => {
+    await post('/v3/lease/grant', { TTL: 60, ID: 7 });
+    const asked = httpRequest({
+      host: '127.0.0.1',
+      port: door.handle.port,
+      path: '/v3/lease/keepalive',
+      method: 'POST',
+    });
+    asked.write('{"ID": 7}{"I');
+    const [response] = await once(asked, 'response');
+    let text = '';
+    response.on('data', (bytes: Buffer) => {
+      text += bytes;
+    });
+    const renewals = () => text.split('"TTL":"60"').length - 1;
+    await expect.poll(renewals).toBe(1);
+    asked.write('D": 7}\n');
+    await expect.poll(renewals).toBe(2);
+    asked.end('{"ID":7}'.repeat(10_000));
+    await once(response, 'end');
+    expect(renewals()).toBe(10_002);
+  });
+
+  it('keeps idle connections open, until the member drains', async () => {
+    door.replica.setContact(false);
+    const silent = connect(door.handle.port, '127.0.0.1').resume();
+    const socket = connect(door.handle.port, '127.0.0.1');
+    socket.write('GET /version HTTP/1.1\r\nHost: x\r\n\r\n');
+    const [head] = await once(socket, 'data');
+    expect(String(head)).toMatch(/Connection: keep-alive/);
+    expect(String(head)).not.toMatch(/timeout=/);
+    socket.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}');
+    await expect.poll(() => door.replica.status().pendingCommands).toBe(1);
+    const drained = new Promise<void>((resolve) => door.handle.drain(resolve));
+    door.replica.setContact(true);
+    expect(String((await once(socket, 'data'))[0])).toMatch(/^HTTP\/1\.1 200 /);
+    await drained;
+    silent.destroy();
+  });
+
+  it('keeps the deadline of Grpc-Timeout', async () => {
+    door.replica.setContact(false);
+    const response = await fetch(`http://127.0.0.1:${door.handle.port}/v3/kv/put`, {
+      method: 'POST',
+      headers: { 'Grpc-Timeout': '5m' },
+      body: '{"key": "YQ=="}',
+    });
+    expect([response.status, await response.json()]).toMatchObject([504, { code: 4 }]);
+  });
+
+  it('takes a token as Grpc-Metadata-Token or Authorization', async () => {
+    await post('/v3/auth/user/add', { name: 'root', password: 'r' });
+    await post('/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await post('/v3/auth/enable', {});
+    const [, { token }] = await post('/v3/auth/authenticate', { name: 'root', password: 'r' });
+    const statuses = ['Grpc-Metadata-Token', 'Authorization', 'Token'].map(async (name) => {
+      const init = { method: 'POST', headers: { [name]: String(token) }, body: '{"key":"YQ=="}' };
+      return (await fetch(`http://127.0.0.1:${door.handle.port}/v3/kv/put`, init)).status;
+    });
+    expect(await Promise.all(statuses)).toEqual([200, 200, 400]);
+  });
+});
+
 describe('the tables', () => {
   it('bind every path to an RPC and messages that exist', async () => {
     for (const [path, , stem] of PATHS) {
@@ -317,7 +418,7 @@ describe('WebSockets', () => {
     expect(await next()).toMatchObject({ result: { events: [{ kv: { key: base64('b') } }] } });
     ask({ cancel_request: { watch_id: 1 } });
     expect(await next()).toMatchObject({ result: { canceled: true, watch_id: '1' } });
-    socket.send('{');
+    socket.send('}');
     expect(await next()).toMatchObject({ error: { code: 3 } });
     expect(await next()).toBe('closed');
   });
@@ -334,7 +435,7 @@ describe('WebSockets', () => {
     socket.send(JSON.stringify({ create_request: { key: base64('a') } }));
     await once(socket, 'message');
     expect(await watchers()).toBe('watcher_total 1');
-    socket.send('{');
+    socket.send('}');
     await once(socket, 'close');
     await expect.poll(watchers).toBe('watcher_total 0');
     await counting.close();

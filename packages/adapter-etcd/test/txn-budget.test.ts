@@ -1,5 +1,5 @@
 import type { ServiceError } from '@grpc/grpc-js';
-import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
+import { encodeRaiseFeatureLevel, encodeSetOption } from '@lockstep/state-machine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Compare, RequestOp } from '../src/gen/rpc.ts';
 import { Compare_CompareResult, Compare_CompareTarget } from '../src/gen/rpc.ts';
@@ -35,7 +35,8 @@ function nest(
   return level(0);
 }
 
-const TOO_MANY = '3 etcdserver: too many operations in txn request';
+const ETCD_LIMIT = '3 etcdserver: too many operations in txn request';
+const TOO_MANY = `${ETCD_LIMIT}: it reads or writes too many keys; split it, or raise the cluster option transaction-steps`;
 
 describe('the budget of a transaction', () => {
   let door: DoorFixture;
@@ -71,7 +72,7 @@ describe('the budget of a transaction', () => {
         resolve,
       ),
     );
-    expect(`${error?.code} ${error?.details}`).toBe(TOO_MANY);
+    expect(`${error?.code} ${error?.details}`).toBe(ETCD_LIMIT);
     await door.call(KV.put, { key: b('alive') });
   });
 
@@ -108,7 +109,9 @@ describe('the budget of a transaction', () => {
   it('bounds what is deleted and put', async () => {
     const before = door.replica.state.revision;
     const keepers = (n: number) => (n % 2 ? put('large', '', { ignoreValue: true }) : del(`z${n}`));
-    expect(await refusal(nest([24, 24, 24], (n) => put(`many${n}`)))).toBe(TOO_MANY);
+    expect(await refusal(nest([24, 24, 24], (n) => put(`many${n}`)))).toMatch(
+      /^3 .* raise --max-txn-ops$/,
+    );
     expect(await refusal([put('x'), ...nest([100, 1], () => del('z', '\0'))])).toBe('no error');
     expect(door.replica.state.revision).toBe(before + 1);
     expect(await refusal(nest([60, 60], keepers))).not.toBe('no error');
@@ -157,4 +160,62 @@ it('counts the bytes of long keys from feature level 2 on', async () => {
   await door.call(KV.put, { key: b('a') });
   expect(await door.refusal(KV.txn, { success })).toBe(TOO_MANY);
   await door.close();
+});
+
+describe('large ranges in a transaction', () => {
+  const prefix = { rangeEnd: b('l') };
+  const fill = async (door: DoorFixture, count: number) => {
+    for (let from = 0; from < count; from += 2500) {
+      await door.call(KV.txn, { success: nest([50, 50], (n) => put(`k${from + n}`)) });
+    }
+  };
+  const raise = async (door: DoorFixture, level: number) => {
+    door.replica.submit(encodeRaiseFeatureLevel(level));
+    await door.call(KV.put, { key: b('a') });
+  };
+
+  it('work at the defaults as they do in etcd', async () => {
+    const door = await DoorFixture.open({ featureLevel: 3 });
+    await raise(door, 2);
+    await raise(door, 3);
+    await fill(door, 200_000);
+    const { revision } = door.replica.state;
+    await fill(door, 2500);
+    const read = async (more: object, ...writes: RequestOp[]) => {
+      const { responses } = await door.call(KV.txn, {
+        success: [range('k', { ...prefix, ...more }), ...writes],
+      });
+      return [responses[0]!.responseRange!.count, responses[0]!.responseRange!.kvs.length];
+    };
+    expect(await read({ keysOnly: true })).toEqual([200_000, 200_000]);
+    for (const writes of [[], [put('a')]]) {
+      expect(await read({ sortOrder: 2, sortTarget: 3, limit: 5 }, ...writes)).toEqual([
+        200_000, 5,
+      ]);
+    }
+    const old = Array.from({ length: 1500 }, (_, n) => `old${n}`);
+    await door.call(KV.txn, { success: nest([30, 50], (n) => put(old[n]!, 'before')) });
+    await door.call(KV.deleteRange, { key: b('old'), rangeEnd: b('p') });
+    const before = { key: b('old'), rangeEnd: b('p'), revision: revision + 3 };
+    expect(await read(before, put('a'))).toEqual([1500, 1500]);
+    const { responses } = await door.call(KV.txn, {
+      success: [range('k', { ...prefix, countOnly: true }), del('k', 'l')],
+    });
+    expect(responses[1]!.responseDeleteRange!.deleted).toBe(200_000);
+    await door.close();
+  });
+
+  it('are free twice from feature level 3 on, and before that apply as they did', async () => {
+    const door = await DoorFixture.open({ featureLevel: 3 });
+    await raise(door, 2);
+    await fill(door, 2500);
+    door.replica.submit(encodeSetOption('transaction-steps', 15_000));
+    const scans = (count: number) =>
+      door.refusal(KV.txn, { success: [put('a'), ...nest([count], () => range('k', prefix))] });
+    expect(await scans(1)).toBe(TOO_MANY);
+    expect(await door.refusal(KV.txn, { success: [del('k', 'l')] })).toBe(TOO_MANY);
+    await raise(door, 3);
+    expect([await scans(2), await scans(3)]).toEqual(['no error', TOO_MANY]);
+    await door.close();
+  });
 });

@@ -47,7 +47,8 @@ class Exchange {
 
 /** JSON without the blanks that newer gateways strew in; other text as it is. */
 function compact(text: string): string {
-  return text.startsWith('{') ? JSON.stringify(JSON.parse(text)) : text.trim();
+  const each = (line: string): string => JSON.stringify(JSON.parse(line));
+  return text.startsWith('{') ? text.trim().split('\n').map(each).join(' ') : text.trim();
 }
 
 async function lines(response: Response, told: (line: string) => void): Promise<void> {

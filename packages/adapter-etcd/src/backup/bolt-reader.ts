@@ -43,7 +43,7 @@ export class BoltReader {
     const metas = [0, ...PAGE_SIZES].map((at) => readMeta(read(at + HEADER_BYTES, META_BYTES)));
     const valid = metas.filter((meta) => meta !== undefined);
     const [newest] = valid.sort((x, y) => Number(y.transaction - x.transaction));
-    if (newest === undefined) throw new BoltFormatError('it is no bbolt database');
+    if (newest === undefined) throw new BoltFormatError('it is not a Lockstep or etcd snapshot');
     this.#meta = newest;
   }
 
@@ -67,7 +67,7 @@ export class BoltReader {
     const page = this.#page(number);
     left.pages -= page.length / this.#meta.pageBytes;
     if (height > HEIGHT_MAX || left.pages < 0) {
-      throw new BoltFormatError('its pages go round in circles');
+      throw new BoltFormatError('its pages form a cycle');
     }
     if (page.readUInt16LE(8) !== PageFlag.Branch) {
       yield* elements(page);
@@ -90,7 +90,7 @@ export class BoltReader {
     if (number + further >= pages) throw new BoltFormatError(`page ${number} is damaged`);
     const whole = this.#read(number * pageBytes, (further + 1) * pageBytes);
     if (whole.length === (further + 1) * pageBytes) return whole;
-    throw new BoltFormatError(`page ${number} is cut`);
+    throw new BoltFormatError(`page ${number} is truncated`);
   }
 }
 
@@ -114,7 +114,7 @@ interface LeafElement {
 
 function* elements(page: Buffer): Generator<LeafElement> {
   if (page.length < HEADER_BYTES || page.readUInt16LE(8) !== PageFlag.Leaf) {
-    throw new BoltFormatError('a page is of another kind than it should be');
+    throw new BoltFormatError('a page has an unexpected type');
   }
   for (let i = 0; i < page.readUInt16LE(10); i++) {
     const at = HEADER_BYTES + i * ELEMENT_BYTES;
@@ -131,13 +131,13 @@ function* elements(page: Buffer): Generator<LeafElement> {
 
 function slice(page: Buffer, at: number, length: number): Buffer {
   if (at + length <= page.length) return page.subarray(at, at + length);
-  throw new BoltFormatError('an element lies outside of its page');
+  throw new BoltFormatError('an element extends beyond its page');
 }
 
 function toNumber(bytes: Buffer, at: number): number {
   const value = Number(slice(bytes, at, 8).readBigUInt64LE());
   if (Number.isSafeInteger(value)) return value;
-  throw new BoltFormatError('a page has an impossible number');
+  throw new BoltFormatError('a page number is out of range');
 }
 
 function readMeta(bytes: Buffer): Meta | undefined {

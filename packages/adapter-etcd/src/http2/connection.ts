@@ -149,7 +149,7 @@ export class Http2Connection implements Holder {
 
   /** Others need the room that the beginning of a frame takes. */
   giveUp(): void {
-    this.#fail(new ConnectionError(enhanceYourCalm, 'a frame that does not end'));
+    this.#fail(new ConnectionError(enhanceYourCalm, 'incomplete frame dropped to free memory'));
   }
 
   /** After long silence: is anybody there? */
@@ -187,7 +187,7 @@ export class Http2Connection implements Holder {
     const size = Math.min(chunk.length, PREFACE.length - this.#prefaceBytes);
     const expected = PREFACE.subarray(this.#prefaceBytes, this.#prefaceBytes + size);
     if (!expected.equals(chunk.subarray(0, size))) {
-      throw new ConnectionError(protocolError, 'this is not how HTTP/2 begins');
+      throw new ConnectionError(protocolError, 'invalid connection preface');
     }
     this.#prefaceBytes += size;
     return size;
@@ -209,10 +209,13 @@ export class Http2Connection implements Holder {
     const id = bytes.readUInt32BE(at + 5) & WINDOW_BYTES_MAX;
     const body = bytes.subarray(at + HEAD_BYTES, end);
     if (!this.#hasSettings && type !== FrameType.settings) {
-      throw new ConnectionError(protocolError, 'settings come first');
+      throw new ConnectionError(protocolError, 'the first frame must be SETTINGS');
     }
     if (body.length !== (LENGTHS[type] ?? body.length)) {
-      throw new ConnectionError(frameSizeError, `a frame ${type} of ${body.length} bytes`);
+      throw new ConnectionError(
+        frameSizeError,
+        `invalid length ${body.length} for frame type ${type}`,
+      );
     }
     if (this.#block !== undefined || type === FrameType.continuation) {
       this.#continue(type, flags, id, body);
@@ -234,11 +237,11 @@ export class Http2Connection implements Holder {
   }
 
   #begin(flags: number, id: number, body: Buffer): void {
-    if (id % 2 === 0) throw new ConnectionError(protocolError, `a client opens no stream ${id}`);
+    if (id % 2 === 0) throw new ConnectionError(protocolError, `invalid client stream id ${id}`);
     const fields = unpadded(flags, body);
     const hasPriority = (flags & Flag.priority) !== 0;
     if (hasPriority && fields.length < PRIORITY_BYTES) {
-      throw new ConnectionError(frameSizeError, 'headers that are cut short');
+      throw new ConnectionError(frameSizeError, 'truncated HEADERS frame');
     }
     const part = hasPriority ? fields.subarray(PRIORITY_BYTES) : fields;
     const isLast = (flags & Flag.endStream) !== 0;
@@ -249,10 +252,10 @@ export class Http2Connection implements Holder {
   #continue(type: number, flags: number, id: number, part: Buffer): void {
     const block = this.#block;
     if (block === undefined || type !== FrameType.continuation || id !== block.streamId) {
-      throw new ConnectionError(protocolError, 'headers go on in the next frames or not at all');
+      throw new ConnectionError(protocolError, 'missing or unexpected CONTINUATION frame');
     }
     if (block.parts.push(Buffer.from(part)) > HTTP2_LIMITS.continuationsMax + 1) {
-      throw new ConnectionError(enhanceYourCalm, 'headers without end');
+      throw new ConnectionError(enhanceYourCalm, 'too many CONTINUATION frames');
     }
     if (!(flags & Flag.endHeaders)) return;
     this.#block = undefined;
@@ -262,20 +265,19 @@ export class Http2Connection implements Holder {
   #widen(id: number, body: Buffer): void {
     const bytes = body.readUInt32BE() & WINDOW_BYTES_MAX;
     if (id !== 0) this.#streams.widen(id, bytes);
-    else if (bytes === 0)
-      throw new ConnectionError(protocolError, 'a window that grows by nothing');
+    else if (bytes === 0) throw new ConnectionError(protocolError, 'WINDOW_UPDATE of 0');
     else if (this.#output.widen(bytes) > WINDOW_BYTES_MAX) {
-      throw new ConnectionError(flowControlError, 'a window that is too large');
+      throw new ConnectionError(flowControlError, 'flow-control window overflow');
     }
   }
 
   /** Frames about the connection. Those that HTTP/2 does not know are passed over. */
   #control(type: number, flags: number, id: number, body: Buffer): void {
     if (type === FrameType.pushPromise)
-      throw new ConnectionError(protocolError, 'clients push nothing');
+      throw new ConnectionError(protocolError, 'PUSH_PROMISE from a client');
     if (type > FrameType.continuation) return;
     if ((type === FrameType.priority) !== (id !== 0)) {
-      throw new ConnectionError(protocolError, `a frame ${type} on stream ${id}`);
+      throw new ConnectionError(protocolError, `frame type ${type} is not allowed on stream ${id}`);
     }
     const isAck = (flags & Flag.ack) !== 0;
     if (type === FrameType.settings) this.#settings(isAck, body);
@@ -288,7 +290,7 @@ export class Http2Connection implements Holder {
 
   #settings(isAck: boolean, body: Buffer): void {
     if (isAck ? body.length > 0 : body.length % SETTING_BYTES > 0) {
-      throw new ConnectionError(frameSizeError, `settings of ${body.length} bytes`);
+      throw new ConnectionError(frameSizeError, `invalid SETTINGS length ${body.length}`);
     }
     this.#hasSettings = true;
     if (isAck) return;
@@ -296,16 +298,17 @@ export class Http2Connection implements Holder {
       const value = body.readUInt32BE(at + 2);
       const setting = body.readUInt16BE(at);
       if (setting === Setting.enablePush && value > 1) {
-        throw new ConnectionError(protocolError, `push is ${value}`);
+        throw new ConnectionError(protocolError, `invalid SETTINGS_ENABLE_PUSH ${value}`);
       }
       if (setting === Setting.maxFrameSize && (value < 2 ** 14 || value >= 2 ** 24)) {
-        throw new ConnectionError(protocolError, `frames of ${value} bytes`);
+        throw new ConnectionError(protocolError, `invalid SETTINGS_MAX_FRAME_SIZE ${value}`);
       }
       if (setting !== Setting.initialWindowSize) continue;
-      if (value > WINDOW_BYTES_MAX) throw new ConnectionError(flowControlError, 'a large window');
+      if (value > WINDOW_BYTES_MAX)
+        throw new ConnectionError(flowControlError, 'initial window size is too large');
       if (value === this.#output.initialWindow) continue;
       if (!this.#windowChanges.take()) {
-        throw new ConnectionError(enhanceYourCalm, 'a window that never stays the same');
+        throw new ConnectionError(enhanceYourCalm, 'too many changes of the initial window size');
       }
       this.#output.initialWindow = value;
     }
@@ -317,6 +320,6 @@ export class Http2Connection implements Holder {
 function unpadded(flags: number, body: Buffer): Buffer {
   if (!(flags & Flag.padded)) return body;
   const end = body.length - (body[0] ?? 0);
-  if (end < 1) throw new ConnectionError(protocolError, 'a frame that is all padding');
+  if (end < 1) throw new ConnectionError(protocolError, 'padding exceeds the frame');
   return body.subarray(1, end);
 }

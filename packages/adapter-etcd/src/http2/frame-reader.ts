@@ -56,7 +56,7 @@ export class FrameReader {
 function frameBytes(bytes: Buffer, at: number): number {
   const length = bytes.readUIntBE(at, 3);
   if (length > HTTP2_LIMITS.frameBytesMax) {
-    throw new ConnectionError(ErrorCode.frameSizeError, `a frame of ${length} bytes`);
+    throw new ConnectionError(ErrorCode.frameSizeError, `frame of ${length} bytes is too large`);
   }
   return HEAD_BYTES + length;
 }

@@ -68,7 +68,7 @@ export class HeaderDecoder {
     const name = index === 0 ? this.#text() : this.#known(index)[0];
     const value = this.#text();
     if ((index === 0 && !NAME.test(name)) || NOT_IN_VALUE.test(value)) {
-      throw new ConnectionError(ErrorCode.protocolError, 'a header field of other characters');
+      throw new ConnectionError(ErrorCode.protocolError, 'invalid character in a header field');
     }
     return [name, value];
   }

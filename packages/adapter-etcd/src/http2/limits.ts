@@ -13,8 +13,9 @@ export const HTTP2_LIMITS = {
   /** Calls and streams open at once. Each lock that is waited for is one. */
   streamsMax: 20_000,
   /** Calls that a client gives up: so many at once, and so many more each second. What they asked
-   * for may be under way already, so that streams alone would not bound it. */
-  resetsMax: 10_000,
+   * for may be under way already, so that streams alone would not bound it. A client may
+   * cancel all its streams twice over, and streams that have had a response do not count. */
+  resetsMax: 40_000,
   resetsPerSecond: 1000,
   /** Changes of the window that streams begin with: each makes us look at all that wait. */
   windowChangesMax: 100,

@@ -48,6 +48,7 @@ export class Http2Stream {
   /** Of the body, what has yet to come; undefined when the client did not say. */
   announcedBytes: number | undefined;
   isOver = false;
+  hasSentHeaders = false;
   /** What the client took beyond what each stream begins with, or less. */
   window = 0;
   readonly #carrier: StreamCarrier;
@@ -137,6 +138,7 @@ export class Http2Stream {
     if (this.#head !== undefined) {
       at = writeBlock(out, at, this.id, this.#head, 0);
       this.#head = undefined;
+      this.hasSentHeaders = true;
     }
     const window = Math.min(most, this.window + initialWindow, HTTP2_LIMITS.frameBytesMax);
     if (this.#queue.length > 0 && window > 0) {

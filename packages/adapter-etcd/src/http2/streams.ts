@@ -91,7 +91,7 @@ export class Streams implements StreamCarrier {
     this.#left.delete(id);
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    this.#countReset();
+    if (!stream.hasSentHeaders) this.#countReset();
     stream.hasEnded = true;
     stream.close();
   }

@@ -18,7 +18,15 @@ import {
   type TxnOperation,
 } from '../state/operation.ts';
 import { type Selection, select } from '../state/selection.ts';
-import { bytesCost, COST, ReadWork, type Work } from '../state/work.ts';
+import {
+  bytesCost,
+  COST,
+  FREE_SCANS_LEVEL,
+  FreeScans,
+  ReadWork,
+  scan,
+  type Work,
+} from '../state/work.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { contains, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { holds } from './compare.ts';
@@ -52,7 +60,9 @@ interface Plan {
 
 /** All compares, those of nested transactions too, see the state before the transaction. */
 function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
-  const succeeded = txn.comparisons.every((comparison) => holds(reader, comparison, work));
+  const succeeded = txn.comparisons.every((comparison) =>
+    scan(work, () => holds(reader, comparison, work)),
+  );
   const branch = succeeded ? txn.success : txn.failure;
   const steps = branch.map((step) => (step.kind === 'txn' ? choose(reader, step, work) : step));
   return { succeeded, steps };
@@ -79,7 +89,7 @@ function checkPut(
   deleted: KeyRange[],
   work: Work,
 ): EtcdErrorName | undefined {
-  if (step.kind === 'delete') spendDeletion(reader, step, work);
+  if (step.kind === 'delete') scan(work, () => spendDeletion(reader, step, work));
   if (step.kind === 'delete') deleted.push(keyRange(step.key, step.rangeEnd));
   if (step.kind !== 'put') return undefined;
   work.spend(COST.put + (step.previous ? previousCost(reader, step.key) : 0));
@@ -169,7 +179,7 @@ class Execution {
     const unwritten = this.#revision === this.#before;
     const now = range.revision === 0 || (unwritten && range.revision === this.#before);
     const mode = { now, work: this.#work, wanted: this.#tx?.wanted ?? true };
-    return select(this.#reader, range, this.#revision, mode);
+    return scan(this.#work, () => select(this.#reader, range, this.#revision, mode));
   }
 }
 
@@ -179,7 +189,7 @@ export function readTransaction(
   txn: TxnOperation,
   access: Access,
 ): TxnResult | Failure {
-  const work = new ReadWork(reader.option(TRANSACTION_STEPS_OPTION));
+  const work = new FreeScans(new ReadWork(reader.option(TRANSACTION_STEPS_OPTION)));
   try {
     const refusal = refuseTxn(access, reader, txn, work);
     if (refusal !== undefined) return failure(refusal);
@@ -188,7 +198,7 @@ export function readTransaction(
     return error === undefined ? new Execution(reader, undefined, work).run(plan) : failure(error);
   } catch (error) {
     if (!(error instanceof BudgetExceeded)) throw error;
-    return failure('TOO_MANY_OPERATIONS');
+    return failure('OVER_BUDGET');
   }
 }
 
@@ -201,8 +211,9 @@ export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
   run(tx, txn) {
     const refusal = refuseTxn(accessOf(tx), tx, txn, tx);
     if (refusal !== undefined) return failure(refusal);
-    const plan = choose(tx, txn, tx);
-    const error = check(tx, plan, tx);
-    return error === undefined ? new Execution(tx, tx, tx).run(plan) : failure(error);
+    const work = tx.featureLevel >= FREE_SCANS_LEVEL ? new FreeScans(tx) : tx;
+    const plan = choose(tx, txn, work);
+    const error = check(tx, plan, work);
+    return error === undefined ? new Execution(tx, tx, work).run(plan) : failure(error);
   },
 };

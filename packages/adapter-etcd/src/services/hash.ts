@@ -143,7 +143,7 @@ function overView(
   look: (view: ImageSnapshot, turn: () => Promise<void>) => Promise<number>,
 ): void {
   const turn = async (): Promise<void> => {
-    if (call.cancelled) throw new Error('the client has gone');
+    if (call.cancelled) throw new Error('the client disconnected');
   };
   door.replica.viewImage((error, view) => {
     if (error !== undefined) {

@@ -1,6 +1,6 @@
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '../gen/rpc.ts';
 import type { Door } from '../local/door.ts';
-import { valueBytes } from '../state/keyspace.ts';
+import { type EtcdRecord, valueBytes } from '../state/keyspace.ts';
 import { SortOrder, SortTarget } from '../state/operation.ts';
 import type { Selection } from '../state/selection.ts';
 import type { Output } from '../wire/call.ts';
@@ -9,10 +9,16 @@ import { rangeResponse, withHistory } from './replies.ts';
 
 /** Rows of the first part, which should come at once. */
 const FIRST_ROWS = 10;
-/** A part ends when its values reach this. */
+/** A part ends when its rows reach this. */
 const PART_BYTES_MAX = 1024 * 1024;
 /** Superseded versions of one part; what they weigh is not known before they are read. */
 const PART_MISSING_MAX = 64;
+
+/** Revisions, version, lease and field heads of a row. */
+const ROW_OVERHEAD_BYTES = 32;
+
+const rowBytes = (key: string, record: EtcdRecord | undefined): number =>
+  ROW_OVERHEAD_BYTES + key.length + (record === undefined ? 0 : valueBytes(record.value).length);
 
 /** What etcd streams: everything in the order of the keys, or sorted without saying which way. */
 export function checkStream(request: RangeRequest): EtcdErrorName | undefined {
@@ -58,13 +64,27 @@ export class RangeStream {
       this.#door,
       [part],
       (error) => this.#call.end(error),
-      () => {
-        const last = this.#sent === this.#selection.rows.length;
-        const response = rangeResponse(last ? this.#header : undefined, part);
-        this.#call.send({ rangeResponse: response }, last ? undefined : () => this.#next());
-        if (last) this.#call.end();
-      },
+      () => this.#send(part),
     );
+  }
+
+  /** Rows from history may turn out too large for one message; then the part goes in several. */
+  #send(part: Selection): void {
+    let count = 0;
+    for (let bytes = 0; count < part.rows.length && bytes < PART_BYTES_MAX; count++) {
+      const { key, record } = part.rows[count]!;
+      bytes += rowBytes(key, record);
+    }
+    if (count < part.rows.length) {
+      const head = { ...part, rows: part.rows.slice(0, count), count: 0, more: false };
+      const rest = { ...part, rows: part.rows.slice(count) };
+      this.#call.send({ rangeResponse: rangeResponse(undefined, head) }, () => this.#send(rest));
+      return;
+    }
+    const last = this.#sent === this.#selection.rows.length;
+    const response = rangeResponse(last ? this.#header : undefined, part);
+    this.#call.send({ rangeResponse: response }, last ? undefined : () => this.#next());
+    if (last) this.#call.end();
   }
 
   /** The next rows as a selection of their own. */
@@ -79,9 +99,9 @@ export class RangeStream {
       this.#read - firstMissing < PART_MISSING_MAX &&
       bytes < PART_BYTES_MAX
     ) {
-      const { record } = rows[this.#sent]!;
+      const { key, record } = rows[this.#sent]!;
       if (record === undefined) this.#read += 1;
-      else bytes += valueBytes(record.value).length;
+      bytes += rowBytes(key, record);
       this.#sent += 1;
     }
     this.#rowsMax *= 10;

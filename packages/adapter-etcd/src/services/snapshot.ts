@@ -122,6 +122,6 @@ class SnapshotStream {
       });
       this.#drained = undefined;
     }
-    if (this.#call.cancelled) throw new Error('the client has gone');
+    if (this.#call.cancelled) throw new Error('the client disconnected');
   }
 }

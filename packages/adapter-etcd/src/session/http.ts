@@ -17,8 +17,13 @@ const CORS = {
   'Access-Control-Allow-Headers': 'accept, content-type, authorization',
 };
 
-/** A request without an end is cut off. */
-const LIMITS = { headersTimeout: 5000, requestTimeout: 60_000, connectionsCheckingInterval: 1000 };
+/** As in etcd, idle connections stay open and the body of a stream may last for ever. */
+const LIMITS = {
+  headersTimeout: 5000,
+  requestTimeout: 0,
+  keepAliveTimeout: 0,
+  connectionsCheckingInterval: 1000,
+};
 
 /** Stands before targets that name no host. */
 const ORIGIN = 'http://localhost';
@@ -46,6 +51,7 @@ export function createHttpServer(
       response.setHeader('Access-Control-Allow-Origin', origin);
       for (const [name, value] of Object.entries(CORS)) response.setHeader(name, value);
     }
+    if (request.method === 'OPTIONS') return void response.writeHead(200).end();
     if (gateway?.handle(url.pathname, request, response)) return;
     const handler = HANDLERS[url.pathname];
     const isProbe = /^\/(livez|readyz)(\/|$)/.test(url.pathname);

@@ -4,7 +4,7 @@ import type { ClusterOption } from '@lockstep/state-machine';
 export const autoCompactionRevisions: ClusterOption<number> = {
   name: 'etcd-auto-compaction-revisions',
   default: 1_000_000,
-  doc: 'newest revisions that changed an etcd key whose history is kept; 0 keeps all',
+  doc: 'number of recent etcd revisions whose history is kept; 0 keeps all',
   min: 0,
   max: 1_000_000_000,
 };
@@ -13,7 +13,7 @@ export const autoCompactionRevisions: ClusterOption<number> = {
 export const autoCompactionPeriod: ClusterOption<number> = {
   name: 'etcd-auto-compaction-period',
   default: 0,
-  doc: 'milliseconds for which the history of etcd keys is kept at least; 0: age does not count',
+  doc: 'minimum time in ms for which the history of etcd keys is kept; 0 turns this off',
   min: 0,
   max: 1000 * 86_400_000,
   since: 2,
@@ -23,7 +23,7 @@ export const autoCompactionPeriod: ClusterOption<number> = {
 export const downgradeTarget: ClusterOption<string> = {
   name: 'etcd-downgrade-target',
   default: '',
-  doc: 'release that `etcdctl downgrade enable` has announced; nothing hangs on it',
+  doc: 'version set by `etcdctl downgrade enable`; it is reported and has no other effect',
   alphabet: '0123456789.',
   since: 2,
 };

@@ -3,7 +3,7 @@ import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { ETCD, type EtcdRecord, type EtcdValue, valueBytes } from './keyspace.ts';
 import { type RangeOperation, SortOrder, SortTarget } from './operation.ts';
-import { bytesCost, COST, UNCOUNTED, type Work } from './work.ts';
+import { bytesCost, COST, FREE_SCANS_LEVEL, UNCOUNTED, type Work } from './work.ts';
 
 /** A key with its record; the record is missing until history was read. */
 interface Row {
@@ -101,7 +101,7 @@ function selectLive(reader: StateReader, range: KeyRange, draft: Draft): void {
     if (operation.countOnly || draft.taken >= rowsMax) return;
     if (passesMod(operation, record.modRevision) && passesCreate(operation, record)) {
       draft.taken += 1;
-      work.spend(rowCost + keyCost(reader, key) + bytesCost(valueBytes(record.value).length));
+      work.spend(rowCost + keyCost(reader, key) + valueCost(reader, operation, record));
       if (wanted) draft.rows.push({ key, record });
     }
   };
@@ -128,7 +128,7 @@ function selectHistory(reader: StateReader, range: KeyRange, draft: Draft): void
     // Most keys have not changed since: their live record is the version asked for.
     const live = reader.get<EtcdValue>(ETCD, reference.key);
     const record = live?.modRevision === reference.revision ? live : undefined;
-    const bytes = record && bytesCost(valueBytes(record.value).length);
+    const bytes = record && valueCost(reader, operation, record);
     work.spend(rowCost + keyCost(reader, reference.key) + (bytes ?? COST.historyRow));
     if (!wanted) return undefined;
     if (record === undefined) draft.missing.push(reference);
@@ -143,6 +143,12 @@ const KEY_COST_LEVEL = 2;
 
 function keyCost(reader: StateReader, { length }: ByteString): number {
   return length > SHORT_KEY_BYTES && reader.featureLevel >= KEY_COST_LEVEL ? bytesCost(length) : 0;
+}
+
+function valueCost(reader: StateReader, operation: RangeOperation, record: EtcdRecord): number {
+  const isUnused = operation.keysOnly && operation.sortTarget !== SortTarget.Value;
+  if (isUnused && reader.featureLevel >= FREE_SCANS_LEVEL) return 0;
+  return bytesCost(valueBytes(record.value).length);
 }
 
 const rowCostOf = (operation: RangeOperation): number =>

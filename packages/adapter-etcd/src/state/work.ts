@@ -44,3 +44,48 @@ export class ReadWork implements Work {
     if (this.#left < 0) throw new BudgetExceeded('read-only transaction over its budget');
   }
 }
+
+/** From this level on a transaction's largest scans are free, and keys-only reads pay for no value. */
+export const FREE_SCANS_LEVEL = 3;
+/** Enough to read a prefix and delete it. */
+const FREE_SCANS = 2;
+
+/**
+ * A plain Range or DeleteRange may pass every key, so a transaction may too: its largest scans are
+ * free. The budget bounds the rest, which keeps one request from passing the store many times.
+ */
+export class FreeScans implements Work {
+  readonly #budget: Work;
+  /** Costs of the largest scans so far, ascending. */
+  readonly #largest = Array<number>(FREE_SCANS).fill(0);
+  /** Cost of the running scan. */
+  #current: number | undefined;
+
+  constructor(budget: Work) {
+    this.#budget = budget;
+  }
+
+  scan<T>(run: () => T): T {
+    this.#current = 0;
+    const result = run();
+    this.#largest[0] = Math.max(this.#largest[0]!, this.#current);
+    this.#largest.sort((a, b) => a - b);
+    this.#current = undefined;
+    return result;
+  }
+
+  /** A scan pays up to the cost of the smallest free one; beyond that it takes that one's place. */
+  spend(steps: number): void {
+    if (this.#current === undefined) {
+      this.#budget.spend(steps);
+      return;
+    }
+    const due = Math.min(steps, this.#largest[0]! - this.#current);
+    this.#current += steps;
+    if (due > 0) this.#budget.spend(due);
+  }
+}
+
+/** Runs one pass over a range of keys. */
+export const scan = <T>(work: Work, run: () => T): T =>
+  work instanceof FreeScans ? work.scan(run) : run();

@@ -39,6 +39,19 @@ export const ETCD_ERRORS = {
     code: InvalidArgument,
     message: 'etcdserver: too many operations in txn request',
   },
+  /** etcd has no such limit, so the text goes on to name ours. */
+  OVER_BUDGET: {
+    code: InvalidArgument,
+    message:
+      'etcdserver: too many operations in txn request: it reads or writes too many keys; ' +
+      'split it, or raise the cluster option transaction-steps',
+  },
+  TOO_MANY_PARTS: {
+    code: InvalidArgument,
+    message:
+      'etcdserver: too many operations in txn request: it has too many nested fields; ' +
+      'split it, or raise --max-txn-ops',
+  },
   DUPLICATE_KEY: {
     code: InvalidArgument,
     message: 'etcdserver: duplicate key given in txn request',
@@ -211,7 +224,7 @@ export function etcdErrorOf(error: LockstepError): EtcdErrorName {
     case 'NO_SPACE':
       return 'NO_SPACE';
     case 'BUDGET_EXCEEDED':
-      return 'TOO_MANY_OPERATIONS';
+      return 'OVER_BUDGET';
     case 'FEATURE_LEVEL':
       return 'NOT_CAPABLE';
     case 'COMPACTED':

@@ -66,6 +66,20 @@ export function decodeRequest<T>(codec: MessageCodec<T>, bytes: Uint8Array, part
   return codec.decode(reader);
 }
 
+/** Whether one of the first top-level fields occurs more than `timesMax` times. */
+export function repeatsField(bytes: Uint8Array, timesMax: number): boolean {
+  const reader = new BinaryReader(bytes);
+  const times = new Map<number, number>();
+  // A transaction has three lists.
+  for (let left = 3 * timesMax + 1; left > 0 && reader.pos < reader.len; left--) {
+    const [field, type] = reader.tag();
+    times.set(field, (times.get(field) ?? 0) + 1);
+    if (times.get(field)! > timesMax) return true;
+    reader.skip(type);
+  }
+  return false;
+}
+
 const rpc =
   (kind: 'unary' | 'server-stream' | 'bidi') =>
   <Q, S>(path: string, request: MessageCodec<Q>, response: MessageCodec<S>): Rpc<Q, S> => ({

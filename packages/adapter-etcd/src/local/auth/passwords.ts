@@ -3,8 +3,8 @@ import { Worker } from 'node:worker_threads';
 import { type Done, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 
-/** Beyond that many the last would wait longer than its client does. */
-const WAITING_MAX = 100;
+/** Different passwords in the queue: more than a minute of work at the default cost. */
+const WAITING_MAX = 1000;
 /** Passwords that were right lately; beyond that the oldest are compared anew. */
 const RIGHT_MAX = 1000;
 /** bcrypt looks at no more. */
@@ -28,6 +28,8 @@ export class Passwords {
   readonly #waiting = new Map<number, Done<string | boolean>>();
   /** Digests, worth nothing outside of this process. */
   readonly #right = new Set<string>();
+  /** Logins that wait for the same comparison, by digest. */
+  readonly #comparing = new Map<string, Done<boolean>[]>();
   readonly #secret = randomBytes(32);
   #worker: Worker | undefined;
   #lastId = 0;
@@ -50,9 +52,13 @@ export class Passwords {
       done(undefined, true);
       return;
     }
+    const waiting = this.#comparing.get(digest) ?? [];
+    this.#comparing.set(digest, waiting);
+    if (waiting.push(done) > 1) return;
     this.#run(password, hash, (error, result) => {
+      this.#comparing.delete(digest);
       if (result === true) this.#remember(digest);
-      done(error, result === true);
+      for (const one of waiting) one(error, result === true);
     });
   }
 

@@ -48,7 +48,8 @@ function keys(
   publicFile: string | undefined,
 ): { signingKey: KeyObject | undefined; checkingKey: KeyObject } {
   if (method.startsWith('HS')) {
-    if (privateFile === undefined) throw new Error('accepts a priv-key, the secret, with HS…');
+    if (privateFile === undefined)
+      throw new Error('needs the secret in priv-key for the HS sign methods');
     const secret = createSecretKey(readFileSync(privateFile));
     return { signingKey: secret, checkingKey: secret };
   }
@@ -56,7 +57,7 @@ function keys(
   const stated = publicFile && createPublicKey(readFileSync(publicFile));
   const derived = signingKey && createPublicKey(signingKey);
   if (stated && derived && !stated.equals(derived)) {
-    throw new Error('pub-key and priv-key are no pair');
+    throw new Error('pub-key does not match priv-key');
   }
   const checkingKey = stated || derived;
   if (!checkingKey) throw new Error('accepts a priv-key, a pub-key or both');

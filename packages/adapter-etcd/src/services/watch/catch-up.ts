@@ -16,8 +16,6 @@ interface Change {
 /** A stretch of history, whole revisions only; values not live stand in `missing`. */
 export interface Stretch {
   readonly changes: readonly Change[];
-  /** Distinct revisions among the changes. */
-  readonly revisions: number;
   /** First revision not covered: where the next stretch begins. */
   readonly next: Revision;
   readonly missing: readonly HistoryReference[];
@@ -63,7 +61,7 @@ export function readStretch(state: StateView, request: StretchRequest): Stretch 
     current = reference.revision;
     return undefined;
   });
-  return { changes, revisions, next, missing: changes.flatMap(missingOf) };
+  return { changes, next, missing: changes.flatMap(missingOf) };
 }
 
 function changeOf(state: StateView, reference: HistoryReference, wantsPrevious: boolean): Change {

@@ -8,7 +8,7 @@ import type { Watcher } from './watcher.ts';
 
 /** Distinct revisions in one catch-up response, as in etcd. */
 const PAGE_REVISIONS_MAX = 1000;
-/** A page is sent when its values reach this, so that memory per stream stays bounded. */
+/** Only a single revision makes a larger page: most gRPC clients refuse messages over 4 MiB. */
 const PAGE_BYTES_MAX = 1024 * 1024;
 /** Values read from history at once. */
 const STRETCH_CHANGES_MAX = 64;
@@ -107,23 +107,17 @@ export class HistoryReader {
       this.#again();
       return;
     }
-    for (const event of stretchEvents(stretch, records)) {
-      this.#page.push(event);
-      this.#pageBytes += eventBytes(event);
+    for (const { events, bytes } of byRevision(stretchEvents(stretch, records))) {
+      if (this.#pageBytes + bytes > PAGE_BYTES_MAX) this.#sendPage(watcher);
+      for (const event of events) this.#page.push(event);
+      this.#pageBytes += bytes;
+      this.#pageRevisions += 1;
     }
-    this.#pageRevisions += stretch.revisions;
     watcher.next = stretch.next;
     const { revision } = this.#door.replica.state;
     const caughtUp = watcher.next > revision;
     const full = this.#pageBytes >= PAGE_BYTES_MAX || this.#pageRevisions >= PAGE_REVISIONS_MAX;
-    if (caughtUp || full) {
-      const events = this.#page;
-      this.#clearPage();
-      if (events.length > 0) {
-        watcher.active = true;
-        this.#output.events(watcher, revision, events);
-      }
-    }
+    if (caughtUp || full) this.#sendPage(watcher);
     if (caughtUp) {
       this.#queue.delete(watcher);
       watcher.live = true;
@@ -131,9 +125,30 @@ export class HistoryReader {
     this.#again();
   }
 
+  #sendPage(watcher: Watcher): void {
+    const events = this.#page;
+    this.#clearPage();
+    if (events.length === 0) return;
+    watcher.active = true;
+    this.#output.events(watcher, this.#door.replica.state.revision, events);
+  }
+
   #clearPage(): void {
     this.#page = [];
     this.#pageBytes = 0;
     this.#pageRevisions = 0;
   }
+}
+
+/** A revision is never split across responses, so that a client can resume after any of them. */
+function byRevision(all: readonly Event[]): { events: Event[]; bytes: number }[] {
+  const revisions: { events: Event[]; bytes: number }[] = [];
+  for (const event of all) {
+    const last = revisions.at(-1);
+    if (last !== undefined && last.events[0]!.kv!.modRevision === event.kv!.modRevision) {
+      last.events.push(event);
+      last.bytes += eventBytes(event);
+    } else revisions.push({ events: [event], bytes: eventBytes(event) });
+  }
+  return revisions;
 }

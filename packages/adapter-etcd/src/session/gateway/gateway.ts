@@ -1,23 +1,29 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { unescape as unescapeUrl } from 'node:querystring';
 import type { Door } from '../../local/door.ts';
-import type { RpcError } from '../../wire/call.ts';
+import type { LeaderMonitor } from '../../local/leader-monitor.ts';
+import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
 import { partsMax } from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
-import { refusals } from '../grpc/status.ts';
-import { HttpCall, HttpStream } from './http-call.ts';
-import { fromJson, JsonFormatError, parseJson, toJson } from './json-codec.ts';
+import { REFUSALS } from '../grpc/status.ts';
+import { timeoutMs } from '../grpc/timeout.ts';
+import { HttpCall, HttpStream, metadataOf } from './http-call.ts';
+import { fromJson, toJson } from './json-codec.ts';
 import { PATHS } from './paths.ts';
+import { type RequestFormat, RequestReader } from './request-reader.ts';
 import { requestBytesMax, sendJson, sendUnaryError } from './responses.ts';
 
 /** A gateway path bound to what answers it. */
 export interface Endpoint {
   readonly route: Route;
+  readonly requests: RequestFormat;
   readonly responseType: string;
-  /** Understands the text of a request, or says why not. */
-  read(text: string): { readonly request?: unknown; readonly error?: RpcError };
 }
+
+/** Time for the whole body of a path that takes one request. Streams have no such limit. */
+const BODY_TIMEOUT_MS = 60_000;
 
 /**
  * The JSON gateway: POST /v3/… with proto3 JSON, on the same handlers as gRPC. Patroni, APISIX and
@@ -25,9 +31,12 @@ export interface Endpoint {
  */
 export class Gateway {
   readonly #door: Door;
+  readonly #monitor: LeaderMonitor;
   readonly #endpoints = new Map<string, Endpoint>();
 
-  constructor(door: Door, routes: readonly Route[]) {
+  constructor(door: Door, monitor: LeaderMonitor, routes: readonly Route[]) {
+    this.#monitor = monitor;
+    const bytesMax = requestBytesMax(door);
     this.#door = door;
     const valuesMax = partsMax(door.settings.txnOperationsMax);
     const byPath = new Map(routes.map((route) => [route.rpc.path, route]));
@@ -36,14 +45,23 @@ export class Gateway {
       this.#endpoints.set(path, {
         route: byPath.get(rpcPath)!,
         responseType: `${packageName}.${stem}Response`,
-        read: (text) => readRequest(`${packageName}.${stem}Request`, text, valuesMax),
+        requests: { type: `${packageName}.${stem}Request`, bytesMax, valuesMax },
       });
     }
   }
 
-  /** The paths of an older generation mean the same. */
+  /** The paths of an older generation mean the same, and so do percent-encoded ones. */
   endpointOf(path: string): Endpoint | undefined {
-    return this.#endpoints.get(path.replace(/^\/v3beta\//, '/v3/'));
+    return this.#endpoints.get(unescapeUrl(path).replace(/^\/v3beta\//, '/v3/'));
+  }
+
+  /** Has a stream ended when the member stops, or loses its leader if the client requires one. */
+  track(stream: Output<object>): void {
+    const { streams } = this.#door;
+    streams.add(stream);
+    stream.onCancelled(() => streams.delete(stream));
+    if (stream.metadata('hasleader') !== 'true') return;
+    stream.onCancelled(this.#monitor.watch(() => stream.end(rpcError('NO_LEADER'))));
   }
 
   /** Answers when the path is one of the gateway's; false when it is not. */
@@ -54,75 +72,117 @@ export class Gateway {
       sendUnaryError(response, { code: StatusCode.NotFound, message: 'Not Found' });
       return true;
     }
-    if (request.method === 'OPTIONS') {
-      response.writeHead(200).end();
-    } else if (request.method !== 'POST') {
+    if (request.method !== 'POST') {
       response.writeHead(405, { Allow: 'POST', 'Content-Type': 'text/plain' });
       response.end('Method Not Allowed\n');
+    } else if (endpoint.route.kind === 'bidi') {
+      this.#receiveMany(endpoint, request, response);
     } else {
-      this.#receive(endpoint, request, response);
+      this.#receiveOne(endpoint, request, response);
     }
     return true;
   }
 
-  #receive(endpoint: Endpoint, request: IncomingMessage, response: ServerResponse): void {
-    const bytesMax = requestBytesMax(this.#door);
-    const chunks: Buffer[] = [];
-    let size = 0;
-    request.on('data', (chunk: Buffer) => {
-      size += chunk.length;
-      if (size <= bytesMax) chunks.push(chunk);
-      else chunks.length = 0;
-    });
-    request.on('end', () => {
-      if (size > bytesMax) {
-        sendUnaryError(response, refusals.size(size, bytesMax));
-      } else {
-        this.#run(endpoint, Buffer.concat(chunks).toString('utf8'), request, response);
-      }
+  /** As in etcd, the first JSON object is the request, and an empty body is an empty request. */
+  #receiveOne(endpoint: Endpoint, http: IncomingMessage, response: ServerResponse): void {
+    let request: unknown;
+    let error: RpcError | undefined;
+    const reader: RequestReader = new RequestReader(
+      endpoint.requests,
+      http,
+      this.#door.ports.scheduler,
+      {
+        request: (first) => {
+          request = first;
+          reader.stop();
+        },
+        ended: (reason) => {
+          error = reason;
+        },
+      },
+    );
+    const timer = setTimeout(() => http.destroy(), BODY_TIMEOUT_MS);
+    http.once('close', () => clearTimeout(timer));
+    http.on('data', (chunk: Buffer) => reader.push(chunk));
+    http.on('end', () => {
+      clearTimeout(timer);
+      reader.endInput();
+      request ??= fromJson(endpoint.requests.type, {});
+      error ??= this.#refusal(endpoint, http, request);
+      if (error === undefined) this.#answer(endpoint, request, http, response);
+      else sendUnaryError(response, error);
     });
   }
 
-  #run(endpoint: Endpoint, body: string, http: IncomingMessage, response: ServerResponse): void {
-    const { request, error } = endpoint.read(body);
-    if (error !== undefined) {
-      sendUnaryError(response, error);
-      return;
+  #answer(
+    { route, responseType }: Endpoint,
+    request: unknown,
+    http: IncomingMessage,
+    response: ServerResponse,
+  ): void {
+    if (route.kind === 'server-stream') {
+      route.handler(request, this.#open(new HttpStream(http, response, responseType, http), http));
+    } else if (route.kind === 'unary') {
+      const call = new HttpCall(http, response);
+      const done = (error: RpcError | undefined, message?: object): void => {
+        if (error !== undefined) sendUnaryError(response, error);
+        else sendJson(response, toJson(responseType, message!));
+      };
+      keepDeadline(http, call, done);
+      route.handler(request, call, done);
     }
-    const wantsLeader = http.headers['grpc-metadata-hasleader'] === 'true';
-    const refused = refusal(this.#door, endpoint.route, wantsLeader, request);
-    if (refused !== undefined) sendUnaryError(response, refused);
-    else answer(this.#door, endpoint, request, http, response);
   }
-}
 
-function readRequest(type: string, text: string, valuesMax: number): ReturnType<Endpoint['read']> {
-  try {
-    return { request: fromJson(type, text.trim() === '' ? {} : parseJson(text, valuesMax)) };
-  } catch (error) {
-    if (!(error instanceof JsonFormatError || error instanceof SyntaxError)) throw error;
-    return { error: { code: StatusCode.InvalidArgument, message: error.message } };
-  }
-}
-
-function answer(
-  door: Door,
-  { route, responseType }: Endpoint,
-  request: unknown,
-  http: IncomingMessage,
-  response: ServerResponse,
-): void {
-  if (route.kind === 'unary') {
-    const done = (error: RpcError | undefined, message?: object): void => {
-      if (error !== undefined) sendUnaryError(response, error);
-      else sendJson(response, toJson(responseType, message!));
+  /** The stream begins with its first request, and responses flow while the body is still open. */
+  #receiveMany(endpoint: Endpoint, http: IncomingMessage, response: ServerResponse): void {
+    const { route, requests, responseType } = endpoint;
+    let stream: HttpStream | undefined;
+    const begin = (): HttpStream | undefined => {
+      const refused = this.#refusal(endpoint, http, undefined);
+      if (refused !== undefined) {
+        reader.stop();
+        sendUnaryError(response, refused);
+        return undefined;
+      }
+      const opened = this.#open(new HttpStream(http, response, responseType, reader), http);
+      if (route.kind === 'bidi') route.handler(opened);
+      return opened;
     };
-    route.handler(request, new HttpCall(http, response), done);
-    return;
+    const reader: RequestReader = new RequestReader(requests, http, this.#door.ports.scheduler, {
+      request: (request) => {
+        stream ??= begin();
+        stream?.deliver(request);
+      },
+      // As in etcd, what cannot be read ends the requests, and earlier ones are still served.
+      ended: (error) => {
+        if (stream !== undefined) stream.halfClose();
+        else if (error !== undefined) sendUnaryError(response, error);
+        else response.end();
+      },
+    });
+    http.on('data', (chunk: Buffer) => reader.push(chunk));
+    http.on('end', () => reader.endInput());
+    response.once('close', () => reader.stop());
   }
-  const stream = new HttpStream(http, response, responseType, request);
-  door.streams.add(stream);
-  response.once('close', () => door.streams.delete(stream));
-  if (route.kind === 'server-stream') route.handler(request, stream);
-  else route.handler(stream);
+
+  #open(stream: HttpStream, http: IncomingMessage): HttpStream {
+    this.track(stream);
+    keepDeadline(http, stream, (error) => stream.end(error));
+    return stream;
+  }
+
+  #refusal({ route }: Endpoint, http: IncomingMessage, request: unknown): RpcError | undefined {
+    return refusal(this.#door, route, metadataOf(http, 'hasleader') === 'true', request);
+  }
+}
+
+/** Ends a call at the time that its Grpc-Timeout header gives. */
+function keepDeadline(http: IncomingMessage, call: HttpCall, end: (error: RpcError) => void): void {
+  const ms = timeoutMs(String(http.headers['grpc-timeout'] ?? ''));
+  if (ms === undefined) return;
+  const timer = setTimeout(
+    () => end({ ...REFUSALS.tooLate, message: 'context deadline exceeded' }),
+    ms,
+  );
+  call.onCancelled(() => clearTimeout(timer));
 }

@@ -1,12 +1,14 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isTrustedSocket } from '@lockstep/listener';
+import { BackPressure, type RequestFlow } from '../../wire/back-pressure.ts';
 import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
 import { toJson } from './json-codec.ts';
 import { httpStatus, jsonText, startLines, streamError, TOO_LARGE_FOR_JSON } from './responses.ts';
 
 /** `Authorization` and headers beginning with Grpc-Metadata- become metadata. */
 export function metadataOf({ headers }: IncomingMessage, name: string): string | undefined {
-  const value = headers[name === 'token' ? 'authorization' : `grpc-metadata-${name}`];
+  const plain = name === 'authorization' ? headers.authorization : undefined;
+  const value = plain ?? headers[`grpc-metadata-${name}`];
   return typeof value === 'string' ? value : undefined;
 }
 
@@ -28,7 +30,7 @@ export class HttpCall implements Call {
   }
 
   get cancelled(): boolean {
-    return this.response.destroyed && !this.response.writableFinished;
+    return this.response.destroyed || this.response.writableEnded;
   }
 
   metadata(name: string): string | undefined {
@@ -41,31 +43,34 @@ export class HttpCall implements Call {
   }
 }
 
-/**
- * A stream: one JSON line per response. The body is the only request; it is handed over once
- * somebody listens, and then no more will come.
- */
+/** A stream: one JSON line per response. */
 export class HttpStream extends HttpCall implements StreamCall<unknown, object> {
   readonly #responseType: string;
-  readonly #body: unknown;
+  readonly #pressure: BackPressure;
+  #onRequest: (request: unknown) => void = () => undefined;
   #onHalfClose: () => void = () => undefined;
 
   constructor(
     request: IncomingMessage,
     response: ServerResponse,
     responseType: string,
-    body: unknown,
+    requests: RequestFlow,
   ) {
     super(request, response);
     this.#responseType = responseType;
-    this.#body = body;
+    this.#pressure = new BackPressure(requests);
+  }
+
+  deliver(request: unknown): void {
+    if (!this.cancelled) this.#onRequest(request);
+  }
+
+  halfClose(): void {
+    if (!this.cancelled) this.#onHalfClose();
   }
 
   onRequest(listener: (request: unknown) => void): void {
-    queueMicrotask(() => {
-      listener(this.#body);
-      this.#onHalfClose();
-    });
+    this.#onRequest = listener;
   }
 
   onHalfClose(listener: () => void): void {
@@ -80,14 +85,21 @@ export class HttpStream extends HttpCall implements StreamCall<unknown, object> 
       return 0;
     }
     if (!this.response.headersSent) startLines(this.response, 200);
-    this.response.write(line, sent);
+    const done = this.#pressure.queued(line.length);
+    this.response.write(line, () => {
+      done();
+      sent?.();
+    });
     return line.length;
   }
 
-  /** The one request is there already: nothing to hold back. */
-  pause(): void {}
+  pause(): void {
+    this.#pressure.hold(true);
+  }
 
-  resume(): void {}
+  resume(): void {
+    this.#pressure.hold(false);
+  }
 
   end(error?: RpcError): void {
     if (this.response.destroyed || this.response.writableEnded) return;

@@ -1,14 +1,10 @@
 import { ENUMS, type FieldRow, MESSAGES } from '../../gen/schema.ts';
+import { JsonFormatError, numberText } from './json-text.ts';
 
 /**
  * The proto3 JSON mapping as etcd's gateway speaks it: names as in the proto files, bytes in
  * base64, 64-bit integers as strings, enums by name, fields of zero value left out.
  */
-
-/** Input that is no JSON form of the message; `message` tells the client which field. */
-export class JsonFormatError extends Error {
-  override name = 'JsonFormatError';
-}
 
 type Message = Record<string, unknown>;
 type JsonObject = Record<string, unknown>;
@@ -58,27 +54,19 @@ function enumName(type: string, value: number): string | number {
 
 // ---- in ----
 
-/** Each value but the first of its array or object has one of these before it. */
-const BEFORE_VALUES = [',', '[', '{'];
-
-/** Reads a text in which at most `valuesMax` values stand. Throws JsonFormatError, SyntaxError. */
-export function parseJson(text: string, valuesMax: number): unknown {
-  let left = valuesMax;
-  for (const mark of BEFORE_VALUES) {
-    for (let at = text.indexOf(mark); at >= 0; at = text.indexOf(mark, at + 1)) {
-      if (--left < 0) throw new JsonFormatError(`more than ${valuesMax} values in one request`);
-    }
-  }
-  return JSON.parse(text);
-}
-
 /** Only transactions nest. gRPC requests are read as deep. */
 const LEVELS_MAX = 100;
 
 /** The message a JSON value means; unknown fields are ignored. Throws JsonFormatError. */
 export function fromJson(type: string, json: unknown, levels = LEVELS_MAX): Message {
-  if (levels === 0) throw new JsonFormatError(`${type} lies too deep`);
-  if (typeof json !== 'object' || json === null || Array.isArray(json)) {
+  if (levels === 0)
+    throw new JsonFormatError(`${type} is nested more than ${LEVELS_MAX} levels deep`);
+  if (
+    typeof json !== 'object' ||
+    json === null ||
+    Array.isArray(json) ||
+    numberText(json) !== undefined
+  ) {
     throw new JsonFormatError(`${type} must be an object`);
   }
   const message: Message = {};
@@ -92,7 +80,8 @@ export function fromJson(type: string, json: unknown, levels = LEVELS_MAX): Mess
         throw new JsonFormatError(`${chosen} and ${name} exclude each other`);
       chosen = name;
     }
-    message[key] = given === undefined ? absent(field) : read(field, given, levels - 1);
+    const value = given === undefined ? undefined : read(field, given, levels - 1);
+    message[key] = value ?? absent(field);
   }
   return message;
 }
@@ -119,7 +108,7 @@ function absent([, , type, flags]: FieldRow): unknown {
 function read(field: FieldRow, given: unknown, levels: number): unknown {
   if (!field[3].includes('r')) return readValue(field, given, levels);
   if (!Array.isArray(given)) throw new JsonFormatError(`${field[0]} must be an array`);
-  return given.map((one) => readValue(field, one, levels));
+  return given.map((one) => readValue(field, one, levels)).filter((one) => one !== undefined);
 }
 
 function readValue(field: FieldRow, given: unknown, levels: number): unknown {
@@ -154,36 +143,50 @@ function isBase64(text: string): boolean {
   return over !== 1 && (end < 0 || isPadded) && !NO_BASE64.test(digits);
 }
 
+/** Go's decoder skips line breaks, which `base64` and MIME encoders insert. */
 function readBytes(name: string, given: unknown): Buffer {
-  if (typeof given !== 'string' || !isBase64(given)) {
+  const text = typeof given === 'string' ? given.replace(/[\r\n]/g, '') : undefined;
+  if (text === undefined || !isBase64(text)) {
     throw new JsonFormatError(`${name}: illegal base64 data`);
   }
-  return Buffer.from(given, 'base64');
+  return Buffer.from(text, 'base64');
 }
 
-function readEnum(name: string, type: string, given: unknown): number {
-  if (typeof given === 'number' && Number.isInteger(given)) return given;
+/** Undefined for an unknown name, which etcd ignores like an unknown field. */
+function readEnum(name: string, type: string, given: unknown): number | undefined {
+  if (typeof given !== 'string') return Number(readInteger(name, 'int32', given, true));
   const names = ENUMS[type]!;
   // Every object has a `constructor`.
-  const known = typeof given === 'string' && Object.hasOwn(names, given);
-  const value = known ? names[given] : undefined;
-  if (value === undefined) throw new JsonFormatError(`${name}: unknown value ${shown(given)}`);
-  return value;
-}
-
-/** An object's own text is what its sender likes: `{"toString": 1}` has none, and that throws. */
-function shown(given: unknown): string {
-  return typeof given === 'object' ? 'an object' : String(given);
+  return Object.hasOwn(names, given) ? names[given] : undefined;
 }
 
 const LIMITS = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
   uint64: [0n, 2n ** 64n - 1n],
+  int32: [-(2n ** 31n), 2n ** 31n - 1n],
   uint32: [0n, 2n ** 32n - 1n],
 } as const;
 
-/** No longer than any can be: a million digits take a second to read. */
-const INTEGER = /^-?\d{1,30}$/;
+/** Bounded, because BigInt takes a second for a million digits. */
+const NUMBER = /^(-?)(\d{1,400})(?:\.(\d{1,400}))?(?:[eE]([+-]?\d{1,9}))?$/;
+/** More zeros than this put any digit out of range. */
+const ZEROS_MAX = 20;
+
+/** The exact value of a number in any JSON notation (`10`, `10.0`, `1e1`), if it is an integer. */
+function integerOf(text: string): bigint | undefined {
+  const [, sign, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
+  if (whole === undefined) return undefined;
+  const digits = whole + fraction;
+  const zeros = Number(exponent) - fraction.length;
+  if (zeros >= 0) return BigInt(sign + digits + '0'.repeat(Math.min(zeros, ZEROS_MAX)));
+  return /^0*$/.test(digits.slice(zeros)) ? BigInt(`${sign}0${digits.slice(0, zeros)}`) : undefined;
+}
+
+/** An object cannot be turned into text safely: `{"toString": 1}` throws. */
+function shown(given: unknown): string {
+  const text = numberText(given) ?? (typeof given === 'object' ? 'an object' : String(given));
+  return text.slice(0, 100);
+}
 
 /** Integers come as JSON numbers or as decimal strings. */
 function readInteger(
@@ -192,13 +195,11 @@ function readInteger(
   given: unknown,
   asNumber: boolean,
 ): number | bigint {
-  const text = typeof given === 'number' ? String(given) : given;
-  if (typeof text !== 'string' || !INTEGER.test(text)) {
-    throw new JsonFormatError(`${name}: ${shown(given)} is no integer`);
-  }
-  const value = BigInt(text);
+  const value = integerOf(typeof given === 'string' ? given : (numberText(given) ?? ''));
+  if (value === undefined) throw new JsonFormatError(`${name}: ${shown(given)} is not an integer`);
   const [min, max] = LIMITS[type as keyof typeof LIMITS];
-  if (value < min || value > max) throw new JsonFormatError(`${name}: ${text} is out of range`);
+  if (value < min || value > max)
+    throw new JsonFormatError(`${name}: ${shown(given)} is out of range`);
   if (!asNumber) return value;
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Number(value)));
 }

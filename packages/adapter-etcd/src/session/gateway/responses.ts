@@ -34,7 +34,7 @@ const JSON_HEADERS = {
 
 export const TOO_LARGE_FOR_JSON: RpcError = {
   code: StatusCode.ResourceExhausted,
-  message: 'the answer is too large for JSON: ask for fewer keys at a time, or by gRPC',
+  message: 'The response is too large for JSON. Request fewer keys at a time, or use gRPC.',
 };
 
 /** Undefined when it is too long: ranges and events have no bound, a text ends at 512 MiB. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { isTrustedSocket } from '@lockstep/listener';
+import type { Scheduler } from '@lockstep/model';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Door } from '../../local/door.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
@@ -10,6 +11,7 @@ import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '../http-rules.ts';
 import type { Endpoint, Gateway } from './gateway.ts';
 import { metadataOf } from './http-call.ts';
 import { toJson } from './json-codec.ts';
+import { RequestReader } from './request-reader.ts';
 import {
   jsonText,
   requestBytesMax,
@@ -43,15 +45,15 @@ export function acceptWebSockets(server: Server, door: Door, gateway: Gateway): 
     sockets.handleUpgrade(request, connection, head, (socket) => {
       // A frame that breaks the protocol: `ws` closes the connection itself.
       socket.on('error', () => undefined);
-      answer(door, endpoint, new SocketCall(socket, request, endpoint));
+      const call = new SocketCall(socket, request, endpoint, door.ports.scheduler);
+      gateway.track(call);
+      answer(door, endpoint, call);
     });
   });
 }
 
 function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
   const wantsLeader = call.metadata('hasleader') === 'true';
-  door.streams.add(call);
-  call.onCancelled(() => door.streams.delete(call));
   if (route.kind === 'bidi') {
     const refused = refusal(door, route, wantsLeader, undefined);
     if (refused === undefined) route.handler(call);
@@ -70,19 +72,32 @@ function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
   });
 }
 
-/** One gateway request over a WebSocket: each message is a request, each answer a message. */
+/** One gateway request over a WebSocket: the messages together are the body, each response is a message. */
 class SocketCall implements StreamCall<unknown, object> {
   readonly #socket: WebSocket;
   readonly #http: IncomingMessage;
   readonly #endpoint: Endpoint;
   readonly #pressure: BackPressure;
+  readonly #reader: RequestReader;
+  #onRequest: (request: unknown) => void = () => undefined;
   #ended = false;
 
-  constructor(socket: WebSocket, http: IncomingMessage, endpoint: Endpoint) {
+  constructor(socket: WebSocket, http: IncomingMessage, endpoint: Endpoint, scheduler: Scheduler) {
     this.#socket = socket;
     this.#http = http;
     this.#endpoint = endpoint;
-    this.#pressure = new BackPressure(socket);
+    const reader = new RequestReader(endpoint.requests, socket, scheduler, {
+      request: (request) => this.#onRequest(request),
+      ended: (error) => this.end(error),
+    });
+    this.#reader = reader;
+    this.#pressure = new BackPressure(reader);
+    const isOne = endpoint.route.kind !== 'bidi';
+    // An empty message is an empty request, as an empty body is.
+    socket.on('message', (bytes: Buffer) =>
+      reader.push(isOne && bytes.length === 0 ? Buffer.from('{}') : bytes),
+    );
+    socket.once('close', () => reader.stop());
   }
 
   get trusted(): boolean {
@@ -105,12 +120,7 @@ class SocketCall implements StreamCall<unknown, object> {
   }
 
   onRequest(listener: (request: unknown) => void): void {
-    this.#socket.on('message', (bytes) => {
-      if (this.#ended) return;
-      const { request, error } = this.#endpoint.read(String(bytes));
-      if (error === undefined) listener(request);
-      else this.end(error);
-    });
+    this.#onRequest = listener;
   }
 
   /** A WebSocket is closed in both directions at once. */
@@ -156,6 +166,7 @@ class SocketCall implements StreamCall<unknown, object> {
       this.#write(isUnary ? unaryError(error) : streamError(error));
     }
     this.#ended = true;
+    this.#reader.stop();
     this.#socket.close(1000);
   }
 }

@@ -4,7 +4,13 @@ import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import { RpcCount } from '../../local/rpc-counts.ts';
 import { type Call, type RpcError, rpcError } from '../../wire/call.ts';
 import type { Route } from '../../wire/route.ts';
-import { decodeRequest, encodeMessage, partsMax, TooManyParts } from '../../wire/rpc.ts';
+import {
+  decodeRequest,
+  encodeMessage,
+  partsMax,
+  repeatsField,
+  TooManyParts,
+} from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
 import { type Carrier, MessageStream, PREFIX, PREFIX_BYTES } from '../message-stream.ts';
 import { REFUSALS } from './status.ts';
@@ -33,8 +39,15 @@ export interface Method {
   run(call: MethodCall, request: unknown): void;
 }
 
-/** A request of too many parts; only transactions may have many. */
-const NOT_READ = {};
+/** Stands for a request that has too many parts to decode; only transactions may have many. */
+class NotRead {
+  readonly error: RpcError;
+
+  constructor(bytes: Buffer, operationsMax: number) {
+    const breaksEtcdLimit = repeatsField(bytes, operationsMax);
+    this.error = rpcError(breaksEtcdLimit ? 'TOO_MANY_OPERATIONS' : 'TOO_MANY_PARTS');
+  }
+}
 
 const wantsLeader = (call: Call): boolean => call.metadata('hasleader') === 'true';
 
@@ -77,7 +90,7 @@ export class GrpcMethods {
     return {
       requestBytesMax: this.requestBytesMax,
       takesOne: route.kind !== 'bidi',
-      decode: route.kind === 'unary' ? readable(rpc.path, decode) : decode,
+      decode: route.kind === 'unary' ? readable(rpc.path, decode, txnOperationsMax) : decode,
       run: route.kind === 'unary' ? this.#unary(route, count) : this.#stream(route, count),
     };
   }
@@ -91,8 +104,8 @@ export class GrpcMethods {
         else if (!call.cancelled) answer(call, count, response);
       };
       const refused =
-        request === NOT_READ
-          ? rpcError('TOO_MANY_OPERATIONS')
+        request instanceof NotRead
+          ? request.error
           : refusal(this.#door, route, wantsLeader(call), request);
       if (refused === undefined) route.handler(request, call, done);
       else done(refused);
@@ -130,13 +143,13 @@ function answer(call: MethodCall, count: RpcCount, response: unknown): void {
 
 /** Reads requests that may have too many parts, and such that may have to wait long, for a lock:
  * those get bytes of their own, since messages are views of what was received with them. */
-function readable(path: string, decode: Method['decode']): Method['decode'] {
+function readable(path: string, decode: Method['decode'], operationsMax: number): Method['decode'] {
   const isQuick = path.startsWith('/etcdserverpb.');
   return (bytes) => {
     try {
       return decode(isQuick ? bytes : Buffer.from(bytes));
     } catch (error) {
-      if (error instanceof TooManyParts) return NOT_READ;
+      if (error instanceof TooManyParts) return new NotRead(bytes, operationsMax);
       throw error;
     }
   };

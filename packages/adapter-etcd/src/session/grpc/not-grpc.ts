@@ -8,7 +8,7 @@ const HEAD = headerBlock([
   ['content-type', 'text/plain'],
 ]);
 const TEXT = Buffer.from(
-  'Over HTTP/2 only gRPC is served; health and the gateway are for HTTP/1.\n',
+  'Only gRPC is served over HTTP/2. Use HTTP/1.1 for /health and the JSON gateway.\n',
 );
 const TRAILERS = headerBlock([['grpc-status', `${StatusCode.Unknown}`]]);
 

@@ -11,7 +11,7 @@ export const REFUSALS = {
   notUnpacked: { code: Internal, message: 'Failed to decompress message' },
   notPacked: {
     code: Internal,
-    message: 'a compressed message in a stream without compression',
+    message: 'Received a compressed message without a grpc-encoding header',
   },
   noMessage: { code: Internal, message: 'the request has no message' },
   secondMessage: {

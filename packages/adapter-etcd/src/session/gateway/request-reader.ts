@@ -1,0 +1,122 @@
+import type { Scheduler } from '@lockstep/model';
+import type { RequestFlow } from '../../wire/back-pressure.ts';
+import type { RpcError } from '../../wire/call.ts';
+import { StatusCode } from '../../wire/errors.ts';
+import { refusals } from '../grpc/status.ts';
+import { fromJson } from './json-codec.ts';
+import { JsonFormatError, JsonSplitter, parseJson } from './json-text.ts';
+
+/** The type of the requests of one path, and their limits. */
+export interface RequestFormat {
+  readonly type: string;
+  readonly bytesMax: number;
+  readonly valuesMax: number;
+}
+
+export interface RequestListener {
+  request(request: unknown): void;
+  /** No more requests follow: the input has ended, or it cannot be read. */
+  ended(error: RpcError | undefined): void;
+}
+
+/** One chunk may hold thousands of requests; then other clients have a turn. */
+const REQUESTS_PER_TURN = 100;
+
+/** Reads the JSON requests of an HTTP body or a WebSocket, each as soon as it is complete. */
+export class RequestReader implements RequestFlow {
+  readonly #format: RequestFormat;
+  readonly #source: RequestFlow;
+  readonly #scheduler: Scheduler;
+  readonly #listener: RequestListener;
+  readonly #splitter = new JsonSplitter();
+  #isPaused = false;
+  #isScheduled = false;
+  #hasAllInput = false;
+  #isStopped = false;
+
+  constructor(
+    format: RequestFormat,
+    source: RequestFlow,
+    scheduler: Scheduler,
+    listener: RequestListener,
+  ) {
+    this.#format = format;
+    this.#source = source;
+    this.#scheduler = scheduler;
+    this.#listener = listener;
+  }
+
+  push(chunk: Buffer): void {
+    if (this.#isStopped) return;
+    this.#splitter.push(chunk);
+    this.#read();
+  }
+
+  endInput(): void {
+    this.#hasAllInput = true;
+    this.#read();
+  }
+
+  /** Discards the rest of the input. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#source.resume();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    if (!this.#isStopped) this.#source.pause();
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#readLater();
+  }
+
+  #readLater(): void {
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    this.#source.pause();
+    this.#scheduler.post(() => {
+      this.#isScheduled = false;
+      this.#read();
+    });
+  }
+
+  #read(): void {
+    for (let count = 0; !this.#isPaused && !this.#isScheduled && !this.#isStopped; count++) {
+      if (count === REQUESTS_PER_TURN) {
+        this.#readLater();
+        return;
+      }
+      const { request, error } = this.#next();
+      if (request !== undefined) this.#listener.request(request);
+      else if (error !== undefined || this.#hasAllInput) {
+        this.stop();
+        this.#listener.ended(error);
+      } else {
+        this.#source.resume();
+        return;
+      }
+    }
+  }
+
+  /** Neither a request nor an error when the input so far is used up. */
+  #next(): { readonly request?: unknown; readonly error?: RpcError } {
+    const { type, bytesMax, valuesMax } = this.#format;
+    try {
+      const object = this.#splitter.next();
+      const bytes = object?.length ?? this.#splitter.incompleteBytes;
+      if (bytes > bytesMax) return { error: refusals.size(bytes, bytesMax) };
+      if (object !== undefined) {
+        return { request: fromJson(type, parseJson(object.toString(), valuesMax)) };
+      }
+      if (this.#hasAllInput && bytes > 0) throw new JsonFormatError('unexpected EOF');
+      return {};
+    } catch (error) {
+      if (!(error instanceof JsonFormatError || error instanceof SyntaxError)) throw error;
+      return { error: { code: StatusCode.InvalidArgument, message: error.message } };
+    }
+  }
+}
