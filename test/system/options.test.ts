@@ -28,7 +28,12 @@ describe('cluster options', () => {
     expect(option(0, 'lock-barging', 'maybe')).toMatch(
       /^2 .*'maybe' is not accepted; accepts no or when-idle or yes$/,
     );
-    expect(option(0, 'redis-lock-queue-max', '1e3')).toMatch(/^2 .*accepts 0 to 1000000$/);
+    expect(option(0, 'redis-lock-queue-max', '1.5')).toMatch(/^2 .*accepts 0 to 1000000$/);
+    expect(option(0, 'quota-backend-bytes', '3GiB')).toMatch(/^0 .* is 3221225472;/);
+    expect(option(0, 'redis-session-lock-ttl', '20 s')).toMatch(/^0 .* is 20000;/);
+    expect(option(0, 'zookeeper-enforce-quota', 'Yes')).toMatch(/^0 .* is true;/);
+    expect(option(0, 'lock_barging')).toMatch(/^2 .*did you mean lock-barging\?/);
+    expect(option(0, 'preferred-leaders', 'n1, n9')).toMatch(/^1 .*named 'n9'.*n1, n2, n3$/);
     expect(option(0, 'no-such', '1')).toMatch(/^2 .*there are .*lock-barging/);
     expect(option(0)).toMatch(/redis-lock-queue-max.*10000/);
   });

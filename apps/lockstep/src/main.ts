@@ -12,9 +12,10 @@ import {
   parseAddress,
   parseDuration,
   parseList,
+  parseWholeNumber,
 } from './settings/option-value.ts';
 import { HEADINGS, OPTIONS, type Option } from './settings/options.ts';
-import { describeUnknownVariables } from './settings/variables.ts';
+import { expandHome } from './settings/text-file.ts';
 import { VERSION } from './version.ts';
 
 // What a member consists of takes longer to load than most commands take: only who needs it waits.
@@ -26,12 +27,12 @@ const OPTIONS_FIRST = 'options come before the name: lockstep lock [options] NAM
 const EXIT_USAGE = EXIT_CODES.usage.code;
 
 const program = new Command('lockstep')
-  .description('locks, leader election and configuration for etcd, ZooKeeper and Redis clients')
-  .version(VERSION)
+  .description('Locks, leader election and configuration for etcd, ZooKeeper and Redis clients.')
+  .version(VERSION, '-V, --version', 'Show the version.')
   .enablePositionalOptions()
-  .option('--cacert <file>', 'who signs the certificates of https:// members [LOCKSTEP_CACERT]')
-  .option('--cert <file>', 'certificate to show them [LOCKSTEP_CERT]')
-  .option('--key <file>', 'its key [LOCKSTEP_KEY]')
+  .option('--cacert <file>', 'CA that verifies https:// and rediss:// members. [LOCKSTEP_CACERT]')
+  .option('--cert <file>', 'Client certificate to present to members. [LOCKSTEP_CERT]')
+  .option('--key <file>', 'Private key of --cert. [LOCKSTEP_KEY]')
   .hook('preAction', async () => {
     const { LOCKSTEP_CACERT, LOCKSTEP_CERT, LOCKSTEP_KEY } = process.env;
     const named = { cacert: LOCKSTEP_CACERT, cert: LOCKSTEP_CERT, key: LOCKSTEP_KEY };
@@ -39,6 +40,8 @@ const program = new Command('lockstep')
     const { trustMembers } = await import('./client/admin-client.ts');
     trustMembers(given);
   })
+  .helpOption('-h, --help', 'Show help.')
+  .helpCommand('help [command]', 'Show help for a command.')
   .showSuggestionAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE));
 
@@ -53,7 +56,7 @@ const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
   switch: '[true]',
 };
 
-const serving = program.command('serve').description('run one member');
+const serving = program.command('serve').description('Run one member.');
 for (const option of OPTIONS as readonly Option[]) {
   const heading = HEADINGS[option.name];
   if (heading !== undefined) serving.optionsGroup(heading);
@@ -68,52 +71,44 @@ for (const option of OPTIONS as readonly Option[]) {
 }
 serving
   .optionsGroup('Options:')
-  .option('--config <file>', 'YAML file with the same names')
-  .option('--zoo-cfg <file>', "ZooKeeper's zoo.cfg, as far as it applies here");
+  .option('--config <file>', 'YAML file whose keys are the names of these flags.')
+  .option('--zoo-cfg <file>', "ZooKeeper's zoo.cfg. Keys that have no effect are logged.");
 for (const name of ['config-file', ...ETCD_NAMES]) {
   serving.addOption(new Flag(`--${name} [value]`).hideHelp());
 }
 serving.addHelpText(
   'after',
   `
-Each is a variable too: --listen-etcd is LOCKSTEP_LISTEN_ETCD. etcd's flags, ETCD_* variables and
-configuration file are understood; what has no effect here is named at the start.`,
+Every flag is also an environment variable: --listen-etcd is LOCKSTEP_LISTEN_ETCD. A flag takes
+precedence over a variable, and a variable over the file. etcd's flags, ETCD_* variables and
+configuration file work too. Settings that have no effect are logged at startup.`,
 );
 serving.action(async (_: unknown, command: Command) => {
   handleSignals();
-  const { readConfigFile, resolveSettings } = await import('./settings/settings.ts');
-  const { readZooCfg } = await import('./settings/zoo-cfg.ts');
+  const { readServeSettings } = await import('./settings/sources.ts');
   const { serve } = await import('./commands/serve.ts');
   const flags: Record<string, string> = {};
   for (const option of command.options) {
     const value = command.getOptionValue(option.attributeName()) as string | true | undefined;
     if (value !== undefined) flags[option.name()] = String(value);
   }
-  const { config, 'config-file': configFile, 'zoo-cfg': zooCfg, ...given } = flags;
-  const { LOCKSTEP_CONFIG, ETCD_CONFIG_FILE, LOCKSTEP_ZOO_CFG } = process.env;
-  const path = config ?? configFile ?? LOCKSTEP_CONFIG ?? ETCD_CONFIG_FILE;
-  const file = path === undefined ? {} : readConfigFile(path);
-  const zooPath = zooCfg ?? LOCKSTEP_ZOO_CFG;
-  const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath);
-  const notes = [...describeUnknownVariables(process.env), ...(zoo?.notes ?? [])];
-  const say = (text: string): unknown => notes.push(text);
-  const settings = resolveSettings(given, process.env, { ...zoo?.options, ...file }, say);
-  return serve(settings, notes, zoo);
+  const { settings, warnings, zoo } = readServeSettings(flags, process.env);
+  return serve(settings, warnings, zoo);
 });
 
 program
   .command('demo')
-  .description('run a whole cluster in this terminal')
+  .description('Run a local cluster in this terminal.')
   .option(
     '--members <n>',
-    `how many, 1 to ${DEMO_MEMBERS_MAX}`,
+    `Number of members, 1 to ${DEMO_MEMBERS_MAX}.`,
     wholeNumber(1, DEMO_MEMBERS_MAX),
     3,
   )
-  .option('--dir <dir>', 'keep the data here; default: a temporary directory')
+  .option('--dir <dir>', 'Data directory. Defaults to a temporary one.', expandHome)
   .option(
     '--base-port <port>',
-    'use five ports for each member from this one up; default: the standard ports',
+    'First of five consecutive ports for each member. Defaults to the standard ports.',
     wholeNumber(1, DEMO_BASE_PORT_MAX),
   )
   .action((flags: { members: number; dir?: string; basePort?: number }) =>
@@ -125,19 +120,21 @@ const BUMP_MAX = 9 * 10 ** 13;
 const bumpOption = () =>
   new Flag(
     '--bump-revision <count>',
-    'raise the revision by at least this much; if clocks may be wrong, pass the highest token',
+    'Raise the revision by at least this much. If clocks may be wrong, pass the highest token.',
   ).argParser(wholeNumber(1, BUMP_MAX));
 
 program
   .command('recover')
-  .description('after the loss of a majority: a stopped survivor becomes a cluster of its own')
-  .requiredOption('--data-dir <dir>', 'of the stopped member')
+  .description(
+    'Turn a stopped member into a new single-member cluster after the quorum is lost for good.',
+  )
+  .requiredOption('--data-dir <dir>', 'Data directory of the stopped member.', expandHome)
   .option(
     '--advertise-peer <host:port>',
-    'where later members reach it; default: its address before',
+    'Peer address for members that join later. Defaults to the previous one.',
   )
   .addOption(bumpOption())
-  .option('--yes', 'do it without asking')
+  .option('--yes', 'Do not ask for confirmation.')
   .action(
     async (flags: {
       dataDir: string;
@@ -160,17 +157,20 @@ const listOf = (text: string): string[] =>
     const scheme = each.trim().startsWith('https://') ? 'https://' : '';
     return `${scheme}${formatAddress(addressOf(each.trim()))}`;
   });
-const adminOption = new Flag('--admin <host:port,…>', 'members to ask, the first that answers')
+const adminOption = new Flag(
+  '--admin <host:port,…>',
+  'Admin addresses of members. The first that answers is used.',
+)
   .argParser(listOf)
   .default(DEFAULT_ADMIN, DEFAULT_ADMIN.join(','));
 
 program
   .command('certs [clients...]')
   .description(
-    'make certificates to try TLS with: an authority, one for members, one for each client named',
+    'Create test certificates: a CA, one for the members, and one for each named client.',
   )
-  .option('--dir <dir>', 'where they are written; an authority that is there is used', './certs')
-  .option('--host <host,…>', 'names and addresses at which members are reached', parseList, [
+  .option('--dir <dir>', 'Output directory. An existing CA in it is reused.', expandHome, './certs')
+  .option('--host <host,…>', 'Host names and IP addresses of the members.', parseList, [
     'localhost',
     '127.0.0.1',
     '::1',
@@ -182,9 +182,9 @@ program
 
 program
   .command('status')
-  .description('every member: role, term, applied index, state hash')
+  .description('Show the role, term, applied index, state hash and health of every member.')
   .addOption(adminOption)
-  .option('--json', 'for programs')
+  .option('--json', 'Print JSON.')
   .action(async ({ admin, json }: { admin: string[]; json?: true }) => {
     const { printStatus } = await import('./commands/status.ts');
     await printStatus(admin, json === true);
@@ -192,9 +192,9 @@ program
 
 program
   .command('locks')
-  .description('every lock of every door: name, holder, token, lease left, waiters')
+  .description('List the locks of all protocols with holder, token, remaining lease and waiters.')
   .addOption(adminOption)
-  .option('--json', 'for programs')
+  .option('--json', 'Print JSON.')
   .action(async ({ admin, json }: { admin: string[]; json?: true }) => {
     const { printLocks } = await import('./commands/locks.ts');
     await printLocks(admin, json === true);
@@ -202,9 +202,9 @@ program
 
 program
   .command('option [name] [value]')
-  .description('cluster options: lists them, shows one, or sets one for all members')
+  .description('List the cluster options, show one, or set one for all members.')
   .addOption(adminOption)
-  .option('--json', 'for programs')
+  .option('--json', 'Print JSON.')
   .action(async (name: string | undefined, value: string | undefined, flags: AdminFlags) => {
     const { changeOption, printOptions } = await import('./commands/option.ts');
     return name === undefined || value === undefined
@@ -214,24 +214,24 @@ program
 
 const member = program
   .command('member')
-  .description('the members of the cluster: list, add, promote, remove, update');
-const MEMBER = 'name, id as listed, or peer address';
+  .description('List, add, promote, remove or update members.');
+const MEMBER = 'Give its name, id or peer address.';
 
 member
   .command('list')
-  .description('every member: id, name, role, addresses')
+  .description('List the members with id, name, role and addresses.')
   .addOption(adminOption)
-  .option('--json', 'for programs')
+  .option('--json', 'Print JSON.')
   .action(async ({ admin, json }: AdminFlags) =>
     (await loadMemberCommands()).printMembers(admin, json === true),
   );
 
 member
   .command('add <name>')
-  .description('let a new member in, as learner; prints how to start it')
+  .description('Add a member as a learner, and print the command that starts it.')
   .addOption(adminOption)
-  .requiredOption('--peer <host:port>', 'where it will listen for the other members')
-  .option('--voter', 'it gets its vote by itself, as soon as it has caught up')
+  .requiredOption('--peer <host:port>', 'Peer address of the new member.')
+  .option('--voter', 'Promote the member automatically when it has caught up.')
   .action(
     async (name: string, { admin, peer, voter }: AdminFlags & { peer: string; voter?: true }) =>
       (await loadMemberCommands()).addMember(admin, name, peer, voter !== true),
@@ -239,7 +239,7 @@ member
 
 member
   .command('promote <member>')
-  .description(`give a learner that has caught up its vote (${MEMBER})`)
+  .description(`Promote a learner that has caught up to a voter. ${MEMBER}`)
   .addOption(adminOption)
   .action(async (which: string, { admin }: AdminFlags) =>
     (await loadMemberCommands()).promoteMember(admin, which),
@@ -247,7 +247,7 @@ member
 
 member
   .command('remove <member>')
-  .description(`take a member out for good; it stops by itself (${MEMBER})`)
+  .description(`Remove a member permanently; its process exits. ${MEMBER}`)
   .addOption(adminOption)
   .action(async (which: string, { admin }: AdminFlags) =>
     (await loadMemberCommands()).removeMember(admin, which),
@@ -255,20 +255,20 @@ member
 
 member
   .command('update <member>')
-  .description(`tell the others where a member listens for them now (${MEMBER})`)
+  .description(`Change the peer address of a member. ${MEMBER}`)
   .addOption(adminOption)
-  .requiredOption('--peer <host:port>', 'its new peer address')
+  .requiredOption('--peer <host:port>', 'New peer address.')
   .action(async (which: string, { admin, peer }: AdminFlags & { peer: string }) =>
     (await loadMemberCommands()).updateMember(admin, which, peer),
   );
 
 const snapshot = program
   .command('snapshot')
-  .description('backups of everything that all doors hold: save, status, restore');
+  .description('Save, inspect or restore a backup of the data of all protocols.');
 
 snapshot
   .command('save <file>')
-  .description('write a snapshot of the running cluster')
+  .description('Save a snapshot of the running cluster.')
   .addOption(adminOption)
   .action(async (file: string, { admin }: AdminFlags) => {
     const { saveSnapshot } = await import('./commands/snapshot.ts');
@@ -277,8 +277,8 @@ snapshot
 
 snapshot
   .command('status <file>')
-  .description('what a snapshot holds, ours or one that etcdctl saved')
-  .option('--json', 'for programs')
+  .description('Verify a Lockstep or etcd snapshot and show what it contains.')
+  .option('--json', 'Print JSON.')
   .action(async (file: string, { json }: { json?: true }) => {
     const { printSnapshot } = await import('./commands/snapshot.ts');
     printSnapshot(file, json === true);
@@ -286,8 +286,10 @@ snapshot
 
 const restoring = snapshot
   .command('restore <file>')
-  .description("make the data directory of a new cluster out of a snapshot, ours or etcd's")
-  .option('--skip-hash-check', "take a copy of etcd's own database, which has no hash")
+  .description(
+    "Create the data directory of a new cluster's member from a Lockstep or etcd snapshot.",
+  )
+  .option('--skip-hash-check', "Accept a copy of etcd's database file, which has no hash.")
   .addOption(bumpOption());
 const FORMING = ['name', 'data-dir', 'initial-cluster', 'initial-cluster-token', 'advertise-peer'];
 for (const option of OPTIONS as readonly Option[]) {
@@ -307,31 +309,45 @@ restoring.action(async (file: string, _: unknown, command: Command) => {
 });
 
 const redisOption = () =>
-  new Flag('--redis <host:port,…>', 'Redis doors, the first that answers; rediss:// for TLS')
+  new Flag(
+    '--redis <host:port,…>',
+    'Redis addresses of members, tried in order. Use rediss:// for TLS.',
+  )
     .argParser((text) => text.split(',').map((each) => redisOf(each.trim())))
     .default(DEFAULT_REDIS.map(redisOf), DEFAULT_REDIS.join(','));
-const passwordOption = () => new Flag('--password <text>', 'for AUTH [LOCKSTEP_REDIS_PASSWORD]');
+const passwordOption = () =>
+  new Flag('--password <text>', 'Redis password of the cluster. [LOCKSTEP_REDIS_PASSWORD]');
 
 program
   .command('lock <name> [command...]')
   .description(
-    'take a lock, run a command with LOCKSTEP_TOKEN, release; exit code of the command. ' +
-      'Options come before the name; without a command the lock is held until ctrl-c',
+    'Run a command under a lock, with the fencing token in LOCKSTEP_TOKEN. ' +
+      'Without a command, hold the lock until Ctrl-C. Options come before the name.',
+  )
+  .addHelpText(
+    'after',
+    `
+If the lock cannot be renewed, the command and its children get SIGTERM and then SIGKILL before the
+lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran out,
+or 76 when the lock was lost.`,
   )
   .passThroughOptions()
   .addOption(redisOption())
   .addOption(passwordOption())
   .addOption(
-    new Flag('--ttl <duration>', 'how long the lock outlives a silent holder; at least 100ms')
+    new Flag(
+      '--ttl <duration>',
+      'Lease duration: the lock expires this long after its last renewal. At least 100ms.',
+    )
       .argParser(timeToLive)
       .default(10_000, '10s'),
   )
   .addOption(
-    new Flag('--wait <duration>', 'how long to queue; 0: for ever')
+    new Flag('--wait <duration>', 'Maximum time to wait for the lock. 0 means no limit.')
       .argParser(durationOf)
       .default(0),
   )
-  .option('--db <n>', 'Redis database', wholeNumber(0, 15), 0)
+  .option('--db <n>', 'Redis database number.', wholeNumber(0, 15), 0)
   .action(
     async (
       name: string,
@@ -364,19 +380,19 @@ program
 
 program
   .command('import')
-  .description('take over what another server keeps')
+  .description('Copy data from another server.')
   .command('redis <host:port>')
   .description(
-    'copy the keys of a running Redis with their types and the time they have left. What is here ' +
-      'already stays, so that it can be run again. Not copied: ACL users, functions, settings',
+    'Copy the keys of a running Redis with their types and TTLs. Existing keys are kept, so the ' +
+      'import can be repeated. ACL users, functions and settings are not copied.',
   )
   .addOption(redisOption())
   .addOption(passwordOption())
-  .option('--source-user <name>', 'for AUTH at the Redis that is read')
-  .option('--source-password <text>', 'the same [REDISCLI_AUTH]')
-  .option('--db <n>', 'this database only; default: all', wholeNumber(0, 15))
-  .option('--match <pattern>', "keys like 'lock:*' only")
-  .option('--replace', 'overwrite what is here already')
+  .option('--source-user <name>', 'User name at the source.')
+  .option('--source-password <text>', 'Password at the source. [REDISCLI_AUTH]')
+  .option('--db <n>', 'Copy only this database. Defaults to all.', wholeNumber(0, 15))
+  .option('--match <pattern>', "Copy only keys that match a pattern such as 'lock:*'.")
+  .option('--replace', 'Overwrite existing keys.')
   .action(async (source: string, flags: ImportFlags) => {
     const { importRedis } = await import('./commands/import-redis.ts');
     const { redis, password, sourceUser, sourcePassword, db, match, replace } = flags;
@@ -404,8 +420,8 @@ interface ImportFlags {
 
 function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
-    const value = Number(text);
-    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    const value = parseWholeNumber(text);
+    if (value !== undefined && value >= min && value <= max) return value;
     throw new InvalidArgumentError(accepted({ kind: 'integer', min, max }));
   };
 }
@@ -424,13 +440,13 @@ function redisOf(text: string) {
 function timeToLive(text: string): number {
   const ms = durationOf(text);
   if (ms >= 100) return ms;
-  throw new InvalidArgumentError('accepts 100ms and more');
+  throw new InvalidArgumentError('accepts 100ms or more');
 }
 
 function durationOf(text: string): number {
   const ms = parseDuration(text);
   if (ms !== undefined) return Math.ceil(ms);
-  throw new InvalidArgumentError('accepts 500ms, 10s, 5m');
+  throw new InvalidArgumentError('accepts a duration such as 500ms, 10s or 5m');
 }
 
 try {

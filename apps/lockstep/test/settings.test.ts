@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { publishedAddresses } from '../src/adapters/registry.ts';
 import { cipherSuites } from '../src/settings/cipher-suites.ts';
+import { readConfigFile } from '../src/settings/config-file.ts';
 import { parseAddress, parseCluster, parseDuration } from '../src/settings/option-value.ts';
 import { speaksTls } from '../src/settings/security.ts';
-import { readConfigFile, resolveSettings } from '../src/settings/settings.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
 import { describeUnknownVariables } from '../src/settings/variables.ts';
 
 const messageOf = (run: () => unknown): string => {
@@ -37,7 +38,7 @@ describe('settings', () => {
     [
       { 'listen-etcd': '127.0.0.1:99999' },
       "--listen-etcd: '127.0.0.1:99999' is not accepted; " +
-        "accepts host:port with port 0 to 65535 or unix://PATH (no TLS there, so no unixs://), several with commas, or 'none'",
+        "accepts host:port with port 0 to 65535 or unix://PATH (without TLS, so not unixs://), several with commas, or 'none'",
     ],
     [
       { 'listen-peer': 'none' },
@@ -55,7 +56,7 @@ describe('settings', () => {
     [
       { 'listen-redis': 'none', 'listen-redis-sentinel': '127.0.0.1:26379' },
       "--listen-redis-sentinel: '127.0.0.1:26379' is not accepted; " +
-        "names the port of --listen-redis to clients, which is 'none'",
+        "a Sentinel sends clients to --listen-redis, which is 'none'",
     ],
   ])('name flag, value and accepted range: %j', (flags, message) => {
     expect(messageOf(() => resolveSettings(flags, {}, {}))).toBe(message);
@@ -66,7 +67,7 @@ describe('settings', () => {
       /^LOCKSTEP_LOG_LEVEL: 'loud' is not accepted/,
     );
     expect(messageOf(() => resolveSettings({}, {}, { 'listen-http': '1' }))).toBe(
-      "configuration file: 'listen-http' is not accepted; no such option",
+      'configuration file: listen-http: the key is not accepted; no such option; see `lockstep serve --help`',
     );
   });
 });
@@ -121,7 +122,7 @@ describe("etcd's settings", () => {
   it('without effect are named with the reason, once, and not when switched off', () => {
     const { said } = resolve({ 'snapshot-count': '5000', 'enable-pprof': 'false' });
     expect(said).toEqual([
-      '--snapshot-count has no effect: log and state are cut and compacted by size, unasked',
+      '--snapshot-count has no effect: the log is truncated and compacted automatically, by size',
     ]);
   });
 
@@ -135,15 +136,15 @@ describe("etcd's settings", () => {
     );
     expect(settings['watch-progress-notify-interval']).toBe('5s');
     expect(said).toEqual([
-      '--experimental-max-learners has no effect: one member learns at a time',
-      'ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME has no effect: members compare their state all the time',
+      '--experimental-max-learners has no effect: a cluster has one learner at a time',
+      'ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME has no effect: members compare their state hashes continuously',
     ]);
   });
 
   it.each([
-    [{ 'listen-client-urls': 'unixs://x:1' }, /no TLS there, so no unixs:/],
+    [{ 'listen-client-urls': 'unixs://x:1' }, /without TLS, so not unixs:/],
     [{ 'listen-peer-urls': 'unix://x:1' }, /is not accepted/],
-    [{ 'auto-tls': 'true' }, /^--auto-tls: true is not accepted; make certificates/],
+    [{ 'auto-tls': 'true' }, /^--auto-tls: true is not accepted; create certificates/],
     [{ 'listen-client-urls': 'ftp://x' }, /^--listen-client-urls: 'ftp:\/\/x' is not accepted/],
   ])('whose loss would hurt, or that are nonsense, are refused: %j', (flags, message) => {
     expect(messageOf(() => resolve(flags))).toMatch(message);
@@ -162,9 +163,9 @@ describe('variables', () => {
       HOME: '/',
     };
     expect(describeUnknownVariables(given)).toEqual([
-      'LOCKSTEP_ELECTION_TIMOUT is no option and sets nothing; ' +
-        'the nearest is LOCKSTEP_ELECTION_TIMEOUT',
-      'LOCKSTEP_LISTEN_REDDIS is no option and sets nothing; the nearest is LOCKSTEP_LISTEN_REDIS',
+      'LOCKSTEP_ELECTION_TIMOUT is not a known variable and has no effect; ' +
+        'did you mean LOCKSTEP_ELECTION_TIMEOUT?',
+      'LOCKSTEP_LISTEN_REDDIS is not a known variable and has no effect; did you mean LOCKSTEP_LISTEN_REDIS?',
     ]);
   });
 });
@@ -224,11 +225,11 @@ describe('the configuration file', () => {
   const read = (text: string): Record<string, string> => {
     const path = join(directory, 'lockstep.yaml');
     writeFileSync(path, text);
-    return readConfigFile(path);
+    return readConfigFile(path).values;
   };
 
   it('leaves a key without value at its default', () => {
-    expect(read('redis-password:\nname: n2\n')).toEqual({ name: 'n2' });
+    expect(read('data-dir:\nname: n2\n')).toEqual({ name: 'n2' });
   });
 
   it("reads etcd's sections on certificates", () => {
@@ -285,7 +286,7 @@ auto-compaction-retention: "1"
 
   it('refuses nested values by key', () => {
     const nested = 'initial-cluster:\n  n1: 127.0.0.1:2380\n';
-    expect(messageOf(() => read(nested))).toMatch(/: initial-cluster: .*n1.* is not accepted/);
+    expect(messageOf(() => read(nested))).toMatch(/:1: initial-cluster: the value is not accepted/);
   });
 
   it('that is no YAML is named in one line', () => {

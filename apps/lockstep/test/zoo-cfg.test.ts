@@ -108,7 +108,7 @@ describe('zoo.cfg', () => {
     expect(door.adminAddresses).toEqual([{ host: '127.0.0.1', port: 8081 }]);
     expect([...seeds]).toEqual([['zookeeper-enforce-quota', true]]);
     expect(notes).toHaveLength(1);
-    expect(notes[0]).toMatch(/zoo.cfg: without effect here: multiAddress\.enabled$/);
+    expect(notes[0]).toMatch(/zoo.cfg: these keys have no effect: multiAddress\.enabled$/);
   });
 
   it('is kept for AdminServer, without its secrets', () => {

@@ -88,7 +88,7 @@ function answer(
   // Probes and collectors come by many names, and are told nothing of the data.
   if (!PROBES.includes(path) && !isMeant(request, options.names ?? [])) {
     const { host } = request.headers;
-    reply(421, { error: `'${host}' is not known here; use the address, or set --advertise-admin` });
+    reply(421, { error: `unknown host '${host}'; use the IP address, or set --advertise-admin` });
     return;
   }
   if (isSensitive(request, path) && isFromForeignPage(request)) {

@@ -8,6 +8,7 @@ import {
   type CommandOutcome,
   encodeSetOption,
   type OptionSetting,
+  PREFERRED_LEADERS_OPTION,
   type SetOptionOutcome,
 } from '@lockstep/state-machine';
 import { type Answer, readJsonBody } from './json-body.ts';
@@ -69,10 +70,27 @@ function proposeOption(
     failed(answer)(new LockstepError('FEATURE_LEVEL', option.since ?? 0, featureLevel));
     return;
   }
+  const unknown =
+    option.name === PREFERRED_LEADERS_OPTION.name && unknownMember(replica, String(value));
+  if (unknown) {
+    answer(409, { error: `${option.name}: ${unknown}` });
+    return;
+  }
   replica.submit(encodeSetOption(option.name, value), {
     applied: (outcome) => answerApplied(outcome, { ...rowOf(setting), value }, answer),
     failed: failed(answer),
   });
+}
+
+/** Why a list of member names is refused: a mistyped name would have no effect, silently. */
+function unknownMember({ state }: Replica, list: string): string | undefined {
+  const members = state
+    .members()
+    .map(({ name }) => name)
+    .filter((name) => name !== '');
+  const names = list.split(',').map((name) => name.trim());
+  const unknown = names.find((name) => name !== '' && !members.includes(name));
+  return unknown && `no member is named '${unknown}'; the members are ${members.join(', ')}`;
 }
 
 /** An object may lie too deep to be written. */

@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
+import { expandHome } from '../settings/text-file.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
@@ -38,7 +39,7 @@ export function trustMembers(
     const file = files[flag];
     if (file === undefined) return undefined;
     try {
-      return readFileSync(file);
+      return readFileSync(expandHome(file));
     } catch (error) {
       throw new LockstepError('INVALID_OPTION', `--${flag}`, file, (error as Error).message);
     }
@@ -102,7 +103,7 @@ async function fetchAny<T>(
       const { code, name, message } = error as Error & { code?: string | number };
       const late = name === 'TimeoutError';
       failures.push(
-        `${address}: ${late ? 'no answer in time; has it a leader?' : code || message}`,
+        `${address}: ${late ? 'timed out; the cluster may have no leader' : code || message}`,
       );
     }
     if (refusal !== undefined) throw new Error(refusal);
@@ -116,7 +117,7 @@ function reasonOf(text: string): string {
     const { error, hint } = JSON.parse(text) as { error: string; hint?: string };
     return hint === undefined ? error : `${error}; ${hint}`;
   } catch {
-    return 'this is not the admin port of a member';
+    return 'this is not a Lockstep admin port';
   }
 }
 

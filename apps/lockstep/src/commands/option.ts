@@ -4,6 +4,8 @@ import { acceptsOption } from '@lockstep/state-machine';
 import Table from 'cli-table3';
 import { askOptions, sendAny } from '../client/admin-client.ts';
 import { forTerminal, printJson } from '../client/output.ts';
+import { parseSwitch, parseWholeNumber, type Unit } from '../settings/option-value.ts';
+import { suggestion } from '../settings/suggestion.ts';
 
 /** Prints all cluster options, or the value of one. */
 export async function printOptions(
@@ -49,8 +51,15 @@ export async function changeOption(
 function findOption(options: readonly OptionRow[], name: string): OptionRow {
   const row = options.find((option) => option.name === name);
   if (row !== undefined) return row;
-  const names = options.map((option) => option.name).join(', ');
-  throw new LockstepError('INVALID_OPTION', 'option', `'${name}'`, `there are ${names}`);
+  const names = options.map((option) => option.name);
+  const meant = suggestion(name, names);
+  const hint = meant === undefined ? '' : `did you mean ${meant}? `;
+  throw new LockstepError(
+    'INVALID_OPTION',
+    'option',
+    `'${name}'`,
+    `${hint}there are ${names.join(', ')}`,
+  );
 }
 
 /** A value in the type of the option. Throws INVALID_OPTION when it is out of range. */
@@ -63,10 +72,16 @@ function parseOptionValue(row: OptionRow, text: string): number | string | boole
 function typedValue(row: OptionRow, text: string): number | string | boolean | undefined {
   switch (typeof row.default) {
     case 'number':
-      return /^-?\d+$/.test(text) ? Number(text) : undefined;
+      return parseWholeNumber(text, unitOf(row.name));
     case 'boolean':
-      return text === 'true' || text === 'false' ? text === 'true' : undefined;
+      return parseSwitch(text);
     default:
-      return text;
+      return row.choices?.find((one) => one.toLowerCase() === text.trim().toLowerCase()) ?? text;
   }
+}
+
+/** Cluster options name their unit by their last word. */
+function unitOf(name: string): Unit | undefined {
+  if (name.endsWith('-bytes')) return 'bytes';
+  return /-(timeout|ttl|period)$/.test(name) ? 'milliseconds' : undefined;
 }

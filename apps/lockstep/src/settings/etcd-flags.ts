@@ -1,4 +1,5 @@
 import { LockstepError } from '@lockstep/model';
+import { parseSwitch } from './option-value.ts';
 import type { OptionName } from './options.ts';
 
 /** A setting of etcd that has no option of the same name here. */
@@ -10,17 +11,17 @@ export type EtcdFlag = { readonly name: string } & (
   | { readonly instead: string }
 );
 
-const SIZE = 'log and state are cut and compacted by size, unasked';
-const ALWAYS = 'it is always so';
-const LOG = 'the log goes to the terminal; --log-format has text and json';
-const CHECKED = 'members compare their state all the time';
-const V2 = 'the v2 API is gone';
-const ENGINE = 'it tunes a storage engine that is not used';
-const PINGS = 'pings may come as often as they like; clients silent for five minutes are asked';
+const SIZE = 'the log is truncated and compacted automatically, by size';
+const ALWAYS = 'Lockstep always behaves this way';
+const LOG = 'the log goes to stdout; see --log-format';
+const CHECKED = 'members compare their state hashes continuously';
+const V2 = 'the v2 API is not supported';
+const ENGINE = 'Lockstep does not use bbolt';
+const PINGS = 'clients may ping at any rate, and the server pings after five idle minutes';
 const FOUND = 'name the members with --initial-cluster';
-const SHOWN = 'members show --peer-cert-file also where they dial';
-const METRICS = 'slow work is shown by /metrics';
-const TRACES = 'there are no traces; --metrics extensive tells how long calls take';
+const SHOWN = 'members also present --peer-cert-file when they connect';
+const METRICS = '/metrics reports slow requests';
+const TRACES = 'tracing is not supported; --metrics extensive reports call durations';
 
 const rows = (names: string, row: { because: string } | { instead: string }): EtcdFlag[] =>
   names.split(' ').map((name) => ({ name, ...row }));
@@ -59,18 +60,18 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('wal-dir', { because: 'the log is kept in --data-dir' }),
   ...rows('unsafe-no-fsync', { because: 'an acknowledged write is always on disk' }),
   ...rows('initial-election-tick-advance', { because: 'a new member waits one election timeout' }),
-  ...rows('max-learners', { because: 'one member learns at a time' }),
+  ...rows('max-learners', { because: 'a cluster has one learner at a time' }),
   ...rows('max-concurrent-streams', { because: 'a connection may have 20,000 streams at once' }),
-  ...rows('enable-pprof', { because: 'Node.js has its own: start it with --inspect' }),
+  ...rows('enable-pprof', { because: 'profile Node.js with --inspect instead' }),
   ...rows('socket-reuse-port socket-reuse-address', { because: 'ports are not shared' }),
-  ...rows('feature-gates', { because: 'there are no such features to switch' }),
-  ...rows('stop-grpc-service-on-defrag', { because: 'defragmentation stops nothing' }),
-  ...rows('downgrade-check-time', { because: 'nothing hangs on a downgrade' }),
+  ...rows('feature-gates', { because: 'Lockstep has no feature gates' }),
+  ...rows('stop-grpc-service-on-defrag', { because: 'defragmentation does not block requests' }),
+  ...rows('downgrade-check-time', { because: 'a downgrade changes nothing in Lockstep' }),
   ...rows('raft-read-timeout raft-write-timeout', {
-    because: 'members notice by their heartbeats that a connection is dead',
+    because: 'members detect dead connections by heartbeats',
   }),
   ...rows('compaction-batch-limit compaction-sleep-interval', {
-    because: 'compaction gives way to requests by itself',
+    because: 'compaction yields to requests automatically',
   }),
   ...rows('self-signed-cert-validity', { because: 'there are no self-signed certificates' }),
   ...rows('discovery discovery-srv discovery-token discovery-endpoints', { instead: FOUND }),
@@ -83,7 +84,9 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('discovery-dial-timeout discovery-request-timeout', { because: FOUND }),
   ...rows('discovery-keepalive-time discovery-keepalive-timeout', { because: FOUND }),
   ...rows('force-new-cluster', { instead: 'use `lockstep recover`' }),
-  ...rows('auto-tls peer-auto-tls', { instead: 'make certificates, as `lockstep certs` does' }),
+  ...rows('auto-tls peer-auto-tls', {
+    instead: 'create certificates, for example with `lockstep certs`',
+  }),
   ...rows('listen-client-http-urls', { instead: 'gRPC and HTTP share the port of --listen-etcd' }),
 ];
 
@@ -110,7 +113,7 @@ export function ownName(
   if (flag === undefined) return settled;
   if ('means' in flag) return flag.means;
   // What is switched off, or not given, is not missed.
-  if (['', 'false', 'off'].includes(text)) return undefined;
+  if (text === '' || parseSwitch(text) === false) return undefined;
   if ('instead' in flag) throw new LockstepError('INVALID_OPTION', place, text, flag.instead);
   say(`${place} has no effect: ${flag.because}`);
   return undefined;

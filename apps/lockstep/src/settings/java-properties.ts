@@ -1,43 +1,75 @@
-import { readFileSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
+import { suggestion } from './suggestion.ts';
 
-/** Reads a file that an option names. Throws INVALID_OPTION with that option. */
-export function readNamedFile(option: string, path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new LockstepError('INVALID_OPTION', option, `'${path}'`, (error as Error).message);
-  }
+interface Property {
+  readonly value: string;
+  readonly line: number;
 }
 
-/** `key=value` lines as Java reads them; knows which keys nobody asked for. */
+/** The key ends at the first `=`, `:` or space that has no backslash before it. */
+const PROPERTY = /^((?:\\.|[^\\=:\s])*)\s*[=:]?\s*(.*)$/s;
+/** An odd number of backslashes at the end. */
+const CONTINUED = /(?<!\\)(\\\\)*\\$/;
+const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
+const INLINE_COMMENT = /\s(#|!|\/\/)/;
+const NO_INLINE_COMMENTS = 'a comment needs a line of its own';
+
+const unescaped = (text: string): string =>
+  text.replace(/\\(?:u([0-9a-fA-F]{4})|(.))/gs, (_, hex: string | undefined, one: string) =>
+    hex === undefined ? (ESCAPES[one] ?? one) : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+
+/** `key=value` lines as Java reads them. Remembers which keys were asked for. */
 export class JavaProperties {
   readonly path: string;
-  readonly #values = new Map<string, string>();
+  readonly #properties = new Map<string, Property>();
   readonly #asked = new Set<string>();
 
-  /** `prefix`: keys are the same with it and without. */
+  /** `text` has `\n` line ends. A key means the same with and without `prefix`. */
   constructor(path: string, text: string, prefix: string) {
     this.path = path;
-    for (const line of text.split(/\r?\n/)) {
-      const [, key, value = ''] = /^\s*([^#!\s=:][^=:\s]*)\s*[=:\s]\s*(.*?)\s*$/.exec(line) ?? [];
-      if (key === undefined) continue;
-      this.#values.set(key.startsWith(prefix) ? key.slice(prefix.length) : key, value);
+    const lines = text.split('\n').map((line) => line.trimStart());
+    for (let at = 0; at < lines.length; at++) {
+      const line = at + 1;
+      let whole = lines[at]!;
+      if (whole === '' || /^[#!]/.test(whole)) continue;
+      while (CONTINUED.test(whole)) whole = whole.slice(0, -1) + (lines[++at] ?? '');
+      const [key = '', value = ''] = PROPERTY.exec(whole)!.slice(1).map(unescaped);
+      const name = key.startsWith(prefix) ? key.slice(prefix.length) : key;
+      this.#properties.set(name, { value: value.trim(), line });
     }
+  }
+
+  /** `file:line: key`, for errors and warnings. */
+  placeOf(key: string): string {
+    const line = this.#properties.get(key)?.line;
+    return `${this.path}${line === undefined ? '' : `:${line}`}: ${key}`;
+  }
+
+  /** INVALID_OPTION for the value of a key. */
+  refusal(key: string, why: string): LockstepError {
+    const text = this.text(key) ?? '';
+    const hint = INLINE_COMMENT.test(text) ? `; ${NO_INLINE_COMMENTS}` : '';
+    return new LockstepError('INVALID_OPTION', this.placeOf(key), `'${text}'`, why + hint);
   }
 
   text(key: string): string | undefined {
     this.#asked.add(key);
-    return this.#values.get(key);
+    return this.#properties.get(key)?.value;
   }
 
   number(key: string): number | undefined {
     const text = this.text(key);
     if (text === undefined || text === '-1') return undefined;
     const value = Number(text);
-    if (/^\w+$/.test(text) && Number.isInteger(value)) return value;
-    const place = `${this.path}: ${key}`;
-    throw new LockstepError('INVALID_OPTION', place, `'${text}'`, 'accepts a whole number');
+    if (/^\+?\w+$/.test(text) && Number.isInteger(value)) return value;
+    throw this.refusal(key, 'accepts a whole number');
+  }
+
+  port(key: string): number | undefined {
+    const port = this.number(key);
+    if (port === undefined || port <= 65_535) return port;
+    throw this.refusal(key, 'accepts a port from 0 to 65535');
   }
 
   /** Undefined when the key is not there. */
@@ -47,10 +79,31 @@ export class JavaProperties {
   }
 
   keys(): string[] {
-    return [...this.#values.keys()];
+    return [...this.#properties.keys()];
   }
 
   keysNotAsked(): string[] {
     return this.keys().filter((key) => !this.#asked.has(key));
+  }
+
+  /** The key that was asked for and that `key` is probably a misspelling of. */
+  suggestionFor(key: string): string | undefined {
+    return suggestion(key, [...this.#asked]);
+  }
+
+  /** Warnings about values that Java, and so this reader, takes with what looks like decoration. */
+  warnings(): string[] {
+    return [...this.#properties]
+      .filter(([key]) => this.#asked.has(key))
+      .flatMap(([key, { value }]) => {
+        const place = this.placeOf(key);
+        if (value === '') return [`${place} has no value.`];
+        if (/^["'“].*["'”]$/.test(value))
+          return [`${place}: the quotes are part of the value, as in ZooKeeper.`];
+        if (!INLINE_COMMENT.test(value)) return [];
+        return [
+          `${place}: the comment is part of the value, as in ZooKeeper; ${NO_INLINE_COMMENTS}.`,
+        ];
+      });
   }
 }

@@ -18,15 +18,16 @@ export function optionSeeds(settings: Settings): Seeds {
   const seeds = new Map<string, number>();
   const quota = Number(settings['quota-backend-bytes']);
   if (quota !== 0) seeds.set(QUOTA_OPTION.name, quota);
-  const retention = settings['auto-compaction-retention'];
+  const retention = settings['auto-compaction-retention'].trim();
   if (Number(retention) === 0) return seeds;
-  const isCount = /^\d+$/.test(retention);
+  const isNumber = /^\d+(\.\d+)?(e\+?\d+)?$/i.test(retention);
   if (settings['auto-compaction-mode'] === 'revision') {
-    if (!isCount) throw refusal(retention, 'accepts a number of revisions in this mode');
+    if (!isNumber || !Number.isSafeInteger(Number(retention)))
+      throw refusal(retention, 'accepts a number of revisions in this mode');
     return seeds.set(autoCompactionRevisions.name, Number(retention));
   }
   // As in etcd a bare number is hours.
-  const periodMs = isCount ? Number(retention) * HOUR_MS : parseDuration(retention);
+  const periodMs = isNumber ? Number(retention) * HOUR_MS : parseDuration(retention);
   if (periodMs === undefined) throw refusal(retention, 'accepts 30m, 12h, or a number of hours');
   // Only age counts then.
   seeds.set(autoCompactionRevisions.name, 0);

@@ -1,4 +1,5 @@
 import { LockstepError } from '@lockstep/model';
+import { expandHome } from './text-file.ts';
 
 /** What kind of text an option takes; each has one parser and a line on what it accepts. */
 export type Value =
@@ -18,16 +19,38 @@ export type Value =
       /** Takes `unix://PATH` too. */
       readonly sockets?: boolean;
     }
-  | { readonly kind: 'duration'; readonly min: number; readonly max: number }
-  | { readonly kind: 'integer'; readonly min: number; readonly max: number }
-  | { readonly kind: 'choice'; readonly choices: readonly string[] };
+  | {
+      readonly kind: 'duration';
+      readonly min: number;
+      readonly max: number;
+      /** A bare number above `max` is nanoseconds, as etcd's configuration file has this option. */
+      readonly nanoseconds?: boolean;
+    }
+  | { readonly kind: 'integer'; readonly min: number; readonly max: number; readonly unit?: Unit }
+  | {
+      readonly kind: 'choice';
+      readonly choices: readonly string[];
+      /** Other spellings, in lower case, and the choice that each means. */
+      readonly aliases?: Readonly<Record<string, string>>;
+    };
+
+/** What a whole number counts, so that `2GiB` or `5m` can be given for it. */
+export type Unit = 'bytes' | 'seconds' | 'milliseconds';
 
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+const DURATION_UNITS: readonly (readonly [spelling: RegExp, ms: number])[] = [
+  [/^ns$/, 1e-6],
+  [/^[uµμ]s$/, 1e-3],
+  [/^(ms|msecs?|millis(econds?)?)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, 86_400_000],
+];
 
 /** The accepted range in words, for errors and help. */
 export function accepted(type: Value): string {
@@ -43,29 +66,94 @@ export function accepted(type: Value): string {
     case 'list':
       return 'accepts names separated by commas';
     case 'switch':
-      return 'accepts true or false; alone it means true';
+      return 'accepts true or false; the flag alone means true';
     case 'cluster':
       return 'accepts name=host:port pairs separated by commas';
     case 'address':
       return (
         'accepts host:port with port 0 to 65535' +
-        `${type.sockets ? ' or unix://PATH (no TLS there, so no unixs://)' : ''}` +
+        `${type.sockets ? ' or unix://PATH (without TLS, so not unixs://)' : ''}` +
         `${type.several ? ', several with commas' : ''}` +
         `${type.closable ? ", or 'none'" : ''}`
       );
     case 'duration':
       return `accepts ${formatDuration(type.min)} to ${formatDuration(type.max)}, as 100ms or 1s`;
     case 'integer':
-      return `accepts ${type.min} to ${type.max}`;
+      return `accepts ${type.min} to ${type.max}${type.unit === 'bytes' ? ', also as 4MB or 4MiB' : ''}`;
     case 'choice':
       return `accepts ${type.choices.join(' or ')}`;
   }
 }
 
-/** Throws INVALID_OPTION that names flag, value and what is accepted. */
-export function checkValue(flag: string, type: Value, text: string): void {
-  const ok = isAccepted(type, text);
-  if (!ok) throw new LockstepError('INVALID_OPTION', flag, `'${text}'`, accepted(type));
+/**
+ * The value in the one spelling that the rest of the program reads: `yes` is `true`, `2GiB` a number.
+ * Throws INVALID_OPTION that names the place, the value and what is accepted.
+ */
+export function checkValue(place: string, type: Value, text: string): string {
+  const value = canonical(type, text);
+  if (value !== undefined && isAccepted(type, value)) return value;
+  throw new LockstepError('INVALID_OPTION', place, `'${text}'`, accepted(type));
+}
+
+function canonical(type: Value, typed: string): string | undefined {
+  const text = typed.trim();
+  const lower = text.toLowerCase();
+  switch (type.kind) {
+    case 'text':
+      return typed;
+    case 'path':
+    case 'file':
+      return expandHome(typed);
+    case 'name':
+      return text;
+    case 'list':
+    case 'cluster':
+      return parseList(text).join(',');
+    case 'address':
+      return lower === 'none' ? lower : parseList(text).join(',');
+    case 'switch':
+      return parseSwitch(text)?.toString();
+    case 'integer':
+      return parseWholeNumber(text, type.unit)?.toString();
+    case 'duration': {
+      const isNanoseconds = type.nanoseconds === true && Number(text) > type.max;
+      return isNanoseconds ? `${Number(text) / 1e6}ms` : text;
+    }
+    case 'choice': {
+      const choice = type.choices.find((one) => one.toLowerCase() === lower);
+      return choice ?? type.aliases?.[lower];
+    }
+  }
+}
+
+/** The spellings of YAML 1.1, Go and Redis, in any case. */
+export function parseSwitch(text: string): boolean | undefined {
+  if (/^(true|t|yes|y|on|1)$/i.test(text.trim())) return true;
+  return /^(false|f|no|n|off|0)$/i.test(text.trim()) ? false : undefined;
+}
+
+/** Also `1_000`, `0x10` and `8e+09`, which templates write, and a number with its `unit`. */
+export function parseWholeNumber(typed: string, unit?: Unit): number | undefined {
+  const text = typed.trim().replace(/(?<=\d)_(?=\d)/g, '');
+  if (text === '') return undefined;
+  const value = Number.isNaN(Number(text)) ? withUnit(text, unit) : Number(text);
+  return Number.isSafeInteger(value) ? value : undefined;
+}
+
+function withUnit(text: string, unit: Unit | undefined): number | undefined {
+  if (unit === undefined) return undefined;
+  if (unit === 'bytes') return parseSize(text);
+  const ms = parseDuration(text);
+  return ms !== undefined && unit === 'seconds' ? ms / 1000 : ms;
+}
+
+/** `2GB` and `2G` are powers of 1000; `2GiB` and `2Gi` are powers of 1024. */
+function parseSize(text: string): number | undefined {
+  const [, count, prefix, binary] =
+    /^(\d+(?:\.\d+)?)\s*(?:([kmgt])(i)?b?|b|bytes?)$/i.exec(text) ?? [];
+  if (count === undefined) return undefined;
+  const power = prefix === undefined ? 0 : 'kmgt'.indexOf(prefix.toLowerCase()) + 1;
+  return Math.round(Number(count) * (binary === undefined ? 1000 : 1024) ** power);
 }
 
 function isAccepted(type: Value, text: string): boolean {
@@ -139,12 +227,18 @@ export function parseCluster(text: string): ReadonlyMap<string, Address> | undef
   return members;
 }
 
-/** Milliseconds of `1h30m`; a bare number is milliseconds, as in etcd. */
-export function parseDuration(text: string): number | undefined {
-  if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) return undefined;
-  const parts = text.matchAll(/([\d.]+)([a-z]+)/g);
-  return [...parts].reduce((sum, [, count, unit]) => sum + Number(count) * UNITS[unit!]!, 0);
+/** Milliseconds of `1h30m`, `1 s` or `2 days`. A bare number is milliseconds, as in etcd. */
+export function parseDuration(typed: string): number | undefined {
+  const text = typed.trim().toLowerCase();
+  if (/^\d+(\.\d+)?(e\+?\d+)?$/.test(text)) return Number(text);
+  if (!/^((\d+(\.\d+)?|\.\d+)\s*\p{L}+\s*)+$/u.test(text)) return undefined;
+  let sum = 0;
+  for (const [, count, unit = ''] of text.matchAll(/([\d.]+)\s*(\p{L}+)/gu)) {
+    const ms = DURATION_UNITS.find(([spelling]) => spelling.test(unit))?.[1];
+    if (ms === undefined) return undefined;
+    sum += Number(count) * ms;
+  }
+  return sum;
 }
 
 function formatDuration(ms: number): string {

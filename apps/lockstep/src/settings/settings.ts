@@ -1,28 +1,29 @@
-import { readFileSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
-import { parse } from 'yaml';
 import { ETCD_NAMES, ownName } from './etcd-flags.ts';
 import { checkValue, parseDuration } from './option-value.ts';
 import { OPTIONS, type Option, type OptionName, variableOf } from './options.ts';
+import { passwordWarning, readPasswordFile } from './password.ts';
+import { suggestion } from './suggestion.ts';
 
 /** Every option by name, as checked text. */
 export type Settings = Readonly<Record<OptionName, string>>;
 
 type Source = Readonly<Record<string, string | undefined>>;
 
-/** Settings of one source by our names: the text, and where it stood. */
+/** Settings of one source by our names: the text, and where it was given. */
 type Given = ReadonlyMap<string, readonly [text: string, place: string]>;
 
 /**
- * Flag over variable over file over default. etcd's names are understood in each, and `ETCD_*`
- * variables count below our own; `say` hears of what has no effect. Throws INVALID_OPTION with the
- * place it came from.
+ * A flag takes precedence over a variable, a variable over the file, and the file over the default.
+ * etcd's names are understood in each; `ETCD_*` variables rank below our own. `say` receives
+ * warnings, and `places` names the line of each key of `file`. Throws INVALID_OPTION with the place.
  */
 export function resolveSettings(
   flags: Source,
   environment: Source,
   file: Readonly<Record<string, string>>,
   say: (text: string) => void = () => {},
+  places: Source = {},
 ): Settings {
   const options: readonly Option[] = OPTIONS;
   const names = options.map(({ name }) => name);
@@ -36,22 +37,51 @@ export function resolveSettings(
       (name) => [environment[etcdVariableOf(name)] || undefined, etcdVariableOf(name)],
       say,
     ),
-    given(Object.keys(file), (name) => [file[name], `configuration file: ${name}`], say),
+    given(
+      Object.keys(file),
+      (name) => [file[name], places[name] ?? `configuration file: ${name}`],
+      say,
+    ),
   ];
-  for (const name of sources.at(-1)!.keys()) {
+  for (const [name, [, place]] of sources.at(-1)!) {
     if (names.includes(name)) continue;
-    throw new LockstepError('INVALID_OPTION', 'configuration file', `'${name}'`, 'no such option');
+    const meant = suggestion(name, inEtcd);
+    const hint = meant === undefined ? 'see `lockstep serve --help`' : `did you mean ${meant}?`;
+    throw new LockstepError('INVALID_OPTION', place, 'the key', `no such option; ${hint}`);
   }
   const settings: Record<string, string> = {};
   for (const option of options) {
     const source = sources.find((one) => one.has(option.name));
     const [text, place] = source?.get(option.name) ?? [option.default, option.name];
-    checkValue(place, option.type, text);
-    settings[option.name] = text;
+    const value = checkValue(place, option.type, text);
+    settings[option.name] = value;
+    if (option.type.kind === 'path' && /^~\//.test(value)) {
+      say(`${place}: using the existing directory ./${value}, not the home directory.`);
+    }
   }
+  settings['redis-password'] = redisPassword(sources, say);
   checkTiming(settings as Settings);
   checkSentinel(settings as Settings);
   return settings as Settings;
+}
+
+/** From the first source that gives a password or a password file. */
+function redisPassword(sources: readonly Given[], say: (text: string) => void): string {
+  for (const source of sources) {
+    const typed = source.get('redis-password');
+    const [path = '', filePlace = ''] = source.get('redis-password-file') ?? [];
+    if (typed === undefined && path === '') continue;
+    if (typed?.[0] && path !== '') {
+      const why = `${typed[1]} is set too; give only one of them`;
+      throw new LockstepError('INVALID_OPTION', filePlace, `'${path}'`, why);
+    }
+    const [password, place] =
+      path === '' ? typed! : [readPasswordFile(filePlace, path), `The password in ${path}`];
+    const warning = passwordWarning(place, password);
+    if (warning !== undefined) say(warning);
+    return password;
+  }
+  return '';
 }
 
 function given(
@@ -64,7 +94,7 @@ function given(
     const [text, place] = look(name);
     if (text === undefined) continue;
     const own = ownName(name, text, place, say);
-    // Given under both names, ours counts.
+    // When both names are given, ours takes precedence.
     if (own !== undefined && (own === name || !found.has(own))) found.set(own, [text, place]);
   }
   return found;
@@ -88,58 +118,6 @@ function checkTiming(settings: Settings): void {
 function checkSentinel(settings: Settings): void {
   const sentinel = settings['listen-redis-sentinel'];
   if (sentinel === 'none' || settings['listen-redis'] !== 'none') return;
-  const why = "names the port of --listen-redis to clients, which is 'none'";
+  const why = "a Sentinel sends clients to --listen-redis, which is 'none'";
   throw new LockstepError('INVALID_OPTION', '--listen-redis-sentinel', `'${sentinel}'`, why);
-}
-
-/** Sections of etcd's file, and what the options in them are called as flags. */
-const SECTIONS: Readonly<Record<string, (name: string) => string>> = {
-  'client-transport-security': (name) => name.replace(/^allowed-/, 'client-cert-allowed-'),
-  'peer-transport-security': (name) => `peer-${name.replace(/^allowed-/, 'cert-allowed-')}`,
-  'socket-options': (name) => `socket-${name}`,
-};
-
-/** Reads the YAML file: option names with scalars or lists of them, and etcd's sections. */
-export function readConfigFile(path: string): Record<string, string> {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new LockstepError('INVALID_OPTION', '--config', `'${path}'`, (error as Error).message);
-  }
-  const document = parseYaml(path, text) ?? {};
-  if (typeof document !== 'object' || Array.isArray(document)) {
-    throw new LockstepError('INVALID_OPTION', '--config', `'${path}'`, 'accepts a YAML mapping');
-  }
-  const values: Record<string, string> = {};
-  const entries = Object.entries(document as object).flatMap(([key, value]) => {
-    const flagOf = SECTIONS[key];
-    if (flagOf === undefined || typeof value !== 'object') return [[key, value] as const];
-    return Object.entries(value ?? {}).map(([name, one]) => [flagOf(name), one] as const);
-  });
-  for (const [key, value] of entries) {
-    // A key without a value is left at its default, not set to the word 'null'.
-    if (value === null) continue;
-    const isList = Array.isArray(value) && value.every((one) => typeof one !== 'object');
-    if (typeof value === 'object' && !isList) {
-      const shown = `'${JSON.stringify(value)}'`;
-      throw new LockstepError(
-        'INVALID_OPTION',
-        `${path}: ${key}`,
-        shown,
-        'accepts one line of text',
-      );
-    }
-    values[key] = String(value);
-  }
-  return values;
-}
-
-function parseYaml(path: string, text: string): unknown {
-  try {
-    return parse(text);
-  } catch (error) {
-    const [why = ''] = (error as Error).message.split('\n');
-    throw new LockstepError('INVALID_OPTION', '--config', `'${path}'`, why.replace(/:$/, ''));
-  }
 }

@@ -8,15 +8,18 @@ import {
 } from '@lockstep/adapter-zookeeper';
 import { LockstepError } from '@lockstep/model';
 import { jaasUsers } from './jaas.ts';
-import { JavaProperties, readNamedFile } from './java-properties.ts';
+import { JavaProperties } from './java-properties.ts';
 import type { Seeds } from './option-seeds.ts';
 import { formatAddress, parseAddress } from './option-value.ts';
 import type { OptionName } from './options.ts';
+import { expandHome, readTextFile } from './text-file.ts';
 
 /** What a ZooKeeper configuration means here. */
 export interface ZooCfg {
   /** Options of `serve`; flags, variables and the YAML file come before them. */
   readonly options: Partial<Record<OptionName, string>>;
+  /** The file, line and key that each option comes from. */
+  readonly places: Readonly<Record<string, string>>;
   readonly door: Partial<ZooKeeperDoorOptions>;
   /** Where ZooKeeper keeps its snapshots and its log. */
   readonly dataDirectories: readonly string[];
@@ -40,8 +43,8 @@ const MEANINGLESS = new RegExp(
 
 /** Reads `zoo.cfg`, with the `myid` file of its data directory when it lists servers. */
 export function readZooCfg(path: string): ZooCfg {
-  const file = new JavaProperties(path, readNamedFile('--zoo-cfg', path), 'zookeeper.');
-  const dataDir = file.text('dataDir');
+  const file = new JavaProperties(path, readTextFile('--zoo-cfg', path), 'zookeeper.');
+  const dataDir = directoryOf(file, 'dataDir');
   const dynamic = file.text('dynamicConfigFile');
   const servers = [...serversOf(file), ...(dynamic === undefined ? [] : serversIn(dynamic))];
   const own = servers.length === 0 ? undefined : ownServer(file, servers, dataDir ?? '.');
@@ -57,9 +60,29 @@ export function readZooCfg(path: string): ZooCfg {
     adminAddresses: adminAddresses(file),
     initialConfiguration: withoutSecrets(file),
   };
-  const notes = [...notesOn(file), ...notesOnObservers(servers)];
-  const dataDirectories = [dataDir, file.text('dataLogDir')].filter((one) => one !== undefined);
-  return { options, door, seeds, dataDirectories, notes: notes.map((note) => `${path}: ${note}`) };
+  const dataDirectories = [dataDir, directoryOf(file, 'dataLogDir')].filter(
+    (one) => one !== undefined,
+  );
+  const notes = [...notesOn(file, options), ...notesOnObservers(path, servers)];
+  const places = Object.fromEntries(
+    Object.keys(options).map((name) => [
+      name,
+      file.placeOf(SOURCE_KEYS[name] ?? `server.${own?.id}`),
+    ]),
+  );
+  return { options, places, door, seeds, dataDirectories, notes };
+}
+
+/** The key behind each option that a bad value can reach; the others come from `server.N`. */
+const SOURCE_KEYS: Readonly<Record<string, string>> = {
+  'data-dir': 'dataDir',
+  'listen-zookeeper': 'clientPortAddress',
+  'listen-zookeeper-tls': 'secureClientPortAddress',
+};
+
+function directoryOf(file: JavaProperties, key: string): string | undefined {
+  const text = file.text(key);
+  return text === undefined ? undefined : expandHome(text);
 }
 
 /** AdminServer shows it to whoever asks: comments and unknown keys may hold anything. */
@@ -83,7 +106,7 @@ interface Server {
 
 /** Where `reconfig` made a server write down who the others are. */
 const serversIn = (path: string): Server[] =>
-  serversOf(new JavaProperties(path, readNamedFile('dynamicConfigFile', path), 'zookeeper.'));
+  serversOf(new JavaProperties(path, readTextFile('dynamicConfigFile', path), 'zookeeper.'));
 
 /** `host:2888:3888:participant;host:2181`; only the first two parts must be there. */
 const SERVER = /^(\[[^\]]+\]|[^:;]+):(\d+)(?::\d+)?(?::(\w+))?(?:;(.+))?$/;
@@ -95,10 +118,8 @@ function serversOf(file: JavaProperties): Server[] {
     if (id === undefined) continue;
     const value = file.text(key) ?? '';
     const [, host, peerPort, role, client] = SERVER.exec(value) ?? [];
-    if (host === undefined || peerPort === undefined) {
-      const place = `${file.path}: ${key}`;
-      throw new LockstepError('INVALID_OPTION', place, `'${value}'`, 'accepts host:port:port');
-    }
+    if (host === undefined || peerPort === undefined)
+      throw file.refusal(key, 'accepts host:port:port');
     servers.push({ id, host, peerPort, client, role });
   }
   return servers;
@@ -106,11 +127,16 @@ function serversOf(file: JavaProperties): Server[] {
 
 function ownServer(file: JavaProperties, servers: readonly Server[], dataDir: string): Server {
   const path = join(dataDir, 'myid');
-  const id = readNamedFile('myid', path).trim();
+  const id = readTextFile('myid', path).trim();
   const own = servers.find((server) => server.id === id);
   if (own !== undefined) return own;
   const ids = servers.map((server) => server.id).join(', ');
-  throw new LockstepError('INVALID_OPTION', path, `'${id}'`, `${file.path} has ${ids}`);
+  throw new LockstepError(
+    'INVALID_OPTION',
+    path,
+    `'${id}'`,
+    `${file.path} lists the servers ${ids}`,
+  );
 }
 
 const nameOf = ({ id }: Server): string => `n${id}`;
@@ -127,7 +153,7 @@ function peerOptions(own: Server, servers: readonly Server[]): ZooCfg['options']
 /** Without an address ZooKeeper listens on all, and clients know the server by its host. */
 function clientOptions(file: JavaProperties, own: Server | undefined): ZooCfg['options'] {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(own?.client ?? '') ?? [];
-  const clientPort = file.text('clientPort') ?? port;
+  const clientPort = file.port('clientPort') ?? port;
   const clientHost = file.text('clientPortAddress') ?? host ?? '0.0.0.0';
   if (clientPort === undefined) return {};
   const listen =
@@ -142,22 +168,20 @@ function clientOptions(file: JavaProperties, own: Server | undefined): ZooCfg['o
 /** The TLS port; certificates as PEM files, of which the key store has the key too. */
 function secureOptions(file: JavaProperties): ZooCfg['options'] {
   if (file.flag('sslQuorum') === true) {
-    const why = 'takes --peer-cert-file and its like instead, so that members do not talk in clear';
-    throw new LockstepError('INVALID_OPTION', file.path, "'sslQuorum=true'", why);
+    throw file.refusal('sslQuorum', 'encrypt peer connections with --peer-cert-file instead');
   }
-  const port = file.text('secureClientPort');
+  const port = file.port('secureClientPort');
   const host = file.text('secureClientPortAddress') ?? '0.0.0.0';
   const own = file.text('ssl.keyStore.location');
   const trusted = file.text('ssl.trustStore.location');
   const asked = file.text('ssl.clientAuth') ?? 'need';
   for (const key of ['ssl.keyStore.type', 'ssl.trustStore.type']) file.text(key);
   if (port === undefined) return {};
-  for (const store of [own, trusted]) {
-    if (store === undefined || /\.pem$/i.test(store)) continue;
-    throw new LockstepError('INVALID_OPTION', file.path, `'${store}'`, 'accepts stores in PEM');
+  for (const key of ['ssl.keyStore.location', 'ssl.trustStore.location']) {
+    if (!/\.pem$/i.test(file.text(key) ?? '.pem')) throw file.refusal(key, 'accepts stores in PEM');
   }
   return {
-    'listen-zookeeper-tls': formatAddress({ host, port: Number(port) }),
+    'listen-zookeeper-tls': formatAddress({ host, port }),
     ...(own !== undefined && { 'cert-file': own, 'key-file': own }),
     ...(trusted !== undefined && {
       'trusted-ca-file': trusted,
@@ -223,7 +247,7 @@ function authenticationOptions(file: JavaProperties): AuthenticationOptions {
   return present({
     superDigest: file.text('DigestAuthenticationProvider.superDigest'),
     digestAlgorithm: file.text('DigestAuthenticationProvider.digestAlg')?.toLowerCase(),
-    saslUsers: jaas === undefined ? undefined : jaasUsers(readNamedFile('JAAS file', jaas)),
+    saslUsers: jaas === undefined ? undefined : jaasUsers(readTextFile('JAAS file', jaas)),
     saslSuperUser: file.text('superUser'),
     x509SuperUser: file.text('X509AuthenticationProvider.superUser'),
     requiredSchemes: required.length === 0 ? undefined : required,
@@ -240,32 +264,46 @@ function present<T extends object>(values: T): { [K in keyof T]?: NonNullable<T[
 
 /** HTTP ports are opened only where the file names them: the default one is often taken. */
 function adminAddresses(file: JavaProperties): HostPort[] {
-  const port = file.number('admin.serverPort');
+  const port = file.port('admin.serverPort');
   const host = file.text('admin.serverAddress') ?? '0.0.0.0';
   const enabled = file.flag('admin.enableServer') ?? port !== undefined;
   const exports = file.text('metricsProvider.className')?.includes('Prometheus') === true;
   const metrics = {
     host: file.text('metricsProvider.httpHost') ?? '0.0.0.0',
-    port: file.number('metricsProvider.httpPort') ?? 7000,
+    port: file.port('metricsProvider.httpPort') ?? 7000,
   };
   return [...(enabled ? [{ host, port: port ?? 8080 }] : []), ...(exports ? [metrics] : [])];
 }
 
 // ---- what is left --------------------------------------------------------------------------
 
-function notesOnObservers(servers: readonly Server[]): string[] {
+function notesOnObservers(path: string, servers: readonly Server[]): string[] {
   const observers = servers.filter(({ role }) => role === 'observer');
   if (observers.length === 0) return [];
   const names = observers.map(({ id }) => `server.${id}`).join(', ');
-  return [`${names}: votes here, since all who found a cluster do; reconfig adds observers`];
+  return [`${path}: ${names}: votes here, as all initial members do; add observers with reconfig`];
 }
 
-function notesOn(file: JavaProperties): string[] {
-  const notes: string[] = [];
+function notesOn(file: JavaProperties, options: ZooCfg['options']): string[] {
+  const notes = file.warnings();
   if ((file.number('jute.maxbuffer') ?? 0) > FRAME_BYTES_MAX) {
-    notes.push(`jute.maxbuffer counts as ${FRAME_BYTES_MAX}: more does not fit into the log`);
+    notes.push(`${file.placeOf('jute.maxbuffer')} is limited to ${FRAME_BYTES_MAX} bytes.`);
   }
-  const unknown = file.keysNotAsked().filter((key) => !MEANINGLESS.test(key));
-  if (unknown.length > 0) notes.push(`without effect here: ${unknown.join(', ')}`);
+  const unknown: string[] = [];
+  for (const key of file.keysNotAsked().filter((one) => !MEANINGLESS.test(one))) {
+    const meant = file.suggestionFor(key);
+    if (meant === undefined) unknown.push(key);
+    else
+      notes.push(`${file.placeOf(key)} is ignored; did you mean ${meant}?${inUse(meant, options)}`);
+  }
+  if (unknown.length > 0)
+    notes.push(`${file.path}: these keys have no effect: ${unknown.join(', ')}`);
   return notes;
+}
+
+/** A mistyped address key opens the port to every network, which the warning has to say. */
+function inUse(key: string, options: ZooCfg['options']): string {
+  const option = Object.keys(SOURCE_KEYS).find((name) => SOURCE_KEYS[name] === key);
+  const value = options[option as OptionName];
+  return value === undefined ? '' : ` Without it this file sets --${option} ${value}.`;
 }

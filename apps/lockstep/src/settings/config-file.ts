@@ -1,0 +1,123 @@
+import { LockstepError } from '@lockstep/model';
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  type Node,
+  type Pair,
+  parseDocument,
+  type Scalar,
+} from 'yaml';
+import { readTextFile } from './text-file.ts';
+
+/** The settings of a YAML file, by option name. */
+export interface ConfigFile {
+  /** Each value as it was typed: `007123` is not the number 7123. */
+  readonly values: Readonly<Record<string, string>>;
+  /** `file:line: key`, for errors. */
+  readonly places: Readonly<Record<string, string>>;
+  readonly warnings: readonly string[];
+}
+
+/** Sections of etcd's file, and what the options in them are called as flags. */
+const SECTIONS: ReadonlyMap<string, (name: string) => string> = new Map([
+  [
+    'client-transport-security',
+    (name: string) => name.replace(/^allowed-/, 'client-cert-allowed-'),
+  ],
+  [
+    'peer-transport-security',
+    (name: string) => `peer-${name.replace(/^allowed-/, 'cert-allowed-')}`,
+  ],
+  ['socket-options', (name: string) => `socket-${name}`],
+]);
+
+const QUOTE = 'YAML gives # ! & * [ { and others a meaning, so put the value in single quotes';
+const CORE_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null)$/;
+
+/** Any spelling counts, so that a mistyped key is reported instead of dropped with its password. */
+const isPassword = (name: string): boolean => /^redis.?password$/i.test(name);
+
+/**
+ * Reads option names with scalars or lists of them, and etcd's sections. Throws INVALID_OPTION,
+ * never with the text of a value: any line may hold a password.
+ */
+export function readConfigFile(path: string): ConfigFile {
+  const lines = new LineCounter();
+  // Text pasted from a web page may have a no-break space after a key.
+  const text = readTextFile('--config', path).replace(/^( *[\w-]+:)\u00a0/gm, '$1 ');
+  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
+  const refusal = (why: string) =>
+    new LockstepError('INVALID_OPTION', '--config', `'${path}'`, why);
+  const [error] = document.errors;
+  if (error !== undefined) {
+    const { line } = lines.linePos(error.pos[0]);
+    const key = /^\s*([\w-]+):/.exec(text.split('\n')[line - 1] ?? '')?.[1];
+    const cause = error.code.toLowerCase().replaceAll('_', ' ');
+    const hint = SYNTAX_HINTS[error.code] ?? "write 'key: value', and quote special characters";
+    throw refusal(`line ${line}${key ? ` (${key})` : ''} is not valid YAML: ${cause}; ${hint}`);
+  }
+  const values: Record<string, string> = {};
+  const places: Record<string, string> = {};
+  const warnings: string[] = [];
+  const { contents } = document;
+  if (contents === null || isNull(contents)) return { values, places, warnings };
+  if (!isMap(contents)) throw refusal("accepts a YAML mapping: lines of the form 'key: value'");
+
+  const read = ({ key, value }: Pair, nameOf = (name: string) => name): void => {
+    const { line } = lines.linePos((key as Node | null)?.range?.[0] ?? 0);
+    const name = nameOf(isScalar(key) ? String(key.value).trim() : '');
+    const place = `${path}:${line}: ${name}`;
+    const flagOf = SECTIONS.get(name);
+    const node = resolve(value, document, place);
+    if (flagOf !== undefined && isMap(node)) {
+      for (const pair of node.items) read(pair, flagOf);
+      return;
+    }
+    if (isPassword(name)) warnings.push(...checkPassword(node, place));
+    // A key without a value is left at its default, as in etcd's sample file.
+    if (node === null || isNull(node)) return;
+    const items = isSeq(node) ? node.items.map((one) => resolve(one, document, place)) : [node];
+    if (!items.every(isScalar)) {
+      throw refusalOfValue(place, 'accepts one line of text or a list; check the indentation');
+    }
+    values[name] = items.map(asTyped).join(',');
+    places[name] = place;
+  };
+  for (const pair of contents.items) read(pair);
+  return { values, places, warnings };
+}
+
+const SYNTAX_HINTS: Readonly<Record<string, string>> = {
+  DUPLICATE_KEY: 'give each key once',
+  TAB_AS_INDENT: 'indent with spaces',
+  MULTIPLE_DOCS: "remove the second '---'",
+};
+
+const refusalOfValue = (place: string, why: string): LockstepError =>
+  new LockstepError('INVALID_OPTION', place, 'the value', why);
+
+const isNull = (node: unknown): boolean => isScalar(node) && node.value === null;
+const asTyped = (scalar: Scalar): string => scalar.source ?? String(scalar.value);
+
+/** Follows an alias. Text that begins with `!` or `*` would otherwise be lost. */
+function resolve(value: unknown, document: Document, place: string): Node | null {
+  const node = isAlias(value) ? value.resolve(document) : (value as Node | null);
+  if (node === undefined || (node?.tag !== undefined && !CORE_TAG.test(node.tag))) {
+    throw refusalOfValue(place, QUOTE);
+  }
+  return node;
+}
+
+/** Refuses a password that YAML would drop or change. Returns warnings. */
+function checkPassword(node: Node | null, place: string): string[] {
+  if (node === null || isNull(node)) {
+    throw refusalOfValue(place, `the key has no value; ${QUOTE}, or write '' for no password`);
+  }
+  if (!isScalar(node) || node.anchor !== undefined) throw refusalOfValue(place, QUOTE);
+  if (node.type !== 'PLAIN' || node.comment === undefined) return [];
+  return [`${place}: the text from ' #' on is a comment. Quote the password if it contains '#'.`];
+}

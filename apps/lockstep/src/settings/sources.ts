@@ -1,0 +1,38 @@
+import { readConfigFile } from './config-file.ts';
+import { resolveSettings, type Settings } from './settings.ts';
+import { describeUnknownVariables } from './variables.ts';
+import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
+
+/** Everything that `lockstep serve` is started with. */
+export interface ServeSettings {
+  readonly settings: Settings;
+  readonly zoo: ZooCfg | undefined;
+  /** For the member's log. */
+  readonly warnings: readonly string[];
+}
+
+/** Reads flags, variables, and the YAML file and zoo.cfg that they name. Throws INVALID_OPTION. */
+export function readServeSettings(
+  flags: Readonly<Record<string, string>>,
+  environment: Readonly<Record<string, string | undefined>>,
+): ServeSettings {
+  const { config, 'config-file': configFile, 'zoo-cfg': zooCfg, ...given } = flags;
+  const { LOCKSTEP_CONFIG, ETCD_CONFIG_FILE, LOCKSTEP_ZOO_CFG } = environment;
+  const path = config ?? configFile ?? LOCKSTEP_CONFIG ?? (ETCD_CONFIG_FILE || undefined);
+  const file = path === undefined ? undefined : readConfigFile(path);
+  const zooPath = zooCfg ?? LOCKSTEP_ZOO_CFG;
+  const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath);
+  const warnings = [
+    ...describeUnknownVariables(environment),
+    ...(file?.warnings ?? []),
+    ...(zoo?.notes ?? []),
+  ];
+  const settings = resolveSettings(
+    given,
+    environment,
+    { ...zoo?.options, ...file?.values },
+    (text) => warnings.push(text),
+    { ...zoo?.places, ...file?.places },
+  );
+  return { settings, zoo, warnings };
+}
