@@ -51,7 +51,9 @@ function publishedAddress(
   const text = given.find((one) => !isSocket(one) && !isUnspecified(one));
   const address = text === undefined ? undefined : parseAddress(text);
   if (text === undefined || address === undefined) return undefined;
-  return `${isSecure(text) ? 'https://' : ''}${formatAddress(address)}`;
+  // An advertised address without a scheme has that of the listeners behind it.
+  const usesTls = isSecure(text) || (!text.startsWith('http://') && listened.every(isSecure));
+  return `${usesTls ? 'https://' : ''}${formatAddress(address)}`;
 }
 
 /** Whether other machines can connect to a listener at this address. */
