@@ -1,7 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../support/ports.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-libraries-'));
@@ -36,20 +37,54 @@ it('@lockstep/fencing installs alone, has types, and refuses a stale token', asy
   expect(output).toBe('41\nrefused 2 3\n');
 });
 
-it('the engine packages install together, and each entry point imports with types', async () => {
+describe('the engine packages, installed together', () => {
   const project = join(directory, 'engine');
   const libraries = readdirSync(join(ROOT, 'packages')).filter((name) => name !== 'fencing');
-  await installLibraries(project, libraries);
-  const entryPoints = libraries.flatMap((library) => {
-    const installed = join(project, 'node_modules/@lockstep', library);
-    const files = readdirSync(installed);
-    expect(files, library).toEqual(expect.arrayContaining(['LICENSE', 'README.md']));
-    expect(files, library).not.toContain('test');
-    const { name, exports } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
-    return Object.keys(exports).map((path) => name + path.slice(1));
+  beforeAll(() => installLibraries(project, libraries));
+
+  it('import with types, at each entry point', async () => {
+    const entryPoints = libraries.flatMap((library) => {
+      const installed = join(project, 'node_modules/@lockstep', library);
+      const files = readdirSync(installed);
+      expect(files, library).toEqual(expect.arrayContaining(['LICENSE', 'README.md']));
+      expect(files, library).not.toContain('test');
+      const { name, exports } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
+      return Object.keys(exports).map((path) => name + path.slice(1));
+    });
+    const lines = entryPoints.map(
+      (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
+    );
+    expect(await compileAndRun(project, lines.join('\n'))).toBe(`${entryPoints.join('\n')}\n`);
   });
-  const lines = entryPoints.map(
-    (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
-  );
-  expect(await compileAndRun(project, lines.join('\n'))).toBe(`${entryPoints.join('\n')}\n`);
+
+  async function runExample(folder: string, ...args: string[]): Promise<string[]> {
+    const copy = join(project, basename(folder));
+    cpSync(join(ROOT, 'packages', folder), copy, { recursive: true });
+    const output = await run(copy, join(ROOT, 'node_modules/.bin/tsx'), 'main.ts', ...args);
+    return output.trim().split('\n');
+  }
+
+  it('run the replicated counter', async () => {
+    expect(await runExample('raft/examples/counter')).toEqual([
+      'add 5 -> 5',
+      'add 2 -> 7',
+      'the leader has stopped',
+      'add 3 -> 10',
+    ]);
+  });
+
+  it('run the line protocol on three members', async () => {
+    const ports = (await freePorts(6)).map(String);
+    expect(await runExample('replica/examples/line-protocol', ...ports)).toEqual([
+      'n1: ACQUIRE job alice 60000 -> OK 2',
+      'n2: ACQUIRE job bob 60000 -> BUSY alice',
+      'n1 has stopped',
+      'n3: HOLDER job -> HELD alice 2',
+      'n3: RELEASE job 2 -> OK',
+      'n2: ACQUIRE job bob 60000 -> OK 4',
+      'n3: RELEASE job 2 -> LOST',
+      'n1 has restarted',
+      'n1: HOLDER job -> HELD bob 4',
+    ]);
+  });
 });
