@@ -125,7 +125,9 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
   it('passes signals on and holds the lock until the command has ended', async () => {
     const names = ['HUP', 'QUIT', 'USR1', 'USR2', 'INT', 'TERM'];
     const traps = names.map((name) => `trap 'echo ${name}' ${name}`).join('; ');
-    const run = lock([leader], '10s', 'signals', `${traps}; echo up; until read line; do :; done`);
+    // Each signal interrupts one read. The count ends the loop if this test dies and stdin closes.
+    const script = `${traps}; echo up; for i in $(seq 20); do read line && break; done`;
+    const run = lock([leader], '10s', 'signals', script);
     await run.prints(/up/);
     for (const name of names) {
       run.child.kill(`SIG${name}` as NodeJS.Signals);

@@ -328,8 +328,8 @@ program
     'after',
     `
 If the lock cannot be renewed, the command and its children get SIGTERM and then SIGKILL before the
-lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran out,
-or 76 when the lock was lost.`,
+lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran
+out, or 76 when the lock was lost.`,
   )
   .passThroughOptions()
   .addOption(redisOption())

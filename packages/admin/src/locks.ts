@@ -14,8 +14,8 @@ export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
 const STALLED_MS = 10_000;
 
 /**
- * Answers `/locks` in slices, one request at a time, so that only one list is in memory. A long list
- * is not a snapshot: each row was true at some moment during the request.
+ * Answers `/locks` in slices, one request at a time, so that only one list is in memory. A long
+ * list is not a snapshot: each row was true at some moment during the request.
  */
 export class LockListing {
   readonly #replica: Replica;

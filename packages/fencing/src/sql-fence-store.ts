@@ -100,7 +100,9 @@ export class SqlFenceStore implements FenceStore {
     return async () => undefined;
   }
 
-  /** The savepoint shows whether the transaction survived: COMMIT would not report that it had not. */
+  /**
+   * The savepoint shows whether the transaction survived: COMMIT would not report that it had not.
+   */
   async #inSameTransaction<Result>(work: () => Promise<Result>): Promise<Result> {
     await this.#run('SAVEPOINT fenced');
     const result = await work();

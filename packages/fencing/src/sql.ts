@@ -31,7 +31,8 @@ function storedName(dialect: Dialect, resource: string): string {
 
 /** Reads a mark without locking it. No row: there is none. */
 export function selectMark(dialect: Dialect, resource: string): Statement {
-  const text = `SELECT token FROM ${TABLE} WHERE resource = ${dialect === 'postgresql' ? '$1' : '?'}`;
+  const parameter = dialect === 'postgresql' ? '$1' : '?';
+  const text = `SELECT token FROM ${TABLE} WHERE resource = ${parameter}`;
   return { text, values: [storedName(dialect, resource)] };
 }
 

@@ -9,8 +9,8 @@ export interface Adapter<Options> {
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
   /**
-   * The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. An adapter
-   * that may have many is a generator and yields after each record, so that the member goes on.
+   * The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. An
+   * adapter that can have many locks is a generator and yields after each record.
    */
   listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
 }

@@ -11,7 +11,8 @@ export async function metricsPage(replica: Replica): Promise<Page> {
     blocks: [
       '# Metrics',
       'See [Monitoring](../operations/monitoring.md) for alerts, and\n' +
-        '[ZooKeeper compatibility](../compatibility/zookeeper.md#monitoring) for the ZooKeeper series.',
+        '[ZooKeeper ' +
+        'compatibility](../compatibility/zookeeper.md#monitoring) for the ZooKeeper series.',
       '## Admin port and etcd port',
       'Both also serve the standard `process_*` and `nodejs_*` series.',
       seriesTable(await new Metrics(replica, new Instruments()).text()),

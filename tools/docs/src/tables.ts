@@ -20,7 +20,8 @@ export function flagsPage(): Page {
     source: 'apps/lockstep/src/settings/options.ts',
     blocks: [
       '# Flags of `lockstep serve`',
-      'Each flag is also a variable (`--listen-etcd` is `LOCKSTEP_LISTEN_ETCD`) and a key of the\n' +
+      'Each flag is also a variable (`--listen-etcd` is ' +
+        '`LOCKSTEP_LISTEN_ETCD`) and a key of the\n' +
         '`--config` file. See [Configuration](../operations/configuration.md).',
       ...groups.flatMap(({ title, rows }) => [`## ${title}`, table(head, rows)]),
     ],
@@ -61,8 +62,10 @@ export function errorsPage(): Page {
     source: 'packages/model/src/errors.ts',
     blocks: [
       '# Errors',
-      'These errors appear in logs, command output and the admin API. Clients of etcd, ZooKeeper and\n' +
-        "Redis get their protocol's equivalent. `failed` means that the request had no effect, and\n" +
+      'These errors appear in logs, command output and the admin API. ' +
+        'Clients of etcd, ZooKeeper and\n' +
+        "Redis get their protocol's equivalent. `failed` means that " +
+        'the request had no effect, and\n' +
         '`unknown` that it may still be applied.',
       table(['Code', 'Outcome', 'Message', 'What to do'], rows),
     ],
@@ -77,7 +80,8 @@ export function exitCodesPage(): Page {
     blocks: [
       '# Exit codes',
       table(['Code', 'Command', 'Meaning'], rows),
-      'Otherwise `lockstep lock` exits with the code of its command, or with 128 plus the number of\n' +
+      'Otherwise `lockstep lock` exits with the code of its command, ' +
+        'or with 128 plus the number of\n' +
         'the signal that ended it.',
     ],
   };

@@ -8,9 +8,9 @@ const FORBIDDEN_NAMES = /(^|\/)(utils?|helpers?|common|misc|manager)\.ts$/;
 /** The pure packages, and the parts of an adapter that run at apply. */
 const PURE_PACKAGE = /^packages\/(model|raft|state-machine|lua)\/src\//;
 const PURE_FOLDER = /^packages\/adapter-[\w-]+\/src\/(state|procedures|values|acl|scripting)\//;
-/** Anything asynchronous, and Node's modules except for hashing, which is deterministic. */
-const IO =
-  /(?<!\{ createHash \} )from 'node:|\b(Promise|async|await|queueMicrotask)\b|\b(performance|console)\./;
+/** Node's modules, except for hashing, which is deterministic. */
+const NODE_IMPORT = /(?<!\{ createHash \} )from 'node:/;
+const IO = /\b(Promise|async|await|queueMicrotask)\b|\b(performance|console)\./;
 /** Globals that a pure package must not touch; each word with why. */
 const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImmediate|process\.)/;
 /** Where code may run at apply, which must give the same on every member. */
@@ -38,7 +38,7 @@ export function checkSource(path: string, text: string): Finding[] {
       findings.push({ where, why: `over ${COLUMNS_MAX} columns` });
     }
     if (COMMENT.test(line)) return;
-    if (isPure && (IMPURE.test(line) || IO.test(line))) {
+    if (isPure && [IMPURE, NODE_IMPORT, IO].some((rule) => rule.test(line))) {
       findings.push({ where, why: 'code that runs at apply takes no clock, randomness or I/O' });
     }
     if (REPLICATED.test(path) && INEXACT.test(line)) {

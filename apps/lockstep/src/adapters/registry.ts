@@ -10,8 +10,6 @@ import { zookeeper } from './zookeeper.ts';
 /** Every protocol that a member serves. A new adapter is one more entry. */
 export const ADAPTERS: readonly Registration[] = [etcd, zookeeper, redis];
 
-export const PROTOCOLS: readonly string[] = ADAPTERS.map(({ adapter }) => adapter.name);
-
 /** What the adapters add to the state machine, the same wherever a state is made or read. */
 export const EXTENSIONS: readonly Extension[] = ADAPTERS.map(({ adapter }) => adapter.extension);
 

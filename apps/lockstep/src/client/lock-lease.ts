@@ -1,8 +1,9 @@
 // The client side of one lock: acquiring, renewing and releasing it through any member.
 //
 // The cluster starts a lease no earlier than the request was sent, and never ends one early. So the
-// lock is certainly held until `sentAt + ttl`, where `sentAt` belongs to the last confirmed request.
-// The lock is not a SESSION lock, because a lost connection must not free it under a running command.
+// lock is certainly held until `sentAt + ttl`, where `sentAt` belongs to the last confirmed
+// request. The lock is not a SESSION lock, because a lost connection must not free it under a
+// running command.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from './deadline.ts';

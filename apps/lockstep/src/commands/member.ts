@@ -2,10 +2,10 @@ import type { MemberAction, MemberRow, MemberTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import Table from 'cli-table3';
 import colors from 'picocolors';
-import { PROTOCOLS } from '../adapters/registry.ts';
 import { askMembers, sendAny } from '../client/admin-client.ts';
 import { forTerminal, printJson } from '../client/output.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
+import { PROTOCOLS } from '../settings/options.ts';
 
 /** A change is answered when it is in force, which may take as long as members wait for it. */
 const CHANGE_MS_MAX = 20_000;

@@ -1,9 +1,9 @@
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import Table from 'cli-table3';
 import colors from 'picocolors';
-import { PROTOCOLS } from '../adapters/registry.ts';
 import { askAny, askStatus } from '../client/admin-client.ts';
 import { forTerminal, printJson } from '../client/output.ts';
+import { PROTOCOLS } from '../settings/options.ts';
 import { releaseOf } from '../version.ts';
 
 /** Prints one row per member of the cluster, asking each for its own view. */

@@ -38,6 +38,8 @@ function formatLog(settings: Settings, destination: LogOutput): Logger {
   );
 }
 
-/** Clients' text can neither start a log line nor steer a terminal. Stack frames keep their lines. */
+/**
+ * Clients' text can neither start a log line nor steer a terminal. Stack frames keep their lines.
+ */
 const textOf = (message = ''): string => message.split(FRAME).map(printable).join(FRAME);
 const FRAME = '\n    at ';

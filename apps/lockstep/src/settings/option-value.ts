@@ -79,15 +79,17 @@ export function accepted(type: Value): string {
     case 'duration':
       return `accepts ${formatDuration(type.min)} to ${formatDuration(type.max)}, as 100ms or 1s`;
     case 'integer':
-      return `accepts ${type.min} to ${type.max}${type.unit === 'bytes' ? ', also as 4MB or 4MiB' : ''}`;
+      return type.unit === 'bytes'
+        ? `accepts ${type.min} to ${type.max}, also as 4MB or 4MiB`
+        : `accepts ${type.min} to ${type.max}`;
     case 'choice':
       return `accepts ${type.choices.join(' or ')}`;
   }
 }
 
 /**
- * The value in the one spelling that the rest of the program reads: `yes` is `true`, `2GiB` a number.
- * Throws INVALID_OPTION that names the place, the value and what is accepted.
+ * The value in the one spelling that the rest of the program reads: `yes` is `true`, `2GiB` a
+ * number. Throws INVALID_OPTION that names the place, the value and what is accepted.
  */
 export function checkValue(place: string, type: Value, text: string): string {
   const value = canonical(type, text);

@@ -64,10 +64,10 @@ const SECURITY = [
   version('tls-max-version', 'TLS1.3', 'Highest TLS version to accept.'),
 ] as const;
 
-const ADVERTISED = [
-  ...(['peer', 'etcd', 'zookeeper', 'redis', 'admin'] as const),
-  ...(['redis-sentinel', 'redis-cluster'] as const),
-] as const;
+/** The protocols that have a `--listen-NAME` and an `--advertise-NAME` flag. */
+export const PROTOCOLS = ['etcd', 'zookeeper', 'redis'] as const;
+
+const ADVERTISED = ['peer', ...PROTOCOLS, 'admin', 'redis-sentinel', 'redis-cluster'] as const;
 
 export const OPTIONS = [
   {
@@ -198,7 +198,9 @@ export const OPTIONS = [
     type: { kind: 'choice', choices: ['basic', 'extensive'] },
     default: 'basic',
     scope: 'member',
-    doc: "Detail of the etcd port's /metrics. extensive adds duration histograms for each gRPC method.",
+    doc:
+      "Detail of the etcd port's /metrics. extensive adds duration " +
+      'histograms for each gRPC method.',
   },
   {
     name: 'etcd-grpc',
@@ -245,7 +247,9 @@ export const OPTIONS = [
     type: { kind: 'duration', min: 100, max: 60_000 },
     default: '1s',
     scope: 'cluster',
-    doc: 'Time without a heartbeat before followers start an election. At least 5 heartbeat intervals.',
+    doc:
+      'Time without a heartbeat before followers start an election. ' +
+      'At least 5 heartbeat intervals.',
   },
   {
     name: 'request-timeout',
@@ -280,14 +284,18 @@ export const OPTIONS = [
     type: { kind: 'integer', min: -1, max: Number.MAX_SAFE_INTEGER, unit: 'bytes' },
     default: '0',
     scope: 'cluster',
-    doc: 'Data size of all protocols above which writes that add data are refused. 0 means 2 GiB, -1 no limit.',
+    doc:
+      'Data size of all protocols above which writes that add data are ' +
+      'refused. 0 means 2 GiB, -1 no limit.',
   },
   {
     name: 'memory-limit-bytes',
     type: { kind: 'integer', min: -1, max: Number.MAX_SAFE_INTEGER, unit: 'bytes' },
     default: '0',
     scope: 'member',
-    doc: 'Memory for data. The lowest limit among the voters applies. 0 means 40 % of the heap, -1 no limit.',
+    doc:
+      'Memory for data. The lowest limit among the voters applies. 0 ' +
+      'means 40 % of the heap, -1 no limit.',
   },
   {
     name: 'auto-compaction-mode',
@@ -301,7 +309,9 @@ export const OPTIONS = [
     type: { kind: 'text' },
     default: '0',
     scope: 'cluster',
-    doc: 'History to keep: an age such as 12h (a bare number is hours), or a number of revisions. 0 keeps the last 1,000,000 revisions.',
+    doc:
+      'History to keep: an age such as 12h (a bare number is hours), or a number of ' +
+      'revisions. 0 keeps the last 1,000,000 revisions.',
   },
   ...SECURITY,
   {
@@ -309,7 +319,9 @@ export const OPTIONS = [
     type: { kind: 'text' },
     default: '',
     scope: 'member',
-    doc: 'Password of the default Redis user. Other local users can read flags, so prefer --redis-password-file.',
+    doc:
+      'Password of the default Redis user. Other local users can read ' +
+      'flags, so prefer --redis-password-file.',
   },
   file('redis-password-file', 'File that contains the password of the default Redis user.'),
   {
@@ -317,7 +329,9 @@ export const OPTIONS = [
     type: { kind: 'text' },
     default: 'simple',
     scope: 'member',
-    doc: 'Type of etcd authentication tokens: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.',
+    doc:
+      'Type of etcd authentication tokens: simple, or ' +
+      'jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.',
   },
   {
     name: 'auth-token-ttl',

@@ -7,7 +7,7 @@ export function readPasswordFile(place: string, path: string): string {
     .split('\n')
     .filter((line) => line.trim() !== '');
   if (lines.length === 1) return lines[0]!;
-  const why = `the file has ${lines.length} lines of text; it must hold the password and nothing else`;
+  const why = `the file has ${lines.length} lines of text; it must hold only the password`;
   throw new LockstepError('INVALID_OPTION', place, `'${path}'`, why);
 }
 

@@ -16,7 +16,8 @@ type Given = ReadonlyMap<string, readonly [text: string, place: string]>;
 /**
  * A flag takes precedence over a variable, a variable over the file, and the file over the default.
  * etcd's names are understood in each; `ETCD_*` variables rank below our own. `say` receives
- * warnings, and `places` names the line of each key of `file`. Throws INVALID_OPTION with the place.
+ * warnings, and `places` names the line of each key of `file`. Throws INVALID_OPTION with the
+ * place.
  */
 export function resolveSettings(
   flags: Source,

@@ -12,8 +12,8 @@ export function expandHome(path: string): string {
 }
 
 /**
- * Reads a settings file as editors save it: UTF-8, UTF-16 or Latin-1, with any line ends. The result
- * has `\n` line ends and no byte order mark. Throws INVALID_OPTION that names `option`.
+ * Reads a settings file as editors save it: UTF-8, UTF-16 or Latin-1, with any line ends. The
+ * result has `\n` line ends and no byte order mark. Throws INVALID_OPTION that names `option`.
  */
 export function readTextFile(option: string, path: string): string {
   const refusal = (why: string) => new LockstepError('INVALID_OPTION', option, `'${path}'`, why);

@@ -71,7 +71,9 @@ const NOT_AN_ADMINISTRATOR: RpcError = {
   message: `lockstep: ${ADMINISTRATION_REFUSED}`,
 };
 
-/** With etcd's authentication off everybody is root, so another protocol's has to take its place. */
+/**
+ * With etcd's authentication off everybody is root, so another protocol's has to take its place.
+ */
 function administrationGate(
   { settings }: Door,
   { rpc }: Route,

@@ -45,7 +45,9 @@ export class ReadWork implements Work {
   }
 }
 
-/** From this level on a transaction's largest scans are free, and keys-only reads pay for no value. */
+/**
+ * From this level on a transaction's largest scans are free, and keys-only reads pay for no value.
+ */
 export const FREE_SCANS_LEVEL = 3;
 /** Enough to read a prefix and delete it. */
 const FREE_SCANS = 2;

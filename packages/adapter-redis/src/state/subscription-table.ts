@@ -158,7 +158,9 @@ export function subscriberGraceMs(reader: StateReader): number {
   return 4 * reader.option(ELECTION_TIMEOUT_OPTION);
 }
 
-/** A member's incarnation has ended. Until its next one begins, its subscribers may be there yet. */
+/**
+ * A member's incarnation has ended. Until its next one begins, its subscribers may be there yet.
+ */
 export function endSubscriptions(tx: Transaction, { handle, origin, incarnation }: Lease): void {
   const hasRestarted = tx.origin === origin && tx.incarnation > incarnation;
   const deadline = tx.time + subscriberGraceMs(tx);

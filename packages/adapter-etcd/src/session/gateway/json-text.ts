@@ -10,7 +10,9 @@ const [QUOTE, BACKSLASH] = [code('"'), code('\\')];
 const [OPEN, CLOSE] = [code('{'), code('}')];
 const SPACES = [...' \t\r\n'].map(code);
 
-/** Cuts a stream of bytes into JSON objects, which follow each other with or without white space. */
+/**
+ * Cuts a stream of bytes into JSON objects, which follow each other with or without white space.
+ */
 export class JsonSplitter {
   readonly #chunks: Buffer[] = [];
   /** The start of the current object. */

@@ -72,7 +72,10 @@ function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
   });
 }
 
-/** One gateway request over a WebSocket: the messages together are the body, each response is a message. */
+/**
+ * One gateway request over a WebSocket: the messages together are the body, each response is a
+ * message.
+ */
 class SocketCall implements StreamCall<unknown, object> {
   readonly #socket: WebSocket;
   readonly #http: IncomingMessage;

@@ -11,8 +11,8 @@ const IDLE_BYTES = 1024;
 
 /**
  * Counts what grpc-js buffers for one connection against the limits that all connections share.
- * grpc-js does not report incomplete requests, so their size is estimated: the bytes that the socket
- * has read, less the messages that were delivered. Over a limit the connection is closed.
+ * grpc-js does not report incomplete requests, so their size is estimated: the bytes that the
+ * socket has read, less the messages that were delivered. Over a limit the connection is closed.
  */
 export class ConnectionMemory implements Holder {
   readonly #socket: Socket;
