@@ -13,6 +13,12 @@ interface Claim {
   readonly mode: Mode;
 }
 
+interface Manner {
+  readonly abandons: boolean;
+  /** Mean pause after the reply. */
+  readonly restMs: number;
+}
+
 /** A request's reply, when it was sent, and the id of its connection. */
 type Answered = (value: RespValue | undefined, sentUs: number, connection: number) => void;
 
@@ -27,6 +33,8 @@ export class RedisRepeatingClient extends RedisDoorClient {
   #session: number | undefined;
   /** Kept from one exclusive lock to the next, so that late requests meet later grants. */
   #owner: string | undefined;
+  /** A copy of its last request is still on its way. */
+  #hasAbandoned = false;
   readonly #ids = new Map<RedisConnection, number>();
 
   protected use(connection: RedisConnection): void {
@@ -36,6 +44,7 @@ export class RedisRepeatingClient extends RedisDoorClient {
     if ((connection.doors.node.replica?.state.featureLevel ?? 0) < LATE_REQUESTS_LEVEL) {
       this.done(300);
     } else if (hold === undefined) this.#acquire(this.#newClaim());
+    else if (this.#hasAbandoned && hold.mode !== 'SESSION' && draw < 80) this.#outlast(hold);
     else if (draw < 20) this.done(600);
     else if (draw < 40) this.#acquire(hold);
     else if (draw < 70 && hold.mode !== 'SESSION') this.#extend(hold);
@@ -71,16 +80,24 @@ export class RedisRepeatingClient extends RedisDoorClient {
     });
   }
 
-  #extend(hold: Holding): void {
+  /** Extends for long and then rests, so that the abandoned copy meets a longer confirmed time. */
+  #outlast(hold: Holding): void {
+    this.#extend(hold, 3000, { abandons: false, restMs: 800 });
+  }
+
+  #extend(hold: Holding, ttlMs = this.#ttlMs(), manner?: Manner): void {
     const { confirmedLocks } = this.context.oracle.promises;
-    const ttlMs = this.#ttlMs();
     const { name, owner, token } = hold;
     confirmedLocks.asked(hold, ttlMs);
     const words = ['LOCK', 'EXTEND', name, owner, 'PX', String(ttlMs), 'TOKEN', String(token)];
-    this.#ask(words, (value, sentUs) => {
-      if (value === 1) confirmedLocks.confirmed(hold, sentUs, ttlMs, this.#session);
-      else if (value === 0) this.#hold = undefined;
-    });
+    this.#ask(
+      words,
+      (value, sentUs) => {
+        if (value === 1) confirmedLocks.confirmed(hold, sentUs, ttlMs, this.#session);
+        else if (value === 0) this.#hold = undefined;
+      },
+      manner,
+    );
   }
 
   #release(hold: Holding): void {
@@ -95,9 +112,10 @@ export class RedisRepeatingClient extends RedisDoorClient {
   }
 
   /** Sends a request, perhaps after a copy that it abandons; then the round is done. */
-  #ask(words: readonly string[], answered: Answered): void {
+  #ask(words: readonly string[], answered: Answered, manner?: Manner): void {
     const { stream, world } = this.context;
-    if (stream.chance(0.4)) this.#abandon(words);
+    this.#hasAbandoned = manner?.abandons ?? stream.chance(0.4);
+    if (this.#hasAbandoned) this.#abandon(words);
     const connection = this.connected();
     if (connection === undefined) {
       this.done(200);
@@ -113,7 +131,7 @@ export class RedisRepeatingClient extends RedisDoorClient {
         world.fail('ConfirmedStands', `${words.join(' ')}: ${value.text}`);
       }
       answered(value, sentUs, this.#ids.get(connection)!);
-      this.done();
+      this.done(manner?.restMs ?? (this.#hasAbandoned ? 5 : undefined));
     });
   }
 
