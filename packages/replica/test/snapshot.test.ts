@@ -218,7 +218,7 @@ describe('a member whose image is damaged', () => {
     world.time.until('writes go on', () => victim.has('after'));
   });
 
-  it('refuses to start when there is no peer can replace it', () => {
+  it('refuses to start when no peer can replace it', () => {
     const world = new World({ members: 1, tuning });
     const only = world.elect();
     only.write('w');
@@ -229,6 +229,17 @@ describe('a member whose image is damaged', () => {
       if (key.length > 10) image.records.set(key, value.subarray(1));
     }
     expect(() => world.start(only)).toThrow(/image-1 cannot be used.*no peer can replace it/);
+  });
+
+  it('does not begin an empty store when its log is gone as well', () => {
+    const world = new World({ members: 1 });
+    const only = world.elect();
+    only.write('w');
+    world.time.advance(500);
+    world.kill(only);
+    only.images.images.delete('image-1');
+    Object.assign(only.log, { entries: [], hardState: { term: 0, vote: 0, commit: 0 } });
+    expect(() => world.start(only)).toThrow(/image-1 cannot be used: it is missing/);
   });
 });
 

@@ -10,10 +10,11 @@ export interface OpenedLog {
 
 /**
  * Whether replaying the log alone gives the state. A member that joined later does not know the
- * bootstrap state to which entry 1 applies.
+ * bootstrap state to which entry 1 applies. An empty log may be one whose files were lost.
  */
-export function holdsWholeHistory({ firstIndex, health }: LogState, joined: boolean): boolean {
-  return firstIndex === 1 && health !== 'damaged' && !joined;
+export function holdsWholeHistory(state: LogState, joined: boolean): boolean {
+  const { firstIndex, lastIndex, health } = state;
+  return firstIndex === 1 && lastIndex > 0 && health !== 'damaged' && !joined;
 }
 
 /** Opens a log outside of a member. Rejects with the device's error, now or later. */
