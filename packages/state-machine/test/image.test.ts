@@ -52,6 +52,21 @@ describe('the image', () => {
     expect(() => record.reloaded()).toThrow(new UnknownFormatError('record flags 8 are unknown'));
   });
 
+  test('with a lock note of newer software is refused too', () => {
+    const driver = new Driver();
+    for (const member of [1, 2, 3]) driver.hello(member, 1, { featureLevel: 2 });
+    driver.apply(encodeRaiseFeatureLevel(2));
+    // Asking twice makes the note end with its flags.
+    for (const _ of [1, 2]) driver.do({ do: 'acquire', name: 'l', owner: 'ann', px: 0, wait: 0 });
+    const key = [...driver.image.keys()].find((name) => name.startsWith('\0\x08'))!;
+    const row = Uint8Array.from(driver.image.get(key)!);
+    row[row.length - 1]! |= 8;
+    driver.image.set(key, sealed(Table.LockNotes, key.slice(2), row));
+    expect(() => driver.reloaded()).toThrow(
+      new UnknownFormatError('lock note flags 9 are unknown'),
+    );
+  });
+
   test('that lost or changed a row does not load', () => {
     for (const prefix of ['\0\x11', '\0\x10']) {
       const driver = new Driver();

@@ -1,4 +1,10 @@
-import { type BinaryReader, type BinaryWriter, type ByteString, copyBytes } from '@lockstep/model';
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  type ByteString,
+  copyBytes,
+  UnknownFormatError,
+} from '@lockstep/model';
 import type { Lifetime, LockNote, Sharer } from '../contract.ts';
 import { SystemRow, Table, u16Key } from '../image.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
@@ -8,6 +14,7 @@ import type { DeadlineEntry } from '../lease/deadline-index.ts';
 const ASKED_AGAIN = 1;
 const HAS_LIFETIMES = 2;
 const HAS_WAKE_AT = 4;
+const KNOWN_FLAGS = ASKED_AGAIN | HAS_LIFETIMES | HAS_WAKE_AT;
 
 /** A lock's note in the image, under (keyspace, key). */
 export class LockNoteRow extends SystemRow {
@@ -71,6 +78,7 @@ export function decodeLockNote(reader: BinaryReader): LockNote {
     sharers.push({ owner: reader.byteString(), deadline: reader.f64() });
   }
   const flags = reader.remaining > 0 ? reader.u8() : 0;
+  if (flags > KNOWN_FLAGS) throw new UnknownFormatError(`lock note flags ${flags} are unknown`);
   return {
     ...note,
     ...(sharers.length > 0 && { sharers }),

@@ -6,7 +6,10 @@
  * 1. The first release.
  * 2. Adding members, tombstones of removed ones, joint configurations; and what names it as its
  *    own: users and quotas among the procedures and options, collections among Redis' commands.
- * 3. Not released yet: every change to stored data or to apply after version 0.2.0.
+ * 3. Not released yet. Lifetimes and wake times in lock notes, shared places in lock queues, LOCK
+ *    FENCES, KEEP and FORCE TOKEN, the option redis-future-tokens; members' memory limits and the
+ *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
+ *    subscriber counts; free scans in etcd transactions. docs/internals/formats.md has the list.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, image rows) asks
