@@ -36,7 +36,7 @@ describe('scripts that branch on what members could see differently', () => {
     const count = (name: string): number => seen.get(name) ?? 0;
     expect(count('script publish and time: branch even')).toBeGreaterThan(10);
     expect(count('script publish and time: branch odd')).toBeGreaterThan(10);
-    expect(count('script publish and time: branch heard')).toBe(0);
+    expect(count('script publish and time: branch heard')).toBeGreaterThan(10);
     expect(count('messages heard')).toBeGreaterThan(10);
     const traps = ['pairs', 'order of keys', 'error texts', 'spop'];
     const more = ['numbers, addresses and chance', 'what is left of a time to live'];

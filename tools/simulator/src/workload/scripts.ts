@@ -39,7 +39,7 @@ const WRITTEN: readonly Script[] = [
     text: `
 local n = redis.call('PUBLISH', 'script', ARGV[1])
 local t = redis.call('TIME')
-if n > 0 then redis.call('SET', KEYS[1], 'heard:' .. n); return 'heard' end
+if n > 0 and t[2] % 3000 < 1000 then redis.call('SET', KEYS[1], 'heard:' .. n); return 'heard' end
 if math.floor(t[2] / 1000) % 2 == 0 then
   redis.call('SET', KEYS[1], 'even:' .. t[1] .. '.' .. t[2])
   return 'even'
