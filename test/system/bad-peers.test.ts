@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
+import { FEATURE_LEVEL } from '../../packages/state-machine/src/index.ts';
 import { encodeHandshake, type Handshake } from '../../packages/transport/src/handshake.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Redis } from '../support/redis.ts';
@@ -72,7 +73,7 @@ describe('strangers at the peer port', () => {
       incarnation: 1000,
       dataDirectory: 'somewhere-else',
       link: 1,
-      levels: { oldest: 1, newest: 2 },
+      levels: { oldest: 1, newest: FEATURE_LEVEL },
       ...change,
     });
 

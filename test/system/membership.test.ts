@@ -272,7 +272,7 @@ describe('a member', () => {
     const second = new Member(stranger.name, stranger.ports, words);
     second.start();
     await until(() => !second.running, 60_000);
-    expect(second.output).toMatch(/belongs to cluster [0-9a-f]{16} already/);
+    expect(second.output).toMatch(/already belongs to cluster [0-9a-f]{16}/);
   });
 
   it('gets its vote by itself when it was added as voter', async () => {

@@ -45,7 +45,7 @@ describe('probes and signals', () => {
       const joiner = await cluster.newcomer();
       const words = [...AS_PID_1, process.execPath, MAIN, ...joiner.args];
       const outer = spawnTied('unshare', words, { env: memberEnvironment() });
-      await once(outer.stdout!, 'data');
+      await answers(joiner, '/livez', 200);
       expect([await probe(joiner, '/livez'), await probe(joiner, '/readyz')]).toEqual([200, 503]);
       const pid = Number(readFileSync(`/proc/${outer.pid}/task/${outer.pid}/children`, 'utf8'));
       process.kill(pid, signal);

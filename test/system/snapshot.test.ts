@@ -123,9 +123,9 @@ describe('a snapshot of all doors', () => {
       const { status, stderr } = lockstep('restore', broken, '--data-dir', data);
       return `${status} ${stderr}`;
     };
-    expect(refusal(bytes.subarray(0, -100))).toMatch(/^1 lockstep: .*cut/);
+    expect(refusal(bytes.subarray(0, -100))).toMatch(/^1 lockstep: .*truncated/);
     bytes[bytes.length >> 1]! ^= 1;
-    expect(refusal(bytes)).toMatch(/^1 lockstep: .*(damaged|cut)/);
+    expect(refusal(bytes)).toMatch(/^1 lockstep: .*(damaged|truncated)/);
     expect(refusal(Buffer.alloc(10_000))).toMatch(/^1 lockstep: .*no hash/);
   });
 });
