@@ -126,6 +126,6 @@ describe('a snapshot of all doors', () => {
     expect(refusal(bytes.subarray(0, -100))).toMatch(/^1 lockstep: .*truncated/);
     bytes[bytes.length >> 1]! ^= 1;
     expect(refusal(bytes)).toMatch(/^1 lockstep: .*(damaged|truncated)/);
-    expect(refusal(Buffer.alloc(10_000))).toMatch(/^1 lockstep: .*no hash/);
+    expect(refusal(Buffer.alloc(10_000))).toMatch(/^1 lockstep: .*not a Lockstep or etcd snap/);
   });
 });

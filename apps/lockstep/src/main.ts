@@ -26,17 +26,23 @@ const OPTIONS_FIRST = 'options come before the name: lockstep lock [options] NAM
 /** A mistake of the person at the keyboard: one line, exit code 2. */
 const EXIT_USAGE = EXIT_CODES.usage.code;
 
+const tlsOptions = () => [
+  new Flag('--cacert <file>', 'CA that verifies https:// and rediss:// members. [LOCKSTEP_CACERT]'),
+  new Flag('--cert <file>', 'Client certificate to present to members. [LOCKSTEP_CERT]'),
+  new Flag('--key <file>', 'Private key of --cert. [LOCKSTEP_KEY]'),
+];
+const connectsToMembers = (command: Command): boolean =>
+  command.options.some(({ long }) => long === '--admin' || long === '--redis');
+
 const program = new Command('lockstep')
   .description('Locks, leader election and configuration for etcd, ZooKeeper and Redis clients.')
   .version(VERSION, '-V, --version', 'Show the version.')
   .enablePositionalOptions()
-  .option('--cacert <file>', 'CA that verifies https:// and rediss:// members. [LOCKSTEP_CACERT]')
-  .option('--cert <file>', 'Client certificate to present to members. [LOCKSTEP_CERT]')
-  .option('--key <file>', 'Private key of --cert. [LOCKSTEP_KEY]')
-  .hook('preAction', async () => {
+  .hook('preAction', async (_, command) => {
+    if (!connectsToMembers(command)) return;
     const { LOCKSTEP_CACERT, LOCKSTEP_CERT, LOCKSTEP_KEY } = process.env;
     const named = { cacert: LOCKSTEP_CACERT, cert: LOCKSTEP_CERT, key: LOCKSTEP_KEY };
-    const given = { ...named, ...program.opts<typeof named>() };
+    const given = { ...named, ...program.opts<typeof named>(), ...command.opts() };
     const { trustMembers } = await import('./client/admin-client.ts');
     trustMembers(given);
   })
@@ -44,6 +50,7 @@ const program = new Command('lockstep')
   .helpCommand('help [command]', 'Show help for a command.')
   .showSuggestionAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE));
+for (const option of tlsOptions()) program.addOption(option);
 
 /** Kinds of values that need no more words. */
 const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
@@ -408,6 +415,12 @@ program
     });
   });
 
+// As with etcdctl, the certificate flags may also follow the command.
+for (const command of program.commands.flatMap((each) => [each, ...each.commands])) {
+  if (!connectsToMembers(command)) continue;
+  for (const option of tlsOptions()) command.addOption(option.hideHelp());
+}
+
 interface ImportFlags {
   readonly redis: ReturnType<typeof redisOf>[];
   readonly password?: string;
@@ -433,6 +446,11 @@ function addressOf(text: string) {
 }
 
 function redisOf(text: string) {
+  if (text.includes('@')) {
+    // Commander's own error would print the password.
+    const why = 'pass the password with --password, or with --source-password for an import';
+    throw new LockstepError('INVALID_OPTION', 'Redis address', 'user:password@host', why);
+  }
   const [, scheme, rest = ''] = /^(rediss?:\/\/)?(.*)$/.exec(text) ?? [];
   return { ...addressOf(rest), secure: scheme === 'rediss://' };
 }
@@ -455,6 +473,6 @@ try {
   const usage = error instanceof LockstepError && error.code === 'INVALID_OPTION';
   const next = error instanceof LockstepError && !usage ? `; ${error.hint}` : '';
   console.error(printable(`lockstep: ${(error as Error).message}${next}`));
-  // A member that could not open all its doors has others open already.
+  // A member that could not open all its ports has others open already.
   process.exit(usage ? EXIT_USAGE : (exitCodeOf(error) ?? 1));
 }

@@ -1,9 +1,10 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
-import type { ConnectionOptions } from 'node:tls';
+import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import { expandHome } from '../settings/text-file.ts';
+import { explainFailure } from './connection-failure.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
@@ -28,7 +29,7 @@ const LISTING_MS_MAX = 300_000;
 
 let security: ConnectionOptions = {};
 
-/** What is shown to, and asked of, members whose address is one for TLS. */
+/** The CA and the client certificate for TLS connections to members. */
 export const memberSecurity = (): ConnectionOptions => security;
 
 /** Takes the certificate files that the command line names; empty: none. Throws INVALID_OPTION. */
@@ -45,6 +46,16 @@ export function trustMembers(
     }
   };
   const [ca, cert, key] = [read('cacert'), read('cert'), read('key')];
+  if (cert !== undefined) {
+    try {
+      if (key === undefined) throw new Error('it needs --key');
+      createSecureContext({ cert, key });
+    } catch (error) {
+      const { reason, message } = error as Error & { reason?: string };
+      const why = reason === undefined ? message : `with --key ${files.key}: ${reason}`;
+      throw new LockstepError('INVALID_OPTION', '--cert', files.cert!, why);
+    }
+  }
   security = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
 }
 
@@ -64,18 +75,26 @@ export async function openAny(
       if (response.statusCode === 200) return response;
       failures.push(`${address}: ${reasonOf(await textOf(response))}`);
     } catch (error) {
-      const { code, message } = error as Error & { code?: string };
-      failures.push(`${address}: ${code ?? message}`);
+      failures.push(describeFailure(address, error));
     }
   }
   throw nobody(failures);
 }
 
-const nobody = (failures: readonly string[]): Error =>
-  new Error(
-    `no member answered (${failures.join('; ')}); ` +
-      'start one (lockstep demo, lockstep serve), or name one with --admin HOST:PORT',
+function describeFailure(address: string, error: unknown): string {
+  if ((error as Error).name === 'TimeoutError') {
+    return `${address}: timed out; the cluster may have no leader`;
+  }
+  return `${address}: ${explainFailure(error, address.startsWith('https://'), 'https://')}`;
+}
+
+function nobody(failures: readonly string[]): Error {
+  const noneRuns = failures.every((failure) => failure.endsWith('ECONNREFUSED'));
+  const start = noneRuns ? 'start one (lockstep demo, lockstep serve), or ' : '';
+  return new Error(
+    `no member answered (${failures.join('; ')}); ${start}name one with --admin HOST:PORT`,
   );
+}
 
 async function fetchAny<T>(
   addresses: readonly string[],
@@ -100,11 +119,7 @@ async function fetchAny<T>(
       if (status === 409 || status === 403) refusal = reasonOf(text);
       else failures.push(`${address}: ${reasonOf(text)}`);
     } catch (error) {
-      const { code, name, message } = error as Error & { code?: string | number };
-      const late = name === 'TimeoutError';
-      failures.push(
-        `${address}: ${late ? 'timed out; the cluster may have no leader' : code || message}`,
-      );
+      failures.push(describeFailure(address, error));
     }
     if (refusal !== undefined) throw new Error(refusal);
   }

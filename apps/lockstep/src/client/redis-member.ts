@@ -1,5 +1,6 @@
 import { type Address, formatAddress } from '../settings/option-value.ts';
 import { memberSecurity } from './admin-client.ts';
+import { explainFailure } from './connection-failure.ts';
 import { withDeadline } from './deadline.ts';
 import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './resp-client.ts';
 
@@ -18,9 +19,8 @@ function connectTo(address: RedisAddress, encoding: RespEncoding): Promise<RespC
 }
 
 /** `host:port: ECONNREFUSED`. */
-export function describeFailure(address: Address, error: unknown): string {
-  const { code, message } = error as NodeJS.ErrnoException;
-  return `${formatAddress(address)}: ${typeof code === 'string' ? code : message}`;
+export function describeFailure(address: RedisAddress, error: unknown): string {
+  return `${formatAddress(address)}: ${explainFailure(error, address.secure, 'rediss://')}`;
 }
 
 export const noMemberAnswered = (failures: Iterable<string>): Error =>

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectSecure } from 'node:tls';
+import { type ConnectionOptions, connect as connectSecure, TLSSocket } from 'node:tls';
 import type { Address } from '../settings/option-value.ts';
 
 export type RespValue = string | number | null | RespValue[] | Error;
@@ -31,7 +31,10 @@ export class RespClient {
       failure = error;
     });
     socket.on('close', () => {
-      const error = failure ?? new Error('the server closed the connection');
+      // A TLS port closes a plain connection without a word.
+      const mayNeedTls = socket.bytesRead === 0 && !(socket instanceof TLSSocket);
+      const hint = mayNeedTls ? '; if the port uses TLS, begin the address with rediss://' : '';
+      const error = failure ?? new Error(`the server closed the connection${hint}`);
       this.#closed = error;
       for (const answer of this.#waiting.splice(0)) answer(error);
       this.onClose(failure);
@@ -113,7 +116,7 @@ function parseReply(
     case 0x2a:
       return parseArray(bytes, next, Number(line), encoding);
     default:
-      return { value: new Error(`unexpected reply '${line}'`), end: next };
+      return { value: new Error('this is not a Redis port'), end: next };
   }
 }
 

@@ -36,7 +36,7 @@ export async function makeCertificates(
         `  redis-cli -p 6380 --tls --cacert ${ca} --cert ${cert} --key ${key} PING`,
       ]),
     '',
-    `Keep ${directory}/ca-key.pem private: it can sign more. In production, use your own CA.`,
+    `Keep ${directory}/ca-key.pem private: it signs certificates. In production, use your own CA.`,
   ];
   console.log(lines.join('\n'));
 }

@@ -57,12 +57,13 @@ export async function runLocked(
     await lease.release();
     const { message } = error as Error;
     const hint = '; give the password with --password or LOCKSTEP_REDIS_PASSWORD';
-    throw new Error(message.startsWith('NOAUTH') ? message + hint : message);
+    throw new Error(message.startsWith('NOAUTH') ? message.replace(/\.$/, '') + hint : message);
   });
   if (acquired !== true) {
     await lease.release();
     if (acquired !== false) return exitCodeFor(acquired);
-    say(`'${name}' was not free within ${options.waitMs} ms${failuresOf(lease)}`);
+    const outcome = lease.failures.length === 0 ? 'was not free' : 'could not be acquired';
+    say(`'${name}' ${outcome} within ${options.waitMs} ms${failuresOf(lease)}`);
     return EXIT_TIMED_OUT;
   }
 

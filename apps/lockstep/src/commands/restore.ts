@@ -30,7 +30,8 @@ export async function restoreSnapshot(
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
-    throw new LockstepError('INVALID_OPTION', '--data-dir', directory, 'it holds a member already');
+    const why = 'it holds a member already; restore into an empty directory';
+    throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
   }
   const given = formationOf(settings);
   const file = new SnapshotFile(path);
@@ -44,9 +45,9 @@ export async function restoreSnapshot(
 
 function checkHash(file: SnapshotFile, path: string): void {
   if (!file.hasHash) {
-    throw new Error(`${path} has no hash; --skip-hash-check takes a copy of etcd's own database`);
+    throw new Error(`${path} has no hash; for a copy of etcd's db file, pass --skip-hash-check`);
   }
-  if (!file.fitsHash) throw new Error(`${path} is damaged: it does not fit its hash`);
+  if (!file.fitsHash) throw new Error(`${path} is damaged: its hash does not match`);
 }
 
 async function restoreLocked(
@@ -110,7 +111,7 @@ async function fill(founding: Founding, file: SnapshotFile, path: string): Promi
   }
   for (const command of importCommands(new BoltReader(file.read), founding.machine)) {
     const outcome = founding.command(command);
-    if (outcome?.kind !== 'done') throw new Error(`${path} holds what cannot be taken over`);
+    if (outcome?.kind !== 'done') throw new Error(`${path} contains data that cannot be imported`);
     await founding.room();
   }
 }
@@ -122,11 +123,13 @@ function conclusion(
   made: Restored,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
-  const same = `repeat for ${others.join(', ')} with the same file and flags, then start all: `;
+  const repeat = `restore ${others.join(', ')} from the same file, each with its own --name. Then `;
   const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...describeFloor(made, nodeClock.wallMs()),
-    `Next: ${others.length === 0 ? '' : same}${start}`,
+    `Next: ${others.length === 0 ? '' : repeat}start this member,`,
+    'adding your other --listen-* and TLS flags:',
+    `  ${start} --listen-peer ${self.peerAddress}`,
   ].join('\n');
 }

@@ -257,7 +257,8 @@ function announceWhenReady(
         reportMismatch(settings, replica, log);
       },
       failed: (error) => {
-        log.warn(`${settings.name} waits: ${error.message}; ${error.hint}`);
+        if (error.code === 'STOPPING') return;
+        log.warn(`${settings.name} is not ready: ${error.message}; ${error.hint}`);
         setTimeout(ask, 1000);
       },
     });

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { BoltReader } from '@lockstep/adapter-etcd';
 import { BACKUP_HEAD } from '@lockstep/replica';
 
 const HASH_BYTES = 32;
@@ -11,13 +12,21 @@ const PIECE_BYTES = 1024 * 1024;
 export class SnapshotFile {
   readonly #file: number;
   readonly sizeBytes: number;
-  /** Whether it was saved by `lockstep snapshot save`, and so holds what every door has. */
+  /** Whether it was saved by `lockstep snapshot save`, and so holds the data of all protocols. */
   readonly isOwn: boolean;
 
   constructor(path: string) {
     this.#file = openSync(path, 'r');
     this.sizeBytes = fstatSync(this.#file).size;
     this.isOwn = this.read(0, BACKUP_HEAD.length).equals(BACKUP_HEAD);
+    // An etcd file with a hash is checked against that, which tells damage from a wrong file.
+    if (this.isOwn || this.hasHash) return;
+    try {
+      new BoltReader(this.read);
+    } catch {
+      this.close();
+      throw new Error(`${path} is not a Lockstep or etcd snapshot`);
+    }
   }
 
   /** Bytes at `offset`, fewer at the end of the file. */

@@ -42,7 +42,7 @@ export function printSnapshot(path: string, json: boolean): void {
 
 function describe({ format, revision, keys, sizeBytes }: Contents): string {
   const counts = Object.entries(keys).map(([door, count]) => `${door} ${count}`);
-  const size = `${(sizeBytes / 1_000_000).toFixed(1)} MB`;
+  const size = sizeBytes < 100_000 ? `${sizeBytes} bytes` : `${(sizeBytes / 1e6).toFixed(1)} MB`;
   return `snapshot of ${format} at revision ${revision}, ${size}; keys: ${counts.join(', ')}`;
 }
 

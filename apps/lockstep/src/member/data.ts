@@ -27,17 +27,16 @@ export interface MemberData {
   readonly fileSystem: NodeFileSystem;
   readonly images: LevelImageDirectory;
   readonly directory: DataDirectory;
-  /** How its cluster was formed, whatever the flags of this start say. */
+  /** The cluster's initial members as stored, regardless of the flags of this start. */
   readonly formation: Formation;
   readonly incarnation: Incarnation;
   release(): Promise<void>;
 }
 
 /**
- * Opens a member's data directory, making it when there is none, locks it against other processes
- * and takes the next incarnation, durable before anything else happens. What a directory says of
- * its member and cluster wins over the flags, unless they name others: then it throws
- * DATA_DIRECTORY_MISMATCH. Throws what `formOrJoin` says when there is none yet.
+ * Opens or creates a member's data directory, locks it against other processes, and stores the next
+ * incarnation before anything else happens. Throws DATA_DIRECTORY_MISMATCH if the flags name
+ * another member or cluster than the directory does. For a new directory, `formOrJoin` may throw.
  */
 export async function openMemberData(
   settings: Settings,
@@ -69,8 +68,8 @@ export async function openMemberData(
 }
 
 /**
- * Makes a directory and those above it, one by one: Node's recursive way goes round for ever where
- * the system says that a directory it shows is not there (/proc).
+ * Creates a directory and its parents one by one. Node's recursive mkdir loops forever where mkdir
+ * fails with ENOENT although the parent exists, as in /proc.
  */
 function makeDirectories(path: string, target: string): void {
   const steps = [resolve(target)];
@@ -135,11 +134,11 @@ async function openOrCreate(
   return { directory, formation };
 }
 
-/** How the cluster of an existing directory was formed; checked against flags that say so too. */
+/** The initial members of an existing directory, checked against --initial-cluster if given. */
 function knownFormation(path: string, identity: DataIdentity, settings: Settings): Formation {
   const { name, member, cluster, formation } = identity;
   const own = `member ${member} (${name}) of cluster ${cluster}`;
-  // Flags of a member that joined, or was recovered, do not say how the cluster was formed.
+  // Flags of a member that joined, or was recovered, do not list the initial members.
   const joins = settings['initial-cluster-state'] === 'existing' || formation?.ids !== undefined;
   if (formation !== undefined && (joins || settings['initial-cluster'] === '')) {
     const { members, token, ids } = formation;

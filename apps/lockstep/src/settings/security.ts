@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import type { SecureVersion } from 'node:tls';
 import { Credentials, type SecureAddress } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
@@ -42,9 +43,9 @@ const versionOf = (text: string) => text.replace('TLS', 'TLSv') as SecureVersion
 
 /** Certificates of a member; undefined where it has none. */
 export interface Security {
-  /** Shown to clients. */
+  /** Presented to clients. */
   readonly clients: Credentials | undefined;
-  /** Shown to the other members, whatever side dials. */
+  /** Presented to the other members, on incoming and outgoing connections. */
   readonly peers: Credentials | undefined;
 }
 
@@ -54,7 +55,7 @@ export function openSecurity(settings: Settings, log: Logger): Security {
   if (security.peers !== undefined) return security;
   for (const name of ['listen-peer', 'advertise-peer', 'initial-cluster'] as const) {
     if (!settings[name].includes('https://')) continue;
-    const why = 'https between members needs --peer-cert-file';
+    const why = 'TLS between members needs --peer-cert-file';
     throw new LockstepError('INVALID_OPTION', `--${name}`, settings[name], why);
   }
   return security;
@@ -70,13 +71,22 @@ function open(settings: Settings, names: Names, log: Logger): Credentials | unde
   const { cert, key, trustedCa, auth, revoked, allowedNames, allowedHosts } = names;
   needs(cert, key);
   for (const name of [key, trustedCa, auth]) needs(name, cert);
-  // Without an authority anybody's certificate would do.
+  // Without a CA, any certificate would be accepted.
   for (const name of [auth, revoked, allowedNames, allowedHosts]) {
     if (name !== undefined) needs(name, trustedCa);
   }
-  // Members have to know each other.
+  // Members always authenticate each other.
   if (names === PEERS) needs(cert, trustedCa);
   if (given(cert) === undefined) return undefined;
+  for (const name of [cert, key, trustedCa, revoked]) {
+    if (given(name) === undefined) continue;
+    const pem = readPem(name, settings[name]);
+    // Node.js accepts such a CA file, and then trusts no certificate.
+    if (name === trustedCa && !pem.includes('CERTIFICATE-----')) {
+      const effect = 'so every TLS connection that it verifies is refused';
+      log.warn(`--${name} ${settings[name]} contains no PEM certificate, ${effect}.`);
+    }
+  }
   const ciphers = cipherSuites(settings['cipher-suites']);
   try {
     return new Credentials({
@@ -97,7 +107,15 @@ function open(settings: Settings, names: Names, log: Logger): Credentials | unde
   }
 }
 
-/** A place to listen at; without credentials it speaks no TLS. */
+function readPem(name: OptionName, path: string): string {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch (error) {
+    throw new LockstepError('INVALID_OPTION', `--${name}`, path, (error as Error).message);
+  }
+}
+
+/** An address to listen on. It uses TLS if it has credentials. */
 export interface Place {
   readonly address: string;
   readonly credentials?: Credentials | undefined;
@@ -106,8 +124,8 @@ export interface Place {
 type HttpListener = 'listen-etcd' | 'listen-metrics' | 'listen-admin';
 
 /**
- * By the scheme before the address. Without one the etcd port speaks TLS if there is a certificate,
- * as its clients expect; the others stay plain.
+ * The scheme of the address decides. Without a scheme, the etcd port uses TLS if there is a
+ * certificate, as its clients expect; the other ports do not.
  */
 export function speaksTls(settings: Settings, listener: HttpListener, address: string): boolean {
   if (address.startsWith('https://')) return true;
@@ -129,7 +147,7 @@ export function placesOf(
   }));
 }
 
-/** The port of a door that is for TLS only; undefined when it is closed. Throws INVALID_OPTION. */
+/** An adapter's TLS-only port; undefined when it is closed. Throws INVALID_OPTION. */
 export function secureAddress(
   settings: Settings,
   listener: 'listen-zookeeper-tls' | 'listen-redis-tls',
