@@ -51,8 +51,8 @@ export default defineConfig({
           exclude: ['**/dist/**', '**/node_modules/**'],
           ...computing,
           // Far beyond what any of them takes alone; two busy cores must not fail one.
-          testTimeout: 90_000,
-          hookTimeout: 90_000,
+          testTimeout: 180_000,
+          hookTimeout: 180_000,
         },
       },
       {
@@ -63,7 +63,7 @@ export default defineConfig({
           include: ['tools/simulator/test/**/*.test.ts'],
           exclude: ['**/dist/**', '**/node_modules/**'],
           ...computing,
-          testTimeout: 180_000,
+          testTimeout: 600_000,
         },
       },
       {

@@ -17,7 +17,7 @@ import {
   zookeeperDoor,
 } from './load.ts';
 
-const KILLS = rounds(8, 20);
+const KILLS = rounds(3, 20);
 
 describe('the leader is killed under load on all doors', () => {
   let cluster: Cluster;

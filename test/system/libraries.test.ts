@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-libraries-'));
@@ -37,7 +38,7 @@ it('@lockstep/fencing installs alone, has types, and refuses a stale token', asy
   expect(output).toBe('41\nrefused 2 3\n');
 });
 
-describe('the engine packages, installed together', () => {
+describe.runIf(isLong)('the engine packages, installed together', () => {
   const project = join(directory, 'engine');
   const libraries = readdirSync(join(ROOT, 'packages')).filter((name) => name !== 'fencing');
   beforeAll(() => installLibraries(project, libraries));

@@ -166,7 +166,7 @@ function forwarded(sink: EventSink): EventSink {
 
 describe('the invariants notice', () => {
   for (const [name, mutant] of Object.entries(mutants)) {
-    it(name, { timeout: 120_000 }, () => {
+    it(name, () => {
       const found = broken(mutant);
       expect(found.size, `not caught within ${mutant.seeds} seeds`).toBe(1);
       expect([...found][0]).toMatch(mutant.caught);

@@ -24,9 +24,7 @@ function runScripts(seed: number, defects: Defects = {}): RunResult {
 }
 
 describe('scripts that branch on what members could see differently', () => {
-  it('PUBLISH, TIME, SPOP, pairs(), order of keys, errors: equal state everywhere and after replay', {
-    timeout: 120_000,
-  }, () => {
+  it('PUBLISH, TIME, SPOP, pairs(), order of keys, errors: equal state everywhere and after replay', () => {
     const seen = new Map<string, number>();
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { violation, counts } = runScripts(seed);

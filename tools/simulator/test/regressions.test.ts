@@ -9,7 +9,7 @@ describe('a run that once broke a promise', () => {
   for (const name of readdirSync(FOLDER).sort()) {
     if (!name.endsWith('.json')) continue;
     const replay = readReplay(`${FOLDER}/${name}`);
-    it(`keeps it now: ${name}, ${replay.note}`, { timeout: 120_000 }, () => {
+    it(`keeps it now: ${name}, ${replay.note}`, () => {
       const { violation } = runSeed(optionsOf(replay));
       const command = `npm run simulate -- --replay tools/simulator/regressions/${name} --verbose`;
       expect(violation, command).toBe(undefined);

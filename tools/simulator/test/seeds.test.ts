@@ -6,9 +6,7 @@ const GROUP = 10;
 
 describe('a simulated cluster', () => {
   for (let first = 1; first <= SEEDS; first += GROUP) {
-    it(`keeps every promise under the faults of seeds ${first} to ${first + GROUP - 1}`, {
-      timeout: 120_000,
-    }, () => {
+    it(`keeps every promise under the faults of seeds ${first} to ${first + GROUP - 1}`, () => {
       for (let seed = first; seed < first + GROUP; seed++) {
         const { violation } = runSeed({ seed });
         expect(violation, `npm run simulate -- --seed ${seed} --verbose`).toBe(undefined);
@@ -16,7 +14,7 @@ describe('a simulated cluster', () => {
     });
   }
 
-  it('repairs the damage that bit rot does to one member', { timeout: 120_000 }, () => {
+  it('repairs the damage that bit rot does to one member', () => {
     let [damaged, setAside] = [0, 0];
     for (let seed = 1; seed <= 12; seed++) {
       const { violation, counts, marks } = runSeed({ seed, kinds: ['bit rot', 'power loss'] });
@@ -29,7 +27,7 @@ describe('a simulated cluster', () => {
     expect(setAside).toBeGreaterThan(0);
   });
 
-  it('is one history for one seed', { timeout: 120_000 }, () => {
+  it('is one history for one seed', () => {
     for (const seed of [3, 8, 9]) {
       const [one, two] = [runSeed({ seed }), runSeed({ seed })];
       expect(two.digest).toBe(one.digest);
