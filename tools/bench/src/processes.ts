@@ -108,6 +108,7 @@ export async function startLockstep(
   base: number,
   nodeArgs: string[],
   flags: readonly string[] = [],
+  main: string = LOCKSTEP,
 ): Promise<LockstepServers> {
   const group = new ServerGroup();
   const port = (member: number, door: number): number => base + member * 10 + door;
@@ -121,7 +122,7 @@ export async function startLockstep(
     const name = `n${m + 1}`;
     const where = ['--name', name, '--data-dir', join(group.directory, name)];
     group.start(process.execPath, [
-      ...[...nodeArgs, LOCKSTEP, 'serve', ...where, '--initial-cluster', cluster, ...doors],
+      ...[...nodeArgs, main, 'serve', ...where, '--initial-cluster', cluster, ...doors],
       ...['--log-level', 'warn', ...flags],
     ]);
   }
