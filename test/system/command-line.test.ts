@@ -86,7 +86,8 @@ describe('a damaged log', () => {
     const name = readdirSync(log).find((each) => each.endsWith('.wal')) ?? '';
     const path = join(log, name);
     const bytes = readFileSync(path);
-    const at = bytes.indexOf('damaged/49');
+    // Any one key may be cut in two by a sector mark.
+    const at = bytes.lastIndexOf('damaged/');
     expect(at).toBeGreaterThan(0);
     // What was behind is gone: neither the log nor, perhaps, the image holds it.
     writeFileSync(path, bytes.subarray(0, at));
