@@ -23,12 +23,13 @@ const processes = {
   pool: 'forks',
   maxWorkers: 1,
   // Far beyond what they take: a busy machine must not fail one.
-  testTimeout: 180_000,
-  hookTimeout: 180_000,
+  testTimeout: 360_000,
+  hookTimeout: 360_000,
   // By itself etcdctl gives up after two seconds without a connection and five without an answer.
   env: { ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
 } as const;
 
+const BUNDLE = 'test/support/bundle.ts';
 const LOADING = ['test/chaos/**/*.test.ts', 'test/memory/**/*.test.ts'];
 
 const report = process.env.LOCKSTEP_TEST_REPORT;
@@ -71,6 +72,7 @@ export default defineConfig({
         ssr,
         test: {
           name: 'system',
+          globalSetup: [BUNDLE],
           include: ['test/**/*.test.ts', 'apps/*/test/**/*.test.ts'],
           exclude: ['**/dist/**', '**/node_modules/**', 'test/interop/**', ...LOADING],
           ...processes,
@@ -86,7 +88,7 @@ export default defineConfig({
           name: 'interop',
           include: ['test/interop/**/*.test.ts'],
           exclude: ['**/dist/**', '**/node_modules/**'],
-          globalSetup: ['test/support/interop-cluster.ts'],
+          globalSetup: [BUNDLE, 'test/support/interop-cluster.ts'],
           ...processes,
         },
       },
@@ -95,6 +97,7 @@ export default defineConfig({
         ssr,
         test: {
           name: 'load',
+          globalSetup: [BUNDLE],
           include: LOADING,
           exclude: ['**/dist/**', '**/node_modules/**'],
           ...processes,

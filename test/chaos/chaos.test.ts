@@ -55,7 +55,7 @@ const scenarios: readonly Planned[] = [
 ];
 
 /** Where there is little time: other scenarios and tests have their faults too. */
-const REPEATING = ['kills and pauses', 'everything'];
+const REPEATING = ['kills and pauses', 'partitions', 'members replaced', 'everything'];
 
 /** Why a scenario cannot be played here, or undefined. */
 function missingFor({ smallDisks, slowDisks, fromPrevious }: Planned): string | undefined {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VERSION } from '../../apps/lockstep/src/version.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
-import { previousBuild, RELEASES } from '../support/previous-build.ts';
+import { previousBuild, RUN_RELEASES } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
@@ -18,7 +18,7 @@ import {
   zookeeperDoor,
 } from './load.ts';
 
-for (const release of RELEASES) {
+for (const release of RUN_RELEASES) {
   const previous = previousBuild(release);
   if (previous.missing !== undefined) console.log(`skipped: ${previous.missing}`);
 

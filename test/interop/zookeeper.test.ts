@@ -73,7 +73,7 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
   );
 
   // The version that is imitated where they differ.
-  test.skipIf(isMissing || version !== '3.9').each([1, 2, 3])(
+  test.skipIf(isMissing || version !== '3.9').each(isLong ? [1, 2, 3] : [1])(
     'so do random ones (seed %i)',
     (seed) => compare((address, root) => runRandom(address, `${root}-${seed}`, seed, 500)),
   );

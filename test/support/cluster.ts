@@ -8,8 +8,10 @@ import { freePorts } from './ports.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
 import { until } from './until.ts';
 
-/** This build. */
-export const MAIN = fileURLToPath(new URL('../../apps/lockstep/dist/main.js', import.meta.url));
+/** This build; as bundled by bundle.ts when the tests have done that. */
+export const MAIN =
+  process.env.TEST_BUNDLED_MAIN ??
+  fileURLToPath(new URL('../../apps/lockstep/dist/main.js', import.meta.url));
 
 export interface MemberPorts {
   readonly peer: number;

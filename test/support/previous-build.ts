@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isLong } from './rounds.ts';
 import { TOOLS } from './tools.ts';
 
 export interface Release {
@@ -18,6 +19,8 @@ export const RELEASES: readonly Release[] = [
 ];
 
 const LATEST = RELEASES.at(-1)!;
+/** The releases that tests build and run: the latest for each change, all in the long run. */
+export const RUN_RELEASES: readonly Release[] = isLong ? RELEASES : [LATEST];
 /** The release before this build. */
 export const PREVIOUS = LATEST.version;
 

@@ -6,7 +6,7 @@ import * as replica from '@lockstep/replica';
 import * as stateMachine from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { Random } from '../chaos/random.ts';
-import { previousBuild, RELEASES, type Release } from '../support/previous-build.ts';
+import { previousBuild, type Release, RUN_RELEASES } from '../support/previous-build.ts';
 
 type Table = typeof import('../../packages/adapter-redis/src/commands/command-table.ts');
 
@@ -121,7 +121,7 @@ class Commands {
   }
 }
 
-for (const release of RELEASES) {
+for (const release of RUN_RELEASES) {
   const previous = previousBuild(release);
   if (previous.missing !== undefined) console.log(`skipped: ${previous.missing}`);
   const previousModule = <T>(path: string) => moduleOf<T>(previous.main ?? '', path);

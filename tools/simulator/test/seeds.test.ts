@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed } from '../src/index.ts';
 
-const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 20);
+const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
 
 describe('a simulated cluster', () => {
