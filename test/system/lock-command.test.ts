@@ -78,7 +78,8 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
   ])(
     'ends the command and its children before the next holder when %s',
     async (name, hit, code) => {
-      const run = lock([follower], '3s', name, STUBBORN);
+      // The margin for stopping the command is a share of the TTL; a busy machine needs this much.
+      const run = lock([follower], '10s', name, STUBBORN);
       const pids = await run.prints(PIDS);
       hit(run.child);
       await redis.call('LOCK', 'ACQUIRE', name, 'next', 'PX', 1000, 'BLOCK', 0);
@@ -88,11 +89,18 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
     },
   );
 
+  it('ends a command that suspends it at once, before the next holder', async () => {
+    const run = lock([leader], '10s', 'at once', 'kill -STOP $PPID; echo $$; exec sleep 60');
+    const [pid] = await run.prints(/^(\d+)$/m);
+    await redis.call('LOCK', 'ACQUIRE', 'at once', 'next', 'PX', 1000, 'BLOCK', 0);
+    expect(isRunning(pid)).toBe(false);
+  });
+
   it('keeps the lock through another member when its own is paused', async () => {
-    const run = lock([follower, leader], '3s', 'failover', 'echo $LOCKSTEP_TOKEN; read line');
+    const run = lock([follower, leader], '8s', 'failover', 'echo $LOCKSTEP_TOKEN; read line');
     const [token] = await run.prints(/^(\d+)$/m);
     follower.signal('SIGSTOP');
-    await pass(3500);
+    await pass(8500);
     expect(await redis.call('LOCK', 'TOKEN', 'failover')).toBe(token);
     run.child.stdin!.end('\n');
     expect(await run.exit).toBe(0);

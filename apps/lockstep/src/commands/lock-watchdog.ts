@@ -2,20 +2,23 @@
 // `lockstep lock` itself cannot, because it was killed or suspended.
 //
 // Its argument is the command's environment marker. Each line on stdin is `PID KILL_AT_MS`, where
-// the time is of `monotonicMs`. The end of stdin means that `lockstep lock` has died.
+// the time is of `monotonicMs`, and the pid is NO_PID until the command has started. The end of
+// stdin means that `lockstep lock` has died.
 import { createInterface } from 'node:readline';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from '../client/deadline.ts';
-import { ProcessTree } from './process-tree.ts';
+import { NO_PID, ProcessTree } from './process-tree.ts';
 
 const GRACE_MS_MAX = 10_000;
 
-let tree: ProcessTree | undefined;
+const marker = process.argv[2]!;
+let root = NO_PID;
+let tree = new ProcessTree(root, marker);
 let killAtMs = 0;
 let cancel = (): void => undefined;
 
 async function stop(atMs: number): Promise<void> {
-  await tree?.stop(atMs);
+  await tree.stop(atMs);
   process.exit(0);
 }
 
@@ -24,8 +27,9 @@ for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => u
 
 createInterface({ input: process.stdin })
   .on('line', (line) => {
-    const [pid = 0, atMs = 0] = line.split(' ').map(Number);
-    tree ??= new ProcessTree(pid, process.argv[2]!);
+    const [pid = NO_PID, atMs = 0] = line.split(' ').map(Number);
+    if (pid !== root) tree = new ProcessTree(pid, marker);
+    root = pid;
     killAtMs = atMs;
     cancel();
     // Timers run before input is read: a renewal that is already in the pipe gets its turn first.

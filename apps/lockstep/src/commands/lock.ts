@@ -8,7 +8,7 @@ import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from '../client/deadline.ts';
 import { LockLease, type LockOptions } from '../client/lock-lease.ts';
 import { EXIT_CODES } from '../exit-code.ts';
-import { hasTerminal, isInForeground, ProcessTree } from './process-tree.ts';
+import { hasTerminal, isInForeground, NO_PID, ProcessTree } from './process-tree.ts';
 
 /** Exit codes of our own; the command's code is passed on otherwise. */
 const EXIT_TIMED_OUT = EXIT_CODES.timedOut.code;
@@ -69,7 +69,8 @@ export async function runLocked(
 
   const graceMs = Math.min(options.ttlMs / 5, GRACE_MS_MAX);
   const killAt = (): number => lease.untilMs - options.ttlMs * MARGIN;
-  const job = command.length === 0 ? undefined : new Job(command, name, owner, lease.token);
+  const job =
+    command.length === 0 ? undefined : new Job(command, name, owner, lease.token, killAt());
   if (job !== undefined) onSignal = (signal) => job.forward(signal);
   else console.log(`holding '${printable(name)}' with token ${lease.token}; Ctrl-C releases it`);
   const lost = new Promise<Loss>((resolve) => {
@@ -121,7 +122,13 @@ class Job {
   readonly #sharesTerminal = hasTerminal();
   #askedToStop = false;
 
-  constructor(command: readonly string[], name: string, owner: string, token: number) {
+  constructor(
+    command: readonly string[],
+    name: string,
+    owner: string,
+    token: number,
+    killAtMs: number,
+  ) {
     const [program = '', ...args] = command;
     const marker = `LOCKSTEP_OWNER=${owner}`;
     const script = fileURLToPath(new URL('./lock-watchdog.js', import.meta.url));
@@ -131,6 +138,8 @@ class Job {
     });
     this.#watchdog.on('error', (error) => say(`could not start the watchdog: ${error.message}`));
     this.#watchdog.stdin?.on('error', () => undefined);
+    // This process may be suspended as soon as the command runs, so the deadline goes first.
+    this.#watchdog.stdin?.write(`${NO_PID} ${killAtMs}\n`);
     const variables = { LOCKSTEP_LOCK: name, LOCKSTEP_OWNER: owner, LOCKSTEP_TOKEN: String(token) };
     this.#child = spawn(program, args, {
       stdio: 'inherit',

@@ -11,6 +11,9 @@ interface ProcessRow {
   readonly started: string;
 }
 
+/** As the root of a tree: its processes are found by the marker alone. */
+export const NO_PID = -1;
+
 const POLL_MS = 20;
 /** A process in uninterruptible sleep outlasts SIGKILL, but runs no more code of its own. */
 const KILL_WAIT_MS_MAX = 1000;
