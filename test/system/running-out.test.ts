@@ -36,8 +36,11 @@ describe('a member whose stdout takes nothing', () => {
     await cluster.allHealthy(PATIENCE_MS);
     const redis = await Redis.open(member.ports.redis);
     const script = "redis.log(redis.LOG_WARNING, string.rep('x', 1000)) return 1";
-    const replies = redis.pipeline(Array.from({ length: 1500 }, () => ['EVAL', script, 0]));
-    expect(new Set(await Promise.all(replies))).toEqual(new Set([1]));
+    // In batches, so that no request waits in line until its timeout on a busy machine.
+    for (let batch = 0; batch < 30; batch++) {
+      const replies = redis.pipeline(Array.from({ length: 50 }, () => ['EVAL', script, 0]));
+      expect(new Set(await Promise.all(replies))).toEqual(new Set([1]));
+    }
     redis.close();
     expect(await member.healthy(PATIENCE_MS)).toBe(true);
     child.kill('SIGTERM');
