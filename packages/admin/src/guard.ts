@@ -11,7 +11,7 @@ export const GUARDED = {
 
 /** Whether a request changes the cluster or reads clients' data. */
 export const isSensitive = (request: IncomingMessage, path: string): boolean =>
-  request.method === 'POST' || CONTENTS.includes(path);
+  request.method === 'POST' || CONTENTS.includes(path) || path.startsWith('/api/');
 
 /** Whether a request is sensitive and comes from an unauthenticated remote client. */
 export function needsTrust(request: IncomingMessage, path: string): boolean {
@@ -19,3 +19,6 @@ export function needsTrust(request: IncomingMessage, path: string): boolean {
 }
 
 export const isTrusted = ({ socket }: IncomingMessage): boolean => isTrustedSocket(socket);
+
+/** Who sent a request, as the audit log names them. */
+export const callerOf = ({ socket }: IncomingMessage): string => socket.remoteAddress ?? 'unknown';

@@ -14,6 +14,7 @@ export function readJsonBody(
   request: IncomingMessage,
   answer: Answer,
   take: (body: Readonly<Record<string, unknown>>) => void,
+  bytesMax = BODY_BYTES_MAX,
 ): void {
   if (!isTrusted(request)) {
     const error =
@@ -29,10 +30,10 @@ export function readJsonBody(
   let size = 0;
   request.on('data', (chunk: Buffer) => {
     size += chunk.length;
-    if (size <= BODY_BYTES_MAX) chunks.push(chunk);
+    if (size <= bytesMax) chunks.push(chunk);
   });
   request.on('end', () => {
-    if (size > BODY_BYTES_MAX) answer(413, { error: `more than ${BODY_BYTES_MAX} bytes` });
+    if (size > bytesMax) answer(413, { error: `more than ${bytesMax} bytes` });
     else take(parseObject(Buffer.concat(chunks).toString()));
   });
 }

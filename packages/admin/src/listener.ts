@@ -3,6 +3,7 @@ import { bind, type Credentials, createHttpServer, isFromForeignPage } from '@lo
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
+import type { Audit } from './audit.ts';
 import { GUARDED, isSensitive, needsTrust } from './guard.ts';
 import { isMeant } from './host-name.ts';
 import { LockListing } from './locks.ts';
@@ -10,6 +11,7 @@ import { changeMembers, type MemberPorts, showMembers } from './members.ts';
 import type { Metrics } from './metrics.ts';
 import { setOption, showOptions } from './options.ts';
 import { sendLiveness, sendReadiness } from './probes.ts';
+import { type ApiRoute, callRoute } from './route.ts';
 import { send } from './send.ts';
 import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
@@ -37,6 +39,9 @@ export interface AdminOptions {
   readonly metrics: Metrics;
   /** Locks of all doors; `clusterMs` is the leader's present cluster time. */
   readonly locks: (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
+  /** The routes under `/api`. */
+  readonly routes?: readonly ApiRoute[];
+  readonly audit?: Audit;
 }
 
 export interface Admin {
@@ -97,6 +102,11 @@ function answer(
   }
   if (needsTrust(request, path) && options.guarded?.()) {
     reply(403, GUARDED);
+    return;
+  }
+  const route = options.routes?.find((one) => one.path === path && one.method === request.method);
+  if (route !== undefined) {
+    callRoute(route, request, response, options.audit);
     return;
   }
   if (request.method === 'POST' && path === '/options') {

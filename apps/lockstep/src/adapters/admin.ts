@@ -14,9 +14,10 @@ export const adminPort = (settings: Settings): Port =>
 
 /** Resolves to undefined when the admin port is closed. */
 export async function openAdmin(
-  { settings, security, replica, metrics, isProtected }: MemberContext,
+  member: MemberContext,
   adapters: readonly Registration[],
 ): Promise<Closable | undefined> {
+  const { settings, security, replica, metrics, isProtected } = member;
   const [place] = placesOf(settings, 'listen-admin', security);
   if (place === undefined) return undefined;
   const { host, port } = parseAddress(place.address)!;
@@ -35,6 +36,7 @@ export async function openAdmin(
     port,
     credentials,
     names,
+    routes: adapters.flatMap((one) => one.routes?.(member) ?? []),
     ports: ADAPTER_PORTS,
   };
   const peersSecured = security.peers !== undefined;

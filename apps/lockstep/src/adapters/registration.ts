@@ -1,4 +1,4 @@
-import type { Instruments, Metrics } from '@lockstep/admin';
+import type { ApiRoute, Instruments, Metrics } from '@lockstep/admin';
 import type { IsProtected } from '@lockstep/listener';
 import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
@@ -17,6 +17,8 @@ export interface Registration {
   ports(settings: Settings): Port[];
   /** Whether its clients must authenticate at present. Left out: never. */
   requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
+  /** Its own routes on the admin port. */
+  routes?(member: MemberContext): ApiRoute[];
   /** Called once, before the member opens its data. */
   prepare(start: StartContext): PreparedAdapter;
 }

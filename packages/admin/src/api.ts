@@ -1,0 +1,283 @@
+// What the routes under /api send and receive. Types only, and no imports: the console is built
+// from this file too. Names and holders are clients' text: show them as text, never as markup.
+
+/** The body of every answer with a status of 400 or above. */
+export interface ApiFailure {
+  readonly error: string;
+  /** The next step. */
+  readonly hint?: string;
+  /** `unknown`: the change may still be applied. */
+  readonly outcome?: string;
+}
+
+export interface LockId {
+  readonly protocol: string;
+  readonly name: string;
+}
+
+export interface Lock extends LockId {
+  readonly holder: string;
+  readonly token: number;
+  /** Left out: the lock has no lease. */
+  readonly leaseMsLeft?: number;
+  readonly waiters: number;
+  /** Its holder was lost, and nobody gets it until `leaseMsLeft` has passed. */
+  readonly closed?: true;
+}
+
+/** `GET /api/locks?prefix=&all=1`, by name. `all` adds plain keys that merely have a TTL. */
+export interface LockList {
+  readonly revision: number;
+  readonly locks: readonly Lock[];
+}
+
+/** A holder of a lock, or a waiter. */
+export interface Contender {
+  readonly owner: string;
+  /** Left out for a waiter that has none yet. */
+  readonly token?: number;
+  /** How long it has held or waited. Left out: not known. */
+  readonly ageMs?: number;
+  /** `Lease.id` of the lease or session that it depends on. */
+  readonly lease?: string;
+  readonly leaseMsLeft?: number;
+}
+
+/** `GET /api/lock?protocol=&name=`. A free lock has only its history. */
+export interface LockDetail extends LockId {
+  readonly revision: number;
+  readonly holders: readonly Contender[];
+  /** The first waiters, in order; `waiters` counts all. */
+  readonly queue: readonly Contender[];
+  readonly waiters: number;
+  /** The recent events that this member remembers, newest first. */
+  readonly history: readonly LockEvent[];
+}
+
+/** `POST /api/unlock`. It needs `token` or `force`, and `protocol` where several hold the name. */
+export interface UnlockRequest {
+  readonly name: string;
+  readonly protocol?: string;
+  readonly token?: number;
+  readonly force?: boolean;
+  readonly reason?: string;
+}
+
+export interface UnlockReply {
+  readonly released: Lock;
+  readonly revision: number;
+}
+
+export interface LockEvent extends LockId {
+  readonly kind: 'granted' | 'queued' | 'released' | 'expired' | 'forced';
+  readonly revision: number;
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  readonly owner: string;
+  readonly token?: number;
+  readonly waitedMs?: number;
+  readonly heldMs?: number;
+  /** For `forced`: who did it and why, if known. */
+  readonly by?: string;
+  readonly reason?: string;
+}
+
+/** What a member logs about its cluster. */
+export interface ClusterEvent {
+  readonly kind: 'election' | 'leader' | 'quorum' | 'membership' | 'snapshot' | 'alarm' | 'audit';
+  /** Rises with each event while the member runs. */
+  readonly sequence: number;
+  readonly at: number;
+  readonly level: 'info' | 'warn' | 'error';
+  readonly text: string;
+}
+
+/** A lease or a session. */
+export interface Lease {
+  readonly protocol: string;
+  /** As that protocol's own tools print it. */
+  readonly id: string;
+  /** The protocol's word for it, such as `lease` or `session`. */
+  readonly kind: string;
+  readonly ttlMs: number;
+  readonly msLeft: number;
+  /** Keys, ephemeral nodes or locks that end with it. */
+  readonly keys: number;
+}
+
+/** `GET /api/leases?protocol=&limit=`: at most `limit` of `total`, or all without a limit. */
+export interface LeaseList {
+  readonly revision: number;
+  readonly total: number;
+  readonly leases: readonly Lease[];
+}
+
+/** Bytes in JSON: `text` if they are UTF-8, otherwise `base64`. */
+export type Bytes = { readonly text: string } | { readonly base64: string };
+
+/**
+ * `GET /api/keys?protocol=&prefix=&after=&limit=`: one level of the key tree. With `flat=1`: all
+ * keys with the prefix, with their values. In these routes a key is UTF-8 text in which `\xNN`
+ * stands for a byte that is not, and `\x5c` for a backslash before an `x`.
+ */
+export interface KeyList {
+  readonly revision: number;
+  readonly entries: readonly KeyEntry[];
+  /** Pass it as `after` for the next page. Left out on the last page. */
+  readonly next?: string;
+}
+
+export interface KeyEntry {
+  /** The whole key. A folder ends with its separator, and is the `prefix` of the next level. */
+  readonly key: string;
+  readonly folder: boolean;
+  /** With `flat=1`. */
+  readonly record?: KeyRecord;
+}
+
+/** `GET /api/key?protocol=&key=`, with `&revision=` where the protocol keeps history. */
+export interface KeyRecord {
+  readonly key: string;
+  readonly value: Bytes;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly leaseMsLeft?: number;
+  /** The protocol's own facts, such as type, version or ACL. */
+  readonly facts: Readonly<Record<string, string>>;
+}
+
+/** `GET /api/key/history?protocol=&key=&before=&limit=`, newest first. */
+export interface KeyHistory {
+  readonly versions: readonly { readonly revision: number; readonly deleted: boolean }[];
+  readonly more: boolean;
+}
+
+/** `POST /api/key`. With `ifRevision` it fails with 409 unless that is the key's `modRevision`. */
+export type KeyChange = {
+  readonly protocol: string;
+  readonly key: string;
+  readonly ifRevision?: number;
+  readonly reason?: string;
+} & (
+  | { readonly action: 'put'; readonly value: Bytes }
+  | { readonly action: 'delete' }
+  | { readonly action: 'rollback'; readonly revision: number }
+);
+
+export interface KeyChangeReply {
+  readonly revision: number;
+  /** False when a delete found no such key. */
+  readonly changed: boolean;
+}
+
+/**
+ * One line of `GET /api/watch?protocol=&prefix=` (or `key=`), which streams JSON lines. `start`
+ * comes first. Where the protocol keeps history, `&since=REVISION` first replays what came after.
+ */
+export type KeyEvent =
+  | { readonly type: 'start'; readonly revision: number }
+  | { readonly type: 'put'; readonly revision: number; readonly record: KeyRecord }
+  | { readonly type: 'delete'; readonly revision: number; readonly key: string }
+  | { readonly type: 'clear'; readonly revision: number }
+  | ({ readonly type: 'error' } & ApiFailure);
+
+/** `GET /api/protocols`. The first one is the default of the key routes. */
+export interface ProtocolList {
+  readonly protocols: readonly { readonly name: string; readonly history: boolean }[];
+}
+
+/** `GET /api/cluster`: the cluster as this member sees it. It answers without a quorum too. */
+export interface ClusterView {
+  readonly at: number;
+  readonly clusterId: string;
+  /** This member's name. */
+  readonly self: string;
+  readonly leader: string | undefined;
+  readonly quorum: boolean;
+  readonly term: number;
+  readonly revision: number;
+  readonly members: readonly MemberView[];
+  readonly alarms: readonly Alarm[];
+  /** Of the whole cluster in the last second, by protocol. */
+  readonly traffic: Readonly<Record<string, Traffic>>;
+}
+
+export interface MemberView {
+  readonly id: number;
+  readonly name: string;
+  readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
+  /** Whether it was heard from lately. */
+  readonly reachable: boolean;
+  /** Entries that it has yet to apply. Left out: not known. */
+  readonly lag?: number;
+  readonly version: string;
+  readonly addresses: Readonly<Record<string, string>>;
+}
+
+export interface Alarm {
+  /** Stable, such as `no-quorum`, `quota` or `peer-certificate`. */
+  readonly id: string;
+  readonly level: 'warning' | 'error';
+  /** The member that it concerns. Left out: the cluster. */
+  readonly member?: string;
+  readonly reason: string;
+  readonly remedy: string;
+  /** The command to run next. */
+  readonly command: string;
+}
+
+export interface Traffic {
+  readonly requestsPerSecond: number;
+  /** Left out without requests. */
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
+}
+
+/**
+ * `GET /api/session` needs no login. `POST /api/login` with `{"token": …}` sets a cookie, and
+ * `POST /api/logout` ends it. Programs send `Authorization: Bearer TOKEN`.
+ */
+export interface AccessView {
+  readonly mayRead: boolean;
+  readonly mayChange: boolean;
+  /** Whether this member has an admin token. */
+  readonly canLogIn: boolean;
+  readonly loggedIn: boolean;
+  /** As the audit log names this caller. */
+  readonly caller: string;
+}
+
+/**
+ * From the WebSocket `/api/stream?prefix=&all=1&since=REVISION`. After `hello` come the table of
+ * locks unless `resumed`, then `changes` in the order of revisions. Any member resumes a stream.
+ */
+export type StreamMessage =
+  | {
+      readonly type: 'hello';
+      readonly revision: number;
+      /** Every change after `since` follows. Otherwise the client discards its table. */
+      readonly resumed: boolean;
+    }
+  | { readonly type: 'locks'; readonly locks: readonly Lock[]; readonly last: boolean }
+  | {
+      readonly type: 'changes';
+      /** The `since` of the next connection. */
+      readonly revision: number;
+      readonly locks: readonly Lock[];
+      readonly removed: readonly LockId[];
+      readonly events: readonly LockEvent[];
+    }
+  /** Once a second, with or without a quorum. The first has the recent events. */
+  | {
+      readonly type: 'cluster';
+      readonly cluster: ClusterView;
+      readonly events: readonly ClusterEvent[];
+    }
+  /** Once a second, for the locks of the last `visible`: a renewal takes no revision. */
+  | { readonly type: 'countdown'; readonly locks: readonly Lock[] };
+
+/** To the WebSocket: the locks on screen, at most 200. */
+export interface StreamRequest {
+  readonly type: 'visible';
+  readonly locks: readonly LockId[];
+}

@@ -1,0 +1,74 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { LockstepError } from '@lockstep/model';
+import type { ApiFailure } from './api.ts';
+import type { AdministrativeAct, Audit } from './audit.ts';
+import { callerOf } from './guard.ts';
+import { readJsonBody } from './json-body.ts';
+import { send } from './send.ts';
+
+/** A route under `/api`. Reading one follows the rules of `/locks`; a POST, those of `/options`. */
+export interface ApiRoute {
+  readonly method: 'GET' | 'POST';
+  readonly path: string;
+  /** The largest body of a POST. Left out: 64 KiB. */
+  readonly bodyBytesMax?: number;
+  /** Resolves to the JSON answer, or to undefined if it wrote the response itself. */
+  answer(call: ApiCall): Promise<object | undefined>;
+}
+
+export interface ApiCall {
+  readonly query: URLSearchParams;
+  /** Empty for a GET. */
+  readonly body: Readonly<Record<string, unknown>>;
+  readonly caller: string;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  audit(act: Omit<AdministrativeAct, 'caller'>): void;
+}
+
+/** Thrown by a route to answer with a status of 400 or above. */
+export class ApiError extends Error {
+  readonly status: number;
+  readonly hint: string | undefined;
+
+  constructor(status: number, message: string, hint?: string) {
+    super(message);
+    this.status = status;
+    this.hint = hint;
+  }
+}
+
+export function callRoute(
+  route: ApiRoute,
+  request: IncomingMessage,
+  response: ServerResponse,
+  audit: Audit | undefined,
+): void {
+  const reply = (status: number, body: object): void => send(response, status, body);
+  const run = async (body: ApiCall['body']): Promise<void> => {
+    const url = request.url ?? '';
+    const query = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
+    const caller = callerOf(request);
+    const record: ApiCall['audit'] = (act) => audit?.({ ...act, caller });
+    try {
+      const answer = await route.answer({ query, body, caller, request, response, audit: record });
+      if (answer !== undefined) reply(200, answer);
+    } catch (error) {
+      if (response.headersSent) response.destroy();
+      else reply(...failureOf(error));
+    }
+  };
+  if (route.method === 'GET') void run({});
+  else readJsonBody(request, reply, run, route.bodyBytesMax);
+}
+
+export function failureOf(error: unknown): [status: number, body: ApiFailure] {
+  if (error instanceof ApiError) {
+    const { status, message, hint } = error;
+    return [status, { error: message, ...(hint !== undefined && { hint }) }];
+  }
+  if (error instanceof LockstepError) {
+    return [503, { error: error.message, hint: error.hint, outcome: error.outcome }];
+  }
+  return [500, { error: error instanceof Error ? error.message : String(error) }];
+}
