@@ -4,7 +4,16 @@
 import { cpSync, existsSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { APP, build, ROOT, readManifest, removeStaleOutput, writeManifest } from './workspace.js';
+import {
+  APP,
+  build,
+  CONSOLE,
+  ROOT,
+  readManifest,
+  removeStaleOutput,
+  runNode,
+  writeManifest,
+} from './workspace.js';
 
 const STAGE = join(ROOT, 'dist');
 
@@ -89,13 +98,30 @@ function stage(directory) {
   });
 }
 
+/**
+ * Builds the console and puts it where the app looks for it. Its libraries are compiled into its
+ * files, so only their licences are copied. Returns the folders of those libraries.
+ */
+function stageConsole() {
+  runNode(join(ROOT, 'scripts', 'build-console.js'), []);
+  const target = join(stagedPath(APP), 'dist', 'console');
+  cpSync(join(CONSOLE, 'dist'), target, { recursive: true });
+  return Object.keys(readManifest(CONSOLE).dependencies ?? {}).map((name) => {
+    const directory = locate(name, CONSOLE);
+    cpSync(join(directory, 'LICENSE'), join(target, 'licenses', name, 'LICENSE'));
+    return directory;
+  });
+}
+
 /** @param {string[]} packages */
 function listThirdParty(packages) {
   const lines = packages
     .filter((directory) => !isWorkspace(directory))
     .map(readManifest)
     .map(({ name, version, license }) => `${name} ${version}: ${license ?? 'see its folder'}\n`);
-  const heading = 'These packages are included under node_modules, with their licence notices.';
+  const heading =
+    'These packages are included under node_modules, with their licence notices.\n' +
+    "The notices of the console's libraries are in node_modules/lockstep/dist/console/licenses.";
   return `${heading}\n\n${[...new Set(lines)].sort().join('')}`;
 }
 
@@ -109,7 +135,8 @@ if (isPacking()) {
   rmSync(STAGE, { recursive: true, force: true });
   const packages = [...runtimePackages()];
   for (const directory of packages) stage(directory);
-  writeFileSync(join(STAGE, 'THIRD-PARTY.txt'), listThirdParty(packages));
+  const inConsole = stageConsole();
+  writeFileSync(join(STAGE, 'THIRD-PARTY.txt'), listThirdParty([...packages, ...inConsole]));
   const { VERSION } = await import(pathToFileURL(join(APP, 'dist', 'version.js')).href);
   writeManifest(stagedPath(APP), { ...app, version: VERSION });
 }

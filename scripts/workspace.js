@@ -17,6 +17,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 export const APP = join(ROOT, 'apps', 'lockstep');
+export const CONSOLE = join(ROOT, 'apps', 'console');
 
 /** @type {(directory: string) => Manifest} */
 export const readManifest = (directory) =>

@@ -4,6 +4,7 @@ import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import type { Audit } from './audit.ts';
+import { isConsolePath, sendConsoleFile } from './console-files.ts';
 import { GUARDED, isSensitive, needsTrust } from './guard.ts';
 import { isMeant } from './host-name.ts';
 import { LockListing } from './locks.ts';
@@ -42,6 +43,8 @@ export interface AdminOptions {
   /** The routes under `/api`. */
   readonly routes?: readonly ApiRoute[];
   readonly audit?: Audit;
+  /** The built web console, served at `/`. Left out: none. */
+  readonly consoleDirectory?: string;
 }
 
 export interface Admin {
@@ -119,6 +122,10 @@ function answer(
   }
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     reply(405, { error: 'method not allowed; use GET, or POST for /options and /members' });
+    return;
+  }
+  if (options.consoleDirectory !== undefined && isConsolePath(path)) {
+    sendConsoleFile(options.consoleDirectory, path, response);
     return;
   }
   switch (path) {

@@ -40,6 +40,14 @@ describe('the tarball, installed offline in an empty project', () => {
     redis.close();
   });
 
+  it('serves the console with all its files', async () => {
+    const origin = `http://127.0.0.1:${demo.port(7070)}/`;
+    const page = await (await fetch(origin)).text();
+    const assets = page.match(/assets\/[\w.-]+/g) ?? [];
+    expect(assets).toContainEqual(expect.stringMatching(/\.js$/));
+    for (const asset of assets) expect((await fetch(origin + asset)).status).toBe(200);
+  });
+
   it('has the worker that hashes passwords', async () => {
     const etcd = new Etcd(demo.port(2379));
     await etcd.call(AUTH.userAdd, { name: 'app', password: 'secret' });
@@ -63,6 +71,8 @@ describe('the tarball, installed offline in an empty project', () => {
     expect(files).toContain('LICENSE');
     expect(files).toContain('dist/node_modules/classic-level/deps/snappy/snappy/COPYING');
     expect(readFileSync(join(installed, 'dist/THIRD-PARTY.txt'), 'utf8')).toMatch(/^ws .*: MIT$/m);
+    expect(files).toContain('dist/node_modules/lockstep/dist/console/licenses/preact/LICENSE');
+    expect(readFileSync(join(installed, 'dist/THIRD-PARTY.txt'), 'utf8')).toMatch(/^uplot .*MIT$/m);
     expect(existsSync(join(ROOT, 'dist')), 'left in the clone').toBe(false);
   });
 });

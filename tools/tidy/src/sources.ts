@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Finding } from './finding.ts';
 
 const COLUMNS_MAX = 100;
-const FORBIDDEN_NAMES = /(^|\/)(utils?|helpers?|common|misc|manager)\.ts$/;
+const FORBIDDEN_NAMES = /(^|\/)(utils?|helpers?|common|misc|manager)\.tsx?$/;
 /** The pure packages, and the parts of an adapter that run at apply. */
 const PURE_PACKAGE = /^packages\/(model|raft|state-machine|lua)\/src\//;
 const PURE_FOLDER = /^packages\/adapter-[\w-]+\/src\/(state|procedures|values|acl|scripting)\//;
@@ -21,7 +21,7 @@ const COMMENT = /^\s*(\*|\/\/|\/\*)/;
 
 /** Files of the tree that people write: TypeScript, not generated. */
 export function listSources(root: string): string[] {
-  return execFileSync('git', ['ls-files', '*.ts'], { cwd: root, encoding: 'utf8' })
+  return execFileSync('git', ['ls-files', '*.ts', '*.tsx'], { cwd: root, encoding: 'utf8' })
     .split('\n')
     .filter((path) => path !== '' && !path.includes('/gen/') && !path.endsWith('.d.ts'));
 }

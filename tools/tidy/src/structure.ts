@@ -42,7 +42,7 @@ function checkLayers(path: string, targets: readonly string[]): Finding[] {
     layers.includes(name) ? layers.indexOf(name) : layers.length;
   const whys: string[] = [];
   const isLayered = layers.length > 0 || home.startsWith('packages/adapter-');
-  if (isLayered && !entry.endsWith('.ts') && !layers.includes(entry)) {
+  if (isLayered && !/\.tsx?$/.test(entry) && !layers.includes(entry)) {
     whys.push(`${entry}/ is missing from the table in tools/tidy/src/layers.ts`);
   }
   const mayImportLoop = LOOP_IMPORTERS.includes(path);

@@ -6,6 +6,7 @@ import { addressesOf, parseAddress } from '../settings/option-value.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { VERSION } from '../version.ts';
+import { consoleDirectory } from './console-directory.ts';
 import { type Port, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 
@@ -38,6 +39,7 @@ export async function openAdmin(
     names,
     routes: adapters.flatMap((one) => one.routes?.(member) ?? []),
     ports: ADAPTER_PORTS,
+    consoleDirectory: consoleDirectory(),
   };
   const peersSecured = security.peers !== undefined;
   const isOpen = settings['open-admin'] === 'true';
