@@ -1,9 +1,11 @@
 export type { AdministrativeAct, Audit } from './audit.ts';
+export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';
 export * from './listener.ts';
 export type { MemberAction, MemberRow, MemberTable } from './members.ts';
 export * from './metrics.ts';
 export type { OptionRow, OptionTable } from './options.ts';
+export type { CertificateFile } from './own-alarms.ts';
 export { serveStartupProbes } from './probes.ts';
 export { type ApiCall, ApiError, type ApiRoute } from './route.ts';
 export * from './status.ts';

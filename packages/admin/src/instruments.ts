@@ -1,9 +1,20 @@
 import type { MemberId } from '@lockstep/model';
+import { RequestMeter } from '@lockstep/replica';
 import { Counter, Histogram, type Registry } from 'prom-client';
 
 /** Doubling from a millisecond, as etcd's. */
 const DISK_BUCKETS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 const NETWORK_BUCKETS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i);
+
+/** A log write that takes longer is slow. */
+export const SLOW_SYNC_MS = 250;
+
+/** Why the last attempts to connect to a peer failed, and how many in a row did so. */
+export interface ConnectionFailure {
+  readonly address: string;
+  readonly reason: string;
+  readonly times: number;
+}
 
 /** Bytes to and from a peer, the frames they went in, and frames that could not go. */
 type Traffic = Record<'sent' | 'received' | 'framesSent' | 'framesReceived' | 'failed', number>;
@@ -18,6 +29,12 @@ export class Instruments {
   /** Is told of each time too. */
   onLogSync: (seconds: number) => void = () => {};
   onImageCommit: (seconds: number) => void = () => {};
+  /** Slow log writes since the last fast one. */
+  slowSyncs = 0;
+  /** An entry lasts until the peer is connected again. */
+  readonly connectionFailures = new Map<MemberId, ConnectionFailure>();
+  /** By protocol. */
+  readonly meters = new Map<string, RequestMeter>();
   readonly #logSync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
     help: 'Time to write and sync a log record.',
@@ -49,7 +66,26 @@ export class Instruments {
     this.#counter(registry, 'received_bytes', 'From', 'received');
   }
 
+  /** The meter that the adapter of this protocol counts its requests with. */
+  meterOf(protocol: string): RequestMeter {
+    const meter =
+      this.meters.get(protocol) ?? new RequestMeter({ monotonicMs: () => performance.now() });
+    this.meters.set(protocol, meter);
+    return meter;
+  }
+
+  connectionFailed(peer: MemberId, address: string, reason: string): void {
+    const last = this.connectionFailures.get(peer);
+    const times = last?.reason === reason ? last.times + 1 : 1;
+    this.connectionFailures.set(peer, { address, reason, times });
+  }
+
+  connected(peer: MemberId): void {
+    this.connectionFailures.delete(peer);
+  }
+
   logSynced(seconds: number): void {
+    this.slowSyncs = seconds * 1000 > SLOW_SYNC_MS ? this.slowSyncs + 1 : 0;
     this.#logSync.observe(seconds);
     this.onLogSync(seconds);
   }

@@ -40,7 +40,9 @@ export interface MemberTable {
 export type MemberAction =
   | { readonly action: 'add'; readonly peerAddress: string; readonly learner: boolean }
   | { readonly action: 'promote' | 'remove'; readonly member: MemberId }
-  | { readonly action: 'update'; readonly member: MemberId; readonly peerAddress: string };
+  | { readonly action: 'update'; readonly member: MemberId; readonly peerAddress: string }
+  /** Without `member`: to the most suitable other voter. `changed` is the new leader. */
+  | { readonly action: 'transfer-leader'; readonly member?: MemberId };
 
 export interface MemberPorts {
   readonly clock: Clock;
@@ -82,6 +84,11 @@ export function changeMembers(
 ): void {
   const { replica, ports } = surroundings;
   readJsonBody(request, answer, (body) => {
+    const done = (changed: MemberId): void => answer(200, { ...tableOf(surroundings), changed });
+    if (body.action === 'transfer-leader') {
+      transferLeader(replica, body.member, answer, done);
+      return;
+    }
     const change = changeOf(body, ports.random);
     if (change === undefined) {
       answer(400, { error: 'unknown action or missing field' });
@@ -90,9 +97,51 @@ export function changeMembers(
     changeMembership(replica, ports.clock, change, (result) => {
       if (result.kind === 'failed') failed(answer)(result.error);
       else if (result.kind === 'refused') answer(409, { error: REFUSALS[result.reason] });
-      else answer(200, { ...tableOf(surroundings), changed: result.member });
+      else done(result.member);
     });
   });
+}
+
+function transferLeader(
+  replica: Replica,
+  target: unknown,
+  answer: Answer,
+  done: (leader: MemberId) => void,
+): void {
+  if (target !== undefined && !Number.isSafeInteger(target)) {
+    answer(400, { error: 'member must be the numeric id from GET /members' });
+    return;
+  }
+  const member = target as MemberId | undefined;
+  const transfer = (): void => {
+    const refusal = transferRefusal(replica, member);
+    if (refusal !== undefined) {
+      answer(409, { error: refusal });
+      return;
+    }
+    replica.transferLeadership(member, (error) => {
+      if (error === undefined) done(replica.status().leader);
+      else if (error.code !== 'NO_LEADER') failed(answer)(error);
+      else answer(503, TRANSFER_FAILED);
+    });
+  };
+  replica.barrier({ reached: transfer, failed: failed(answer) });
+}
+
+const TRANSFER_FAILED = {
+  error: 'no other member took over within two election timeouts',
+  hint: 'check with lockstep status that the new leader is running and has caught up',
+  outcome: 'unknown',
+};
+
+function transferRefusal(replica: Replica, target: MemberId | undefined): string | undefined {
+  const { configuration, member, peers } = replica.status();
+  const { voters } = configuration;
+  if (target === undefined) return voters.length > 1 ? undefined : 'there is no other voter';
+  if (!replica.state.members().some(({ id }) => id === target)) return REFUSALS['unknown-member'];
+  if (!voters.includes(target)) return 'the member is a learner; promote it first';
+  const isConnected = target === member || peers.some((one) => one.id === target && one.connected);
+  return isConnected ? undefined : 'the member is unreachable; start it, or choose another';
 }
 
 function changeOf(

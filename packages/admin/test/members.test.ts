@@ -38,6 +38,22 @@ describe('members over HTTP', () => {
     expect(await list()).toHaveLength(1);
   });
 
+  it('can be removed before they have ever started, also as future voters', async () => {
+    await post({ action: 'add', peerAddress: '10.0.0.2:2380', learner: false });
+    expect(await post({ action: 'remove', member: 2 })).toMatchObject([200, { changed: 2 }]);
+    expect(await list()).toHaveLength(1);
+  });
+
+  it('get the leadership only if they vote', async () => {
+    await post({ action: 'add', peerAddress: '10.0.0.2:2380', learner: true });
+    const transfer = (member?: unknown) => post({ action: 'transfer-leader', member });
+    expect(await transfer(1)).toMatchObject([200, { changed: 1 }]);
+    expect(await transfer()).toEqual([409, { error: 'there is no other voter' }]);
+    expect(await transfer(2)).toEqual([409, { error: expect.stringContaining('learner') }]);
+    expect(await transfer(9)).toEqual([409, { error: 'there is no such member' }]);
+    expect((await transfer('n1'))[0]).toBe(400);
+  });
+
   it('are refused with the reason', async () => {
     await post({ action: 'add', peerAddress: '10.0.0.2:2380', learner: true });
     const refused = (text: RegExp) => [409, { error: expect.stringMatching(text) }];

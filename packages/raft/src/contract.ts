@@ -336,6 +336,7 @@ export interface RaftStatus {
   readonly leader: MemberId;
   readonly commit: Index;
   readonly lastIndex: Index;
+  readonly lastTerm?: Term;
   readonly stableIndex: Index;
   readonly applied: Index;
   readonly transferTarget: MemberId;

@@ -210,6 +210,7 @@ class Member implements Raft {
       leader,
       commit: log.commit,
       lastIndex: log.lastIndex,
+      lastTerm: log.term(log.lastIndex) ?? 0,
       stableIndex: log.stableIndex,
       applied: log.applied,
       transferTarget: leadership?.transferTarget ?? NO_MEMBER,

@@ -120,6 +120,8 @@ export interface ReplicaStatus {
   readonly leader: MemberId;
   readonly term: Term;
   readonly lastIndex: Index;
+  /** Term of the entry at `lastIndex`. Of two logs, the one with the higher pair is newer. */
+  readonly lastTerm?: Term;
   readonly commitIndex: Index;
   readonly appliedIndex: Index;
   readonly revision: Revision;

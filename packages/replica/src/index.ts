@@ -24,6 +24,7 @@ export {
 } from './options.ts';
 export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
+export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
 export { LocalImage } from './testing/local-image.ts';
 export {
   createLocalReplica,

@@ -245,6 +245,8 @@ class WebSocketMesh implements Mesh {
         isNeeded: () => peer.connections[channel] === undefined,
         opened: (socket) => this.#attach(socket, channel, peer, `member ${peer.id}`, dialler),
         failed: (reason) => {
+          if (channel === 'control')
+            this.#options.traffic?.connectionFailed?.(peer.id, address, reason);
           // The same reason, again and again, is said once.
           if (channel === 'control' && reason !== said) {
             this.#log(`member ${peer.id} at ${address}: ${reason}`);
@@ -345,6 +347,7 @@ class WebSocketMesh implements Mesh {
     const info: LinkInfo = { member, incarnation, link: ++this.#links };
     peer.info = info;
     this.#log(`peer connection ${info.link} with member ${member} is up`);
+    this.#options.traffic?.connected?.(member);
     this.#handler?.linkUp(info);
   }
 

@@ -23,6 +23,9 @@ export function newPeer(id: MemberId, address?: string, guest?: Peer): Peer {
 
 /** Told what goes to and comes from the other members, for metrics. */
 export interface PeerTraffic {
+  /** An attempt to connect failed before the handshake, for example on a certificate. */
+  connectionFailed?(peer: MemberId, address: string, reason: string): void;
+  connected?(peer: MemberId): void;
   /** `taken`: false when there was no link, or too much waits on it. */
   sent(member: MemberId, bytes: number, taken: boolean): void;
   received(member: MemberId, bytes: number): void;

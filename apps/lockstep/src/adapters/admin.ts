@@ -1,4 +1,4 @@
-import { startAdmin } from '@lockstep/admin';
+import { clusterRoute, startAdmin } from '@lockstep/admin';
 import { ascending, type Sliced, sortSliced } from '@lockstep/model';
 import type { LockRow, StateView } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
@@ -37,7 +37,10 @@ export async function openAdmin(
     port,
     credentials,
     names,
-    routes: adapters.flatMap((one) => one.routes?.(member) ?? []),
+    routes: [
+      clusterRoute(member.monitor),
+      ...adapters.flatMap((one) => one.routes?.(member) ?? []),
+    ],
     ports: ADAPTER_PORTS,
     consoleDirectory: consoleDirectory(),
   };

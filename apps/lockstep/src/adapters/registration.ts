@@ -1,4 +1,4 @@
-import type { ApiRoute, Instruments, Metrics } from '@lockstep/admin';
+import type { ApiRoute, ClusterMonitor, Instruments, Metrics } from '@lockstep/admin';
 import type { IsProtected } from '@lockstep/listener';
 import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
@@ -44,6 +44,7 @@ export interface MemberContext {
   readonly security: Security;
   readonly replica: MemberReplica;
   readonly metrics: Metrics;
+  readonly monitor: ClusterMonitor;
   readonly log: Logger;
   /** Pass it to `mayAdminister` before any request that affects the whole cluster. */
   readonly isProtected: IsProtected;

@@ -34,6 +34,7 @@ import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
+import { startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
 import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
@@ -101,9 +102,10 @@ export async function serve(
   };
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
+  const monitor = startMonitor(replica, instruments, settings, security, log);
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean => requiresAuthentication(adapters, settings, replica.state, zoo);
-  const context = { isProtected, settings, security, replica, metrics, log, loadMs };
+  const context = { isProtected, settings, security, replica, metrics, monitor, log, loadMs };
   await closeProbes?.();
   const open: Door[] = [];
   for (const adapter of [...prepared, { open: () => openAdmin(context, adapters) }]) {
@@ -125,7 +127,12 @@ export async function serve(
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => data.release();
   stopOnSignal(
-    { doors: open, duties: [...background, seeding, standing, openness, space], replica, release },
+    {
+      doors: open,
+      duties: [...background, seeding, standing, openness, space, monitor],
+      replica,
+      release,
+    },
     log,
   );
   process.on('uncaughtException', (error) => {

@@ -17,6 +17,7 @@ export function statusOf(loop: Loop): ReplicaStatus {
     leader: raft.leader,
     term: raft.term,
     lastIndex: raft.lastIndex,
+    lastTerm: raft.lastTerm ?? 0,
     commitIndex: raft.commit,
     appliedIndex: machine.appliedIndex,
     revision: machine.revision,

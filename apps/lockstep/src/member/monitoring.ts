@@ -1,0 +1,27 @@
+import { ClusterMonitor, type Instruments } from '@lockstep/admin';
+import type { Replica } from '@lockstep/replica';
+import type { Logger } from 'pino';
+import type { Security } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
+import { releaseOf } from '../version.ts';
+import { certificateFiles } from './certificate-files.ts';
+import { nodeClock } from './node-ports.ts';
+
+/** Starts the member's cluster monitor, whose events go to the log. */
+export function startMonitor(
+  replica: Replica,
+  instruments: Instruments,
+  settings: Settings,
+  security: Security,
+  log: Logger,
+): ClusterMonitor {
+  return new ClusterMonitor({
+    replica,
+    clock: nodeClock,
+    instruments,
+    certificates: () => certificateFiles(settings, security),
+    peersSecured: security.peers !== undefined,
+    releaseOf,
+    onEvent: ({ kind, level, text }) => log[level]({ event: kind }, text),
+  });
+}

@@ -1,0 +1,131 @@
+// Alarms that every member derives from the replicated state and its view of the others.
+import type { ReplicaStatus } from '@lockstep/replica';
+import { hasStarted, QUOTA_OPTION, type StateView } from '@lockstep/state-machine';
+import type { Alarm, MemberView } from './api.ts';
+
+/** A member that has more entries than this to apply is far behind. */
+const LAG_ENTRIES_MAX = 5000;
+/** The share of the quota or the memory limit at which the warning starts. */
+const NEARLY_FULL = 0.8;
+
+export interface ClusterFacts {
+  readonly state: StateView;
+  readonly status: ReplicaStatus;
+  readonly quorum: boolean;
+  readonly members: readonly MemberView[];
+  /** Why the last attempt to connect to a member failed. */
+  connectionError(member: number): string | undefined;
+}
+
+export function clusterAlarms(facts: ClusterFacts): Alarm[] {
+  return [
+    ...quorumAlarms(facts),
+    ...facts.members.flatMap((member) => memberAlarms(member, facts)),
+    ...spaceAlarms(facts.state),
+    ...versionAlarms(facts.members),
+  ];
+}
+
+function quorumAlarms({ quorum, members, status }: ClusterFacts): Alarm[] {
+  if (quorum) return [];
+  const voters = members.filter(({ id }) => status.configuration.voters.includes(id));
+  const missing = voters.filter(({ reachable }) => !reachable);
+  const reached = voters.length - missing.length;
+  const needed = Math.floor(voters.length / 2) + 1;
+  const self = members.find(({ id }) => id === status.member)?.name ?? 'this member';
+  const alarm = { id: 'no-quorum', level: 'error', command: 'lockstep status' } as const;
+  if (reached >= needed) {
+    const reason = `No quorum: ${self} reaches ${reached} of ${voters.length} voters, but no leader.`;
+    const remedy = "If the election does not end in seconds, check the members' disks and logs.";
+    return [{ ...alarm, reason, remedy }];
+  }
+  const reason =
+    `No quorum: ${self} reaches ${reached} of ${voters.length} voters and needs ${needed}. ` +
+    'Writes and linearizable reads fail.';
+  const remedy =
+    `Start or reconnect ${missing.map(({ name }) => name).join(', ')}. Only if their data is ` +
+    'lost for good, run lockstep recover on a survivor (docs/operations/recovery.md).';
+  return [{ ...alarm, reason, remedy }];
+}
+
+function memberAlarms({ id, name, reachable, lag = 0 }: MemberView, facts: ClusterFacts): Alarm[] {
+  const record = facts.state.members().find((one) => one.id === id);
+  if (record === undefined) return [];
+  const about = { level: 'warning', member: name } as const;
+  if (reachable) {
+    if (lag <= LAG_ENTRIES_MAX) return [];
+    const reason = `${name} is ${lag} entries behind.`;
+    const remedy = 'Wait if it has just started. Otherwise check its disk, CPU and network.';
+    return [{ id: 'member-behind', ...about, reason, remedy, command: 'lockstep status' }];
+  }
+  if (!hasStarted(record) && !facts.status.configuration.voters.includes(id)) {
+    const reason = `The member at ${record.peerAddress} was added but has never started.`;
+    const remedy = 'Start it with --initial-cluster-state existing, or remove it.';
+    const command = `lockstep member remove ${record.etcdId.toString(16)}`;
+    return [{ id: 'member-not-started', ...about, reason, remedy, command }];
+  }
+  const error = facts.connectionError(id);
+  const reason = `${name} is unreachable at ${record.peerAddress}${error ? ` (${error})` : ''}.`;
+  const remedy =
+    `Start ${name}, or check the network to its peer port. ` +
+    'If its data is lost, replace it (docs/operations/membership.md).';
+  return [{ id: 'member-down', ...about, reason, remedy, command: 'lockstep status' }];
+}
+
+function spaceAlarms(state: StateView): Alarm[] {
+  const { liveBytes, memoryBytes = 0, memoryLimitBytes: limit = 0, outOfSpace } = state;
+  const quota = state.option(QUOTA_OPTION) || QUOTA_OPTION.default;
+  const memoryShare = limit > 0 ? memoryBytes / limit : 0;
+  const quotaShare = quota > 0 ? liveBytes / quota : 0;
+  const fullest = Math.max(memoryShare, quotaShare);
+  const alarmAt = (share: number, id: string, use: string, fix: string, command: string) => {
+    const isFull = outOfSpace && (share >= 1 || share === fullest);
+    if (!isFull && share < NEARLY_FULL) return [];
+    const effect = `Writes that add data ${isFull ? 'are' : 'will soon be'} refused.`;
+    const alarm: Alarm = {
+      id: isFull ? id : `${id}-near`,
+      level: isFull ? 'error' : 'warning',
+      reason: `The data uses ${use}. ${effect}`,
+      remedy: `Delete keys, compact etcd history, or ${fix}.`,
+      command,
+    };
+    return [alarm];
+  };
+  const smallest = state.members().filter((member) => member.memoryLimitBytes === limit);
+  return [
+    ...alarmAt(
+      quotaShare,
+      'quota',
+      `${sizeOf(liveBytes)} of the quota of ${sizeOf(quota)}`,
+      'raise the quota',
+      `lockstep option ${QUOTA_OPTION.name} ${2 * Math.max(quota, liveBytes)}`,
+    ),
+    ...alarmAt(
+      memoryShare,
+      'memory',
+      `${sizeOf(memoryBytes)} of the memory limit of ${sizeOf(limit)}`,
+      `restart ${smallest.map(({ name }) => name).join(', ')} with more memory`,
+      'lockstep status',
+    ),
+  ];
+}
+
+function sizeOf(bytes: number): string {
+  const [unit, size] = bytes < 2 ** 20 ? ['KiB', 2 ** 10] : ['MiB', 2 ** 20];
+  return `${Number((bytes / size).toFixed(1))} ${unit}`;
+}
+
+function versionAlarms(members: readonly MemberView[]): Alarm[] {
+  const started = members.filter(({ version }) => version !== '');
+  if (new Set(started.map(({ version }) => version)).size <= 1) return [];
+  const versions = started.map(({ name, version }) => `${name} ${version}`).join(', ');
+  return [
+    {
+      id: 'mixed-versions',
+      level: 'warning',
+      reason: `The members run different versions: ${versions}.`,
+      remedy: 'Finish the upgrade, one member at a time (docs/operations/upgrade.md).',
+      command: 'lockstep status',
+    },
+  ];
+}

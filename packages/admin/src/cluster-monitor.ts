@@ -1,0 +1,232 @@
+import type { Clock, MemberId, Timer } from '@lockstep/model';
+import type { Replica, ReplicaStatus } from '@lockstep/replica';
+import type { MemberRecord } from '@lockstep/state-machine';
+import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
+import { clusterAlarms } from './cluster-alarms.ts';
+import { ClusterJournal } from './cluster-journal.ts';
+import type { Instruments } from './instruments.ts';
+import { decodeReport, encodeReport, type MemberReport, REPORT_GOSSIP } from './member-report.ts';
+import { type CertificateFile, ownAlarms } from './own-alarms.ts';
+import type { ApiRoute } from './route.ts';
+import { TrafficSampler, type TrafficSamples, totalTraffic } from './traffic.ts';
+
+const TICK_MS = 1000;
+/** A report is outdated after so many ticks. Ticks do not advance while this process is paused. */
+const REPORT_TICKS = 3;
+const EVENTS_MAX = 200;
+
+export interface ClusterMonitorOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly instruments?: Instruments;
+  /** The certificates that this member uses at present. */
+  readonly certificates?: () => readonly CertificateFile[];
+  readonly peersSecured?: boolean;
+  /** The release that a member runs. Left out: the version in its record. */
+  readonly releaseOf?: (member: MemberRecord) => string;
+  readonly onEvent?: (event: ClusterEvent) => void;
+}
+
+interface Received {
+  readonly report: MemberReport;
+  readonly tick: number;
+  /** Taken on arrival: against a later commit index, the age of the report would count as lag. */
+  readonly lag: number;
+}
+
+/**
+ * The health of the whole cluster as one member sees it, and the recent events. Members exchange
+ * reports by gossip, outside the log, so the view needs no quorum.
+ */
+export class ClusterMonitor {
+  readonly #options: ClusterMonitorOptions;
+  readonly #journal: ClusterJournal;
+  readonly #sampler = new TrafficSampler();
+  readonly #received = new Map<MemberId, Received>();
+  readonly #events: ClusterEvent[] = [];
+  readonly #unsubscribe: () => void;
+  #sequence = 0;
+  #ticks = 0;
+  #tickedMs: number;
+  #timer: Timer;
+  #traffic: TrafficSamples = {};
+
+  constructor(options: ClusterMonitorOptions) {
+    const { replica, clock } = options;
+    this.#options = options;
+    this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
+    this.#unsubscribe = replica.subscribe({
+      transaction: () => {},
+      skipped: () => {},
+      gossip: (from, name, payload) => {
+        if (name === REPORT_GOSSIP) this.#receive(from, payload);
+      },
+      changed: () => this.#journal.followLeadership(replica.status(), clock.monotonicMs()),
+    });
+    this.#tickedMs = clock.monotonicMs();
+    this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
+    this.#journal.followLeadership(replica.status(), this.#tickedMs);
+  }
+
+  view(): ClusterView {
+    const { replica, clock, instruments } = this.#options;
+    const { state, inContact: quorum } = replica;
+    const status = replica.status();
+    const members = state.members().map((record) => this.#memberView(record, status));
+    const reports = members.flatMap(({ id }) => this.#recent(id, status)?.report ?? []);
+    const connectionError = (id: MemberId) => instruments?.connectionFailures.get(id)?.reason;
+    const alarms = [
+      ...clusterAlarms({ state, status, quorum, members, connectionError }),
+      ...this.#ownAlarms(status),
+      ...reports.flatMap((report) => report.alarms),
+    ];
+    return {
+      at: clock.wallMs(),
+      clusterId: state.clusterId.toString(16).padStart(16, '0'),
+      self: this.nameOf(replica.member),
+      leader: status.leader === 0 ? undefined : this.nameOf(status.leader),
+      quorum,
+      term: status.term,
+      revision: status.revision,
+      members,
+      alarms: alarms.sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error')),
+      traffic: totalTraffic([this.#traffic, ...reports.map((report) => report.traffic)]),
+    };
+  }
+
+  /** The remembered events with a higher sequence number, oldest first. 0 gives all. */
+  eventsAfter(sequence: number): ClusterEvent[] {
+    return this.#events.filter((event) => event.sequence > sequence);
+  }
+
+  /** Adds an event, and passes it to `onEvent`. */
+  record(kind: ClusterEvent['kind'], level: ClusterEvent['level'], text: string): void {
+    const at = this.#options.clock.wallMs();
+    const event: ClusterEvent = { kind, sequence: ++this.#sequence, at, level, text };
+    if (this.#events.push(event) > EVENTS_MAX) this.#events.shift();
+    this.#options.onEvent?.(event);
+  }
+
+  /** A member that has not started has no name yet, and goes by its peer address. */
+  readonly nameOf = (member: MemberId): string => {
+    const { state } = this.#options.replica;
+    const isIt = ({ id }: { readonly id: MemberId }): boolean => id === member;
+    const record = state.members().find(isIt) ?? state.removedMembers().find(isIt);
+    return record?.name || record?.peerAddress || `member ${member}`;
+  };
+
+  close(done: () => void = () => {}): void {
+    this.#timer.cancel();
+    this.#unsubscribe();
+    done();
+  }
+
+  #receive(from: MemberId, payload: Uint8Array): void {
+    const report = decodeReport(payload);
+    if (report === undefined) return;
+    const { commitIndex } = this.#options.replica.status();
+    const lag = Math.max(0, Math.max(commitIndex, report.commitIndex) - report.appliedIndex);
+    this.#received.set(from, { report, tick: this.#ticks, lag });
+  }
+
+  #tick(): void {
+    const { replica, clock, instruments } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const status = replica.status();
+    this.#ticks++;
+    this.#traffic = this.#sampler.sample(instruments?.meters ?? new Map(), nowMs - this.#tickedMs);
+    this.#tickedMs = nowMs;
+    this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
+    // The next process of a member may be of a release that sends no reports.
+    for (const id of this.#received.keys()) if (!isConnected(id, status)) this.#received.delete(id);
+    if (status.peers.length > 0) replica.gossip(REPORT_GOSSIP, encodeReport(this.#report(status)));
+    const { alarms, members } = this.view();
+    const self = members.find(({ id }) => id === replica.member);
+    this.#journal.followLeadership(status, nowMs);
+    this.#journal.tick(status, alarms, self);
+  }
+
+  #report(status: ReplicaStatus): MemberReport {
+    return {
+      isCandidate: isCandidate(status),
+      commitIndex: status.commitIndex,
+      appliedIndex: status.appliedIndex,
+      missing: missingEntries(status),
+      alarms: this.#ownAlarms(status),
+      traffic: this.#traffic,
+    };
+  }
+
+  #ownAlarms(status: ReplicaStatus): Alarm[] {
+    const { replica, clock, instruments, certificates, peersSecured = false } = this.#options;
+    return ownAlarms({
+      name: this.nameOf(replica.member),
+      status,
+      quorum: replica.inContact,
+      nowMs: clock.wallMs(),
+      instruments,
+      certificates: certificates?.() ?? [],
+      peersSecured,
+      nameOf: this.nameOf,
+    });
+  }
+
+  #recent(member: MemberId, status: ReplicaStatus): Received | undefined {
+    const received = this.#received.get(member);
+    const isRecent = received !== undefined && this.#ticks - received.tick <= REPORT_TICKS;
+    return isRecent && isConnected(member, status) ? received : undefined;
+  }
+
+  #memberView(record: MemberRecord, status: ReplicaStatus): MemberView {
+    const { id, addresses } = record;
+    const isSelf = id === status.member;
+    const recent = this.#recent(id, status);
+    const sendsNoReports = !this.#received.has(id) && isConnected(id, status);
+    const reachable = isSelf || recent !== undefined || sendsNoReports;
+    const lag = isSelf ? this.#ownLag(status) : (recent?.lag ?? this.#lagByLeader(id, status));
+    const roleOf = (): MemberView['role'] => {
+      if (id === status.leader) return 'leader';
+      if (!status.configuration.voters.includes(id)) return 'learner';
+      if (!reachable) return 'unknown';
+      return (isSelf ? isCandidate(status) : recent?.report.isCandidate) ? 'candidate' : 'follower';
+    };
+    return {
+      id,
+      name: this.nameOf(id),
+      role: roleOf(),
+      reachable,
+      ...(lag !== undefined && { lag }),
+      version: this.#options.releaseOf?.(record) ?? record.version,
+      addresses,
+    };
+  }
+
+  /** A member that catches up learns the commit index only as far as its own log reaches. */
+  #ownLag(status: ReplicaStatus): number {
+    const leaders = this.#recent(status.leader, status)?.report.commitIndex ?? 0;
+    return Math.max(0, Math.max(status.commitIndex, leaders) - status.appliedIndex);
+  }
+
+  #lagByLeader(member: MemberId, status: ReplicaStatus): number | undefined {
+    const leaders = this.#recent(status.leader, status)?.report.missing;
+    return (leaders ?? missingEntries(status))[member];
+  }
+}
+
+/** `GET /api/cluster`. */
+export const clusterRoute = (monitor: ClusterMonitor): ApiRoute => ({
+  method: 'GET',
+  path: '/api/cluster',
+  answer: async () => monitor.view(),
+});
+
+const isCandidate = ({ role }: ReplicaStatus): boolean => role.endsWith('candidate');
+
+const isConnected = (member: MemberId, { peers }: ReplicaStatus): boolean =>
+  peers.some(({ id, connected }) => id === member && connected);
+
+/** Only a leader knows them, and only of members that have answered in its term. */
+function missingEntries({ role, peers, commitIndex }: ReplicaStatus): Record<string, number> {
+  const known = role === 'leader' ? peers.filter(({ match }) => match > 0) : [];
+  return Object.fromEntries(known.map(({ id, match }) => [id, Math.max(0, commitIndex - match)]));
+}

@@ -1,0 +1,120 @@
+// Alarms that only the affected member can detect. It gossips them to the others.
+import type { ReplicaStatus } from '@lockstep/replica';
+import type { Alarm } from './api.ts';
+import { type Instruments, SLOW_SYNC_MS } from './instruments.ts';
+
+/** So many slow log writes in a row are the disk's fault. A paused process delays only one. */
+const SLOW_SYNCS_MAX = 5;
+/** A peer that is killed also hangs up, but only once. */
+const HANG_UPS_MAX = 3;
+const DAY_MS = 86_400_000;
+const EXPIRY_WARNING_MS = 30 * DAY_MS;
+
+/** A certificate that this member uses. Times are in ms since 1970. */
+export interface CertificateFile {
+  readonly path: string;
+  readonly validFrom: number;
+  readonly validTo: number;
+}
+
+export interface OwnFacts {
+  readonly name: string;
+  readonly status: ReplicaStatus;
+  readonly quorum: boolean;
+  readonly nowMs: number;
+  readonly instruments: Instruments | undefined;
+  readonly certificates: readonly CertificateFile[];
+  readonly peersSecured: boolean;
+  nameOf(member: number): string;
+}
+
+export function ownAlarms(facts: OwnFacts): Alarm[] {
+  return [
+    ...diskAlarms(facts),
+    ...damageAlarms(facts),
+    ...peerAlarms(facts),
+    ...facts.certificates.flatMap((certificate) => expiryAlarms(certificate, facts)),
+  ];
+}
+
+function diskAlarms({ name, status, quorum, instruments }: OwnFacts): Alarm[] {
+  if (status.diskFull) {
+    const reason = `The disk of ${name} is full, so it stores no writes.`;
+    const remedy = `Free space on the disk of its data directory. ${name} then continues.`;
+    return [{ id: 'disk-full', level: 'error', member: name, reason, remedy, command: 'df -h' }];
+  }
+  if ((instruments?.slowSyncs ?? 0) >= SLOW_SYNCS_MAX) {
+    const reason = `The last log writes of ${name} each took more than ${SLOW_SYNC_MS} ms.`;
+    const remedy = 'Move its data directory to a faster disk, or other load off that disk.';
+    const command = 'iostat -x 1 5';
+    return [{ id: 'disk-slow', level: 'warning', member: name, reason, remedy, command }];
+  }
+  const { stalledMs = 0 } = status;
+  if (!quorum || stalledMs === 0) return [];
+  const reason = `${name} has a leader but has applied nothing for ${Math.floor(stalledMs / 1000)} s.`;
+  const remedy = `Check the disks and logs of ${name} and of the leader.`;
+  const command = 'lockstep status';
+  return [{ id: 'stalled', level: 'error', member: name, reason, remedy, command }];
+}
+
+function damageAlarms({ name, status: { health, scrub } }: OwnFacts): Alarm[] {
+  const about = { id: 'damage', member: name, command: 'lockstep status' };
+  if (/damaged|being (repaired|replaced)/.test(health)) {
+    const reason = `${name} cannot use its stored data: ${health}.`;
+    const remedy =
+      'It repairs itself from the other members. If this lasts, replace it ' +
+      '(docs/operations/membership.md).';
+    return [{ ...about, level: 'error', reason, remedy }];
+  }
+  if (scrub === undefined || scrub.damages === 0) return [];
+  const reason = `${name} has found damaged files since it started: ${scrub.damages}.`;
+  const remedy = 'Its log names them. Check the disk. A restart clears this alarm.';
+  return [{ ...about, level: 'warning', reason, remedy }];
+}
+
+function peerAlarms({ name, status, instruments, peersSecured, nameOf }: OwnFacts): Alarm[] {
+  return status.peers.flatMap(({ id, connected }): Alarm[] => {
+    const failure = connected ? undefined : instruments?.connectionFailures.get(id);
+    if (failure === undefined) return [];
+    const peer = nameOf(id);
+    const alarm = (member: string, reason: string, remedy: string): Alarm[] => {
+      const command = `openssl s_client -connect ${failure.address} -showcerts </dev/null`;
+      return [{ id: 'peer-certificate', level: 'error', member, reason, remedy, command }];
+    };
+    const reissue = (member: string): string =>
+      `Give ${member} a --peer-cert-file that is valid for its peer address and signed by the ` +
+      "CA in every member's --peer-trusted-ca-file. Renewed files are read without a restart.";
+    const enableTls = 'Start all members with peer certificates, or none.';
+    if (/certificate|\bCRL\b/i.test(failure.reason)) {
+      const reason = `${name} refuses the peer certificate of ${peer}: ${failure.reason}.`;
+      return alarm(peer, reason, reissue(peer));
+    }
+    if (/wrong version number|packet length too long/.test(failure.reason)) {
+      return alarm(peer, `${name} uses peer TLS, but ${peer} does not.`, enableTls);
+    }
+    // A TLS server ends the connection of a client that it does not trust, and gives no reason.
+    if (failure.reason !== 'socket hang up' || failure.times < HANG_UPS_MAX) return [];
+    const closes = `${peer} closes every connection from ${name}`;
+    return peersSecured
+      ? alarm(name, `${closes}: it probably refuses the certificate of ${name}.`, reissue(name))
+      : alarm(name, `${closes}: it probably requires peer TLS.`, enableTls);
+  });
+}
+
+function expiryAlarms(certificate: CertificateFile, { name, nowMs }: OwnFacts): Alarm[] {
+  const { path, validFrom, validTo } = certificate;
+  // A short-lived certificate is renewed late by design.
+  if (validTo - nowMs > Math.min(EXPIRY_WARNING_MS, (validTo - validFrom) / 4)) return [];
+  const hasExpired = validTo <= nowMs;
+  const when = `${hasExpired ? 'expired' : 'expires'} at ${new Date(validTo).toISOString()}`;
+  return [
+    {
+      id: hasExpired ? 'certificate-expired' : 'certificate-expiry',
+      level: hasExpired ? 'error' : 'warning',
+      member: name,
+      reason: `The certificate ${path} of ${name} ${when}.`,
+      remedy: 'Replace the file. The member reads it again without a restart.',
+      command: `openssl x509 -noout -subject -dates -in '${path.replaceAll("'", "'\\''")}'`,
+    },
+  ];
+}
