@@ -8,7 +8,7 @@ const MAIN = fileURLToPath(import.meta.resolve('lockstep/dist/main.js'));
 export async function commandsPage(): Promise<Page> {
   const intro = 'The output of `--help`. For `lockstep serve`, see [Flags](flags.md).';
   const blocks = ['# Commands', intro, ...(await helpOf([]))];
-  return { file: 'commands.md', source: 'apps/lockstep/src/main.ts', blocks };
+  return { file: 'commands.md', source: 'apps/lockstep/src/cli', blocks };
 }
 
 /** The help of a command, followed by that of its subcommands. */

@@ -11,7 +11,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'contract.ts options.ts adapter.ts image log requests membership leader recovery snapshot ' +
     'backup loop replica.ts node testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
-  'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands',
+  'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
 };
 
 export const LOOP = 'packages/replica/src/loop/loop.ts';

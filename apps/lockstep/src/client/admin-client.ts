@@ -1,139 +1,251 @@
-import { readFileSync } from 'node:fs';
+// Requests to the admin ports of a cluster. A read goes to whichever member answers. A change goes
+// to one member, and to a second one only if the first certainly did not apply it.
 import type { IncomingMessage } from 'node:http';
-import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
-import { LockstepError } from '@lockstep/model';
-import { expandHome } from '../settings/text-file.ts';
-import { explainFailure } from './connection-failure.ts';
+import {
+  AdminFailure,
+  FAILURE_KINDS,
+  failureOfAnswer,
+  failureOfConnection,
+  wrongPort,
+} from './admin-failure.ts';
+import { adminTokenFor, memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
-/** Asks the members in turn for a JSON document. Throws one line that names all that were tried. */
-export function askAny<T>(addresses: readonly string[], path: string): Promise<T> {
-  return fetchAny<T>(addresses, path, undefined, ANSWER_MS_MAX);
-}
+export { memberSecurity, trustMembers } from './credentials.ts';
 
-/** Sends a JSON document to the first member that answers and gives its answer. */
-export function sendAny<T>(
+const ANSWER_MS_MAX = 5000;
+/** A change is answered when it is applied, or when the member gives up waiting for that. */
+const CHANGE_MS_MAX = 20_000;
+/** A member with many keys sends the headers of a list at once and the list much later. */
+const LISTING_MS_MAX = 300_000;
+/** A read that has no answer after this long also goes to the next address. */
+const PATIENCE_MS = 500;
+/** A cheap linearizable read that every release has: a member that answers it has a quorum. */
+const QUORUM_PROBE = '/options';
+
+/** Reads a JSON document from any member. Throws an AdminFailure that names the cause. */
+export async function askAny<T>(
   addresses: readonly string[],
   path: string,
-  body: object,
   withinMs = ANSWER_MS_MAX,
 ): Promise<T> {
-  return fetchAny<T>(addresses, path, body, withinMs);
-}
-
-const ANSWER_MS_MAX = 3000;
-/** A member with many keys sends the headers of `/locks` at once and the list much later. */
-const LISTING_MS_MAX = 300_000;
-
-let security: ConnectionOptions = {};
-
-/** The CA and the client certificate for TLS connections to members. */
-export const memberSecurity = (): ConnectionOptions => security;
-
-/** Takes the certificate files that the command line names; empty: none. Throws INVALID_OPTION. */
-export function trustMembers(
-  files: Partial<Record<'cacert' | 'cert' | 'key', string | undefined>>,
-): void {
-  const read = (flag: 'cacert' | 'cert' | 'key'): Buffer | undefined => {
-    const file = files[flag];
-    if (file === undefined) return undefined;
+  const failures: AdminFailure[] = [];
+  // A member may also fail in the middle of its answer.
+  for (let left = addresses; left.length > 0; ) {
+    const opened = await openFirst(left, path, withinMs, failures);
+    if (opened === undefined) break;
     try {
-      return readFileSync(expandHome(file));
+      return await readJson<T>(opened.address, opened.response, LISTING_MS_MAX);
     } catch (error) {
-      throw new LockstepError('INVALID_OPTION', `--${flag}`, file, (error as Error).message);
-    }
-  };
-  const [ca, cert, key] = [read('cacert'), read('cert'), read('key')];
-  if (cert !== undefined) {
-    try {
-      if (key === undefined) throw new Error('it needs --key');
-      createSecureContext({ cert, key });
-    } catch (error) {
-      const { reason, message } = error as Error & { reason?: string };
-      const why = reason === undefined ? message : `with --key ${files.key}: ${reason}`;
-      throw new LockstepError('INVALID_OPTION', '--cert', files.cert!, why);
+      failures.push(failureOfConnection(opened.address, error));
+      left = left.filter((address) => !failures.some((failure) => failure.address === address));
     }
   }
-  security = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
+  throw await summarize(failures);
 }
 
-const urlOf = (address: string, path: string): string =>
-  `${address.includes('://') ? '' : 'http://'}${address}${path}`;
+/** Reads a JSON document from one member. Throws that member's own AdminFailure. */
+export async function askOne<T>(
+  address: string,
+  path: string,
+  withinMs = ANSWER_MS_MAX,
+): Promise<T> {
+  return readJson<T>(address, await openOne(address, path, withinMs), withinMs);
+}
 
-/** Opens an answer of any length and duration from the first member that gives one. */
+/** Opens an answer of any length and duration from any member. */
 export async function openAny(
   addresses: readonly string[],
   path: string,
+  withinMs = ANSWER_MS_MAX,
 ): Promise<IncomingMessage> {
-  const failures: string[] = [];
-  const { signal } = new AbortController();
-  for (const address of addresses) {
-    try {
-      const response = await openHttp(urlOf(address, path), { signal, security });
-      if (response.statusCode === 200) return response;
-      failures.push(`${address}: ${reasonOf(await textOf(response))}`);
-    } catch (error) {
-      failures.push(describeFailure(address, error));
-    }
-  }
-  throw nobody(failures);
+  const failures: AdminFailure[] = [];
+  const opened = await openFirst(addresses, path, withinMs, failures);
+  if (opened === undefined) throw await summarize(failures);
+  return opened.response;
 }
 
-function describeFailure(address: string, error: unknown): string {
-  if ((error as Error).name === 'TimeoutError') {
-    return `${address}: timed out; the cluster may have no leader`;
-  }
-  return `${address}: ${explainFailure(error, address.startsWith('https://'), 'https://')}`;
-}
-
-function nobody(failures: readonly string[]): Error {
-  const noneRuns = failures.every((failure) => failure.endsWith('ECONNREFUSED'));
-  const start = noneRuns ? 'start one (lockstep demo, lockstep serve), or ' : '';
-  return new Error(
-    `no member answered (${failures.join('; ')}); ${start}name one with --admin HOST:PORT`,
-  );
-}
-
-async function fetchAny<T>(
+/** Sends a change to a member that has a quorum. Never repeats one whose outcome is unknown. */
+export async function sendAny<T>(
   addresses: readonly string[],
   path: string,
-  body: object | undefined,
-  withinMs: number,
+  body: object,
+  withinMs = CHANGE_MS_MAX,
 ): Promise<T> {
-  const failures: string[] = [];
-  let refusal: string | undefined;
-  for (const address of addresses) {
+  const failures: AdminFailure[] = [];
+  for (let left = addresses; left.length > 0; ) {
+    const address = await findAnswering(left, QUORUM_PROBE, failures);
+    if (address === undefined) break;
     try {
-      const url = urlOf(address, path);
-      const response = await withDeadline(withinMs, (signal) =>
-        openHttp(url, { signal, body, security }),
-      );
-      const silenceMs = path === '/locks' ? LISTING_MS_MAX : withinMs;
-      const late = new DOMException(`no answer in ${silenceMs} ms`, 'TimeoutError');
-      response.setTimeout(silenceMs, () => response.destroy(late));
-      const [status, text] = [response.statusCode, await textOf(response)];
-      if (status === 200) return JSON.parse(text) as T;
-      // Another member would decide no otherwise.
-      if (status === 409 || status === 403) refusal = reasonOf(text);
-      else failures.push(`${address}: ${reasonOf(text)}`);
+      return await readJson<T>(address, await openOne(address, path, withinMs, { body }), withinMs);
     } catch (error) {
-      failures.push(describeFailure(address, error));
+      const failure = failureOfConnection(address, error);
+      if (failure.kind === 'rejected') throw failure;
+      if (!failure.notApplied) throw unknownOutcome(failure);
+      failures.push(failure);
+      left = left.filter((each) => !failures.some((one) => one.address === each));
     }
-    if (refusal !== undefined) throw new Error(refusal);
   }
-  throw nobody(failures);
+  throw await summarize(failures);
 }
 
-/** Why a member refuses, as it says; something else may listen there. */
-function reasonOf(text: string): string {
+/** A member with a quorum, or else one that answers at all. */
+export async function chooseMember(
+  addresses: readonly string[],
+): Promise<{ address: string; quorum: boolean }> {
+  const failures: AdminFailure[] = [];
+  const best = await findAnswering(addresses, QUORUM_PROBE, failures);
+  const address = best ?? (await findAnswering(addresses, '/status', []));
+  if (address === undefined) throw await summarize(failures);
+  return { address, quorum: best !== undefined };
+}
+
+async function findAnswering(
+  addresses: readonly string[],
+  path: string,
+  failures: AdminFailure[],
+): Promise<string | undefined> {
+  const opened = await openFirst(addresses, path, ANSWER_MS_MAX, failures);
+  opened?.response.destroy();
+  return opened?.address;
+}
+
+interface Opened {
+  readonly address: string;
+  readonly response: IncomingMessage;
+}
+
+/** The first good answer; undefined when all have failed, or one has rejected the request. */
+function openFirst(
+  addresses: readonly string[],
+  path: string,
+  withinMs: number,
+  failures: AdminFailure[],
+): Promise<Opened | undefined> {
+  return new Promise((resolve) => {
+    const waiting = [...addresses];
+    const running = new Set<AbortController>();
+    let timer: NodeJS.Timeout | undefined;
+    const settle = (opened?: Opened): void => {
+      clearTimeout(timer);
+      for (const request of running) request.abort();
+      running.clear();
+      resolve(opened);
+    };
+    const startNext = (): void => {
+      clearTimeout(timer);
+      const address = waiting.shift();
+      if (address === undefined) {
+        if (running.size === 0) settle();
+        return;
+      }
+      const request = new AbortController();
+      running.add(request);
+      timer = setTimeout(startNext, PATIENCE_MS);
+      openOne(address, path, withinMs, { cancel: request.signal }).then(
+        (response) =>
+          running.delete(request) ? settle({ address, response }) : response.destroy(),
+        (failure: AdminFailure) => {
+          if (!running.delete(request)) return;
+          failures.push(failure);
+          if (failure.kind === 'rejected') settle();
+          else startNext();
+        },
+      );
+    };
+    startNext();
+  });
+}
+
+/** Resolves when the headers of a good answer have arrived. Rejects with an AdminFailure. */
+async function openOne(
+  address: string,
+  path: string,
+  withinMs: number,
+  { body, cancel }: { body?: object; cancel?: AbortSignal } = {},
+): Promise<IncomingMessage> {
+  const url = `${address.includes('://') ? '' : 'http://'}${address}${path}`;
+  const credentials = { security: memberSecurity(), token: adminTokenFor(address) };
   try {
-    const { error, hint } = JSON.parse(text) as { error: string; hint?: string };
-    return hint === undefined ? error : `${error}; ${hint}`;
-  } catch {
-    return 'this is not a Lockstep admin port';
+    return await withDeadline(withinMs, async (late) => {
+      const signal = cancel === undefined ? late : AbortSignal.any([late, cancel]);
+      const response = await openHttp(url, { signal, body, ...credentials });
+      const { statusCode = 0, headers } = response;
+      if (statusCode !== 200) throw failureOfAnswer(address, statusCode, await textOf(response));
+      if (!headers['content-type']?.startsWith('text/html')) return response;
+      response.destroy();
+      throw wrongPort(address);
+    });
+  } catch (error) {
+    throw failureOfConnection(address, error);
   }
+}
+
+async function readJson<T>(
+  address: string,
+  response: IncomingMessage,
+  silenceMs: number,
+): Promise<T> {
+  const late = new DOMException(`no answer in ${silenceMs} ms`, 'TimeoutError');
+  response.setTimeout(silenceMs, () => response.destroy(late));
+  try {
+    return JSON.parse(await textOf(response)) as T;
+  } catch (error) {
+    throw error instanceof SyntaxError ? wrongPort(address) : failureOfConnection(address, error);
+  }
+}
+
+function unknownOutcome({ kind, address, status, message }: AdminFailure): AdminFailure {
+  // The advice for a closed connection is about TLS, which the probe has just shown to be right.
+  const cause = status === undefined ? message.split(',')[0] : message;
+  const why = `the change may or may not have been applied (${address}: ${cause})`;
+  return new AdminFailure(kind, address, `${why}; check before you repeat it`, false, status);
+}
+
+/** One failure for all addresses, with the most informative cause first. */
+async function summarize(failures: readonly AdminFailure[]): Promise<AdminFailure> {
+  const rank = ({ kind }: AdminFailure): number => FAILURE_KINDS.indexOf(kind);
+  const sorted = failures.toSorted((a, b) => rank(a) - rank(b));
+  const first = sorted[0]!;
+  if (first.kind === 'rejected') return first;
+  const all = sorted.map(({ address, message }) => `${address}: ${message}`);
+  const summary = (message: string): AdminFailure =>
+    new AdminFailure(first.kind, first.address, message, true, first.status);
+  if (first.kind === 'unreachable') {
+    const noneRuns = sorted.every(({ message }) => message === 'ECONNREFUSED');
+    const start = noneRuns ? 'start one (lockstep demo, lockstep serve), or ' : '';
+    return summary(
+      `no member answered (${all.join('; ')}); ${start}name one with --admin HOST:PORT`,
+    );
+  }
+  const stuck = sorted.filter(({ kind }) => kind === 'unavailable' || kind === 'timeout');
+  const leaderless = first.kind === 'denied' ? undefined : await findLeaderless(stuck);
+  if (leaderless !== undefined) {
+    return summary(
+      `the cluster has no quorum: ${leaderless} is running but cannot reach a majority of the ` +
+        'members; `lockstep doctor` shows which are missing',
+    );
+  }
+  const others = sorted.filter(
+    ({ message }) => message !== first.message && message !== 'ECONNREFUSED',
+  );
+  const rest = others.map(({ address, message }) => `${address}: ${message}`).join('; ');
+  const silent =
+    first.kind === 'timeout' ? '; it may be paused, overloaded or behind a firewall' : '';
+  return summary(`${all[0]}${silent}${rest === '' ? '' : ` (${rest})`}`);
+}
+
+/** `/status` needs no quorum, so it tells a member without a leader from one that is silent. */
+async function findLeaderless(failures: readonly AdminFailure[]): Promise<string | undefined> {
+  const views = await Promise.all(
+    failures.map(({ address }) =>
+      askOne<ClusterStatus>(address, '/status', 2000).catch(() => undefined),
+    ),
+  );
+  const selves = views.flatMap((view) => view?.self ?? []);
+  return selves.some(({ leader }) => leader) ? undefined : selves[0]?.name;
 }
 
 export const askStatus = (addresses: readonly string[]) =>

@@ -30,3 +30,9 @@ function adviceFor(code: string, message: string, secure: boolean, scheme: strin
   if (CLOSED.test(code)) return "it may have refused --cert: see the member's log";
   return undefined;
 }
+
+/** Whether the error is, or may be, a mistake in the TLS settings of either side. */
+export function isTlsFailure(error: unknown): boolean {
+  const code = String((error as NodeJS.ErrnoException).code);
+  return UNTRUSTED.test(code) || CLOSED.test(code) || /CERT|SSL|TLS|^EPROTO$/.test(code);
+}

@@ -9,6 +9,8 @@ export interface HttpQuestion {
   readonly body?: object | undefined;
   /** For `https://`; left out: no certificate to show, and the system's authorities are trusted. */
   readonly security?: ConnectionOptions | undefined;
+  /** Sent as `Authorization: Bearer`. */
+  readonly token?: string | undefined;
 }
 
 export interface HttpAnswer {
@@ -34,13 +36,16 @@ export async function textOf(response: IncomingMessage): Promise<string> {
 
 /** The same for an answer that is read while it comes. */
 export function openHttp(url: string, question: HttpQuestion): Promise<IncomingMessage> {
-  const { signal, body, security } = question;
+  const { signal, body, security, token } = question;
   const text = body === undefined ? undefined : JSON.stringify(body);
   const options: RequestOptions = {
     signal,
     agent: false,
     method: text === undefined ? 'GET' : 'POST',
-    headers: text === undefined ? {} : { 'content-type': 'application/json' },
+    headers: {
+      ...(text !== undefined && { 'content-type': 'application/json' }),
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    },
   };
   return new Promise((resolve, reject) => {
     const request = url.startsWith('https://')

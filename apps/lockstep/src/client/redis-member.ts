@@ -1,6 +1,6 @@
 import { type Address, formatAddress } from '../settings/option-value.ts';
-import { memberSecurity } from './admin-client.ts';
 import { explainFailure } from './connection-failure.ts';
+import { memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './resp-client.ts';
 

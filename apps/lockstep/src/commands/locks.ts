@@ -1,8 +1,8 @@
 import type { RecipeRow } from '@lockstep/adapter-zookeeper';
 import type { LockRow } from '@lockstep/state-machine';
-import Table from 'cli-table3';
 import { askLocks } from '../client/admin-client.ts';
-import { forTerminal, printJson } from '../client/output.ts';
+import { printJson } from '../client/output.ts';
+import { printTable } from '../client/table.ts';
 
 /** Prints the locks of all protocols in one list. */
 export async function printLocks(addresses: readonly string[], json: boolean): Promise<void> {
@@ -16,18 +16,8 @@ export async function printLocks(addresses: readonly string[], json: boolean): P
     return;
   }
   const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
-  const lines = forTerminal(locks).flatMap(linesOf);
-  if (lines.length > TABLE_LINES_MAX) {
-    console.log([head, ...lines].map((cells) => cells.join('\t')).join('\n'));
-    return;
-  }
-  const table = new Table({ head, style: { head: [], border: [], compact: true } });
-  table.push(...lines);
-  console.log(table.toString());
+  printTable(head, locks.flatMap(linesOf));
 }
-
-/** The time to lay out a table grows with the square of its lines; more are separated by tabs. */
-const TABLE_LINES_MAX = 1000;
 
 /** `--json` lists the rest of a longer queue. */
 const WAITERS_SHOWN = 10;

@@ -1,9 +1,8 @@
 import type { MemberAction, MemberRow, MemberTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
-import Table from 'cli-table3';
-import colors from 'picocolors';
 import { askMembers, sendAny } from '../client/admin-client.ts';
 import { forTerminal, printJson } from '../client/output.ts';
+import { type Cell, green, printTable } from '../client/table.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
 import { PROTOCOLS } from '../settings/options.ts';
 
@@ -18,21 +17,16 @@ export async function printMembers(addresses: readonly string[], json: boolean):
     return;
   }
   const ports = [...PROTOCOLS, 'admin'];
-  const table = new Table({
-    head: ['id', 'name', 'role', 'peer', ...ports],
-    style: { head: [], border: [], compact: true },
-  });
-  for (const member of forTerminal(members)) {
-    const { etcdId, peerAddress } = member;
-    table.push([
-      etcdId,
+  printTable(
+    ['id', 'name', 'role', 'peer', ...ports],
+    members.map((member) => [
+      member.etcdId,
       nameOf(member),
       partOf(member),
-      peerAddress,
+      member.peerAddress,
       ...ports.map((port) => member.addresses[port] ?? '-'),
-    ]);
-  }
-  console.log(table.toString());
+    ]),
+  );
 }
 
 /** What members that know each other by certificates ask of a new one. */
@@ -130,8 +124,8 @@ async function find(addresses: readonly string[], which: string): Promise<Member
 
 const nameOf = ({ name, peerAddress }: MemberRow): string => name || `(at ${peerAddress})`;
 
-function partOf({ role, started, caughtUp }: MemberRow): string {
-  if (role === 'leader') return colors.green('leader');
+function partOf({ role, started, caughtUp }: MemberRow): Cell {
+  if (role === 'leader') return green('leader');
   if (role === 'voter') return role;
   const state = !started ? 'not started' : caughtUp ? 'caught up' : 'catching up';
   return `${role === 'learner' ? role : 'joining'}, ${state}`;

@@ -1,9 +1,9 @@
 import type { OptionRow } from '@lockstep/admin';
 import { LockstepError, printable } from '@lockstep/model';
 import { acceptsOption } from '@lockstep/state-machine';
-import Table from 'cli-table3';
 import { askOptions, sendAny } from '../client/admin-client.ts';
-import { forTerminal, printJson } from '../client/output.ts';
+import { printJson } from '../client/output.ts';
+import { printTable } from '../client/table.ts';
 import { parseSwitch, parseWholeNumber, type Unit } from '../settings/option-value.ts';
 import { suggestion } from '../settings/suggestion.ts';
 
@@ -23,16 +23,22 @@ export async function printOptions(
     console.log(printable(String(shown[0]?.value)));
     return;
   }
-  const table = new Table({
-    head: ['option', 'value', 'default', 'accepted', 'description'],
-    style: { head: [], border: [], compact: true },
-    colWidths: [null, null, null, 30, 50],
-    wordWrap: true,
-  });
-  for (const { name: each, value, default: usual, accepted, doc } of forTerminal(shown)) {
-    table.push([each, String(value), String(usual), accepted.replace(/^accepts /, ''), doc]);
-  }
-  console.log(table.toString());
+  printTable(
+    [
+      'option',
+      'value',
+      'default',
+      { title: 'accepted', wrapAt: 28 },
+      { title: 'description', wrapAt: 48 },
+    ],
+    shown.map((row) => [
+      row.name,
+      String(row.value),
+      String(row.default),
+      row.accepted.replace(/^accepts /, ''),
+      row.doc,
+    ]),
+  );
 }
 
 /** Sets a cluster option, for all members. Throws INVALID_OPTION for a value not accepted. */

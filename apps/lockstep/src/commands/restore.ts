@@ -1,12 +1,15 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
 import { LockstepError } from '@lockstep/model';
 import { type Founding, type Restored, readBackup, restore } from '@lockstep/replica';
 import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
 import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
+import { onInterrupt } from '../client/interrupt.ts';
+import { printJson } from '../client/output.ts';
+import { Progress } from '../client/progress.ts';
 import { type Formation, formationFrom, formationOf, hex64 } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
@@ -27,6 +30,7 @@ export async function restoreSnapshot(
   settings: Settings,
   skipHashCheck: boolean,
   bump = 0,
+  json = false,
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
@@ -36,11 +40,31 @@ export async function restoreSnapshot(
   const given = formationOf(settings);
   const file = new SnapshotFile(path);
   if (!file.isOwn && !skipHashCheck) checkHash(file, path);
-  mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
+  const created = mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
   await whileLocked(directory, async () => {
-    rmSync(join(directory, LOG), { recursive: true, force: true });
-    await restoreLocked(path, file, directory, given, bump);
+    const undo = (): void => removePartial(directory, created);
+    const dismiss = onInterrupt(undo);
+    try {
+      rmSync(join(directory, LOG), { recursive: true, force: true });
+      await restoreLocked(path, file, directory, given, bump, json);
+    } catch (error) {
+      undo();
+      throw error;
+    } finally {
+      dismiss();
+    }
   }).finally(() => file.close());
+}
+
+/** Removes what an unfinished restore wrote. `created` is the topmost directory that it made. */
+function removePartial(directory: string, created: string | undefined): void {
+  if (existsSync(join(directory, 'identity.json'))) return;
+  const images = join(directory, 'images');
+  const remove = (path: string): void =>
+    rmSync(path, { recursive: true, force: true, maxRetries: 5 });
+  for (const path of [join(directory, LOG), join(images, IMAGE)]) remove(path);
+  // A parent that this restore made may hold the directory of another member by now.
+  if (created !== undefined) remove(resolve(created) === resolve(images) ? images : directory);
 }
 
 function checkHash(file: SnapshotFile, path: string): void {
@@ -56,6 +80,7 @@ async function restoreLocked(
   directory: string,
   given: Formation,
   bump: number,
+  json: boolean,
 ): Promise<void> {
   const { name } = given.self;
   // Another snapshot, token or bump is another cluster: members of the two never meet.
@@ -65,6 +90,7 @@ async function restoreLocked(
   const { clusterId, members } = formationFrom(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
   const ids: number[] = [];
+  const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
   const made = await restore({
     images: new LevelImageDirectory(join(directory, 'images')),
     image: IMAGE,
@@ -77,7 +103,7 @@ async function restoreLocked(
     clock: nodeClock,
     cluster: hex64(clusterId),
     openLog: openWal(fileSystem, { scheduler: nodeScheduler, clock: nodeClock, directory: LOG }),
-    fill: (founding) => fill(founding, file, path),
+    fill: (founding) => fill(founding, file, path, progress).finally(() => progress.finish()),
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
       const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
@@ -100,16 +126,23 @@ async function restoreLocked(
       error === undefined ? resolve() : reject(new Error(`${directory}: ${error.message}`)),
     ),
   );
-  console.log(conclusion(given, directory, identity.cluster, made));
+  if (json) printJson({ name, dataDir: directory, cluster: identity.cluster, ...made });
+  else console.log(conclusion(given, directory, identity.cluster, made));
 }
 
-async function fill(founding: Founding, file: SnapshotFile, path: string): Promise<void> {
+async function fill(
+  founding: Founding,
+  file: SnapshotFile,
+  path: string,
+  progress: Progress,
+): Promise<void> {
+  const read = file.readWith(progress);
   if (file.isOwn) {
-    const position = await founding.copy(readBackup(file.read), path);
+    const position = await founding.copy(readBackup(read), path);
     if (position === undefined) throw new Error(`${path} holds nothing`);
     return;
   }
-  for (const command of importCommands(new BoltReader(file.read), founding.machine)) {
+  for (const command of importCommands(new BoltReader(read), founding.machine)) {
     const outcome = founding.command(command);
     if (outcome?.kind !== 'done') throw new Error(`${path} contains data that cannot be imported`);
     await founding.room();

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { BoltReader } from '@lockstep/adapter-etcd';
 import { BACKUP_HEAD } from '@lockstep/replica';
+import type { Progress } from '../client/progress.ts';
 
 const HASH_BYTES = 32;
 /** etcd's files are whole sectors, and a hash behind them. */
@@ -40,6 +41,15 @@ export class SnapshotFile {
     }
     return bytes.subarray(0, at);
   };
+
+  /** `read`, which also reports the bytes to `progress`. */
+  readWith(progress: Progress): SnapshotFile['read'] {
+    return (offset, length) => {
+      const bytes = this.read(offset, length);
+      progress.add(bytes.length);
+      return bytes;
+    };
+  }
 
   /** Whether an etcd file has a hash: a copy of a data directory's `db` has none. */
   get hasHash(): boolean {

@@ -1,11 +1,16 @@
-import { createWriteStream, fsyncSync, openSync, renameSync, rmSync } from 'node:fs';
+import { createWriteStream, renameSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
 import type { ImageSnapshot } from '@lockstep/model';
+import { printable } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { EXTENSIONS } from '../adapters/registry.ts';
-import { openAny } from '../client/admin-client.ts';
+import { chooseMember, openAny } from '../client/admin-client.ts';
+import { onInterrupt } from '../client/interrupt.ts';
+import { printJson } from '../client/output.ts';
+import { Progress } from '../client/progress.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 /** What a snapshot holds. */
@@ -18,19 +23,53 @@ interface Contents {
   readonly sizeBytes: number;
 }
 
-/** `lockstep snapshot save`: everything that all doors hold, from the first member that answers. */
-export async function saveSnapshot(addresses: readonly string[], path: string): Promise<void> {
+/** A member waits for a read index and writes its checkpoint before it answers. */
+const START_MS_MAX = 120_000;
+
+/** `lockstep snapshot save`: the data of all protocols, from a member with a quorum if one has. */
+export async function saveSnapshot(
+  addresses: readonly string[],
+  path: string,
+  json = false,
+  reason?: string,
+): Promise<void> {
   const part = `${path}.part`;
-  const body = await openAny(addresses, '/snapshot');
+  const removePart = (): void => rmSync(part, { force: true });
+  const dismiss = onInterrupt(removePart);
   try {
-    await pipeline(body, createWriteStream(part, { mode: 0o600 }));
+    await download(addresses, part, reason);
     const contents = readContents(part);
-    const file = openSync(part, 'r');
-    fsyncSync(file);
+    // A Ctrl-C during the verification is handled here, before the file gets its name.
+    const file = await open(part, 'r');
+    await file.sync().finally(() => file.close());
     renameSync(part, path);
-    console.log(`saved to ${path}: ${describe(contents)}`);
+    if (json) printJson({ file: path, ...contents });
+    else console.log(printable(`saved to ${path}: ${describe(contents)}`));
   } finally {
-    rmSync(part, { force: true });
+    removePart();
+    dismiss();
+  }
+}
+
+async function download(
+  addresses: readonly string[],
+  path: string,
+  reason: string | undefined,
+): Promise<void> {
+  const { address, quorum } = await chooseMember(addresses);
+  const query = reason === undefined ? '' : `?${new URLSearchParams({ reason })}`;
+  const body = await openAny([address], `/snapshot${query}`, START_MS_MAX);
+  if (!quorum) console.error('lockstep: no quorum; the snapshot may lack the latest writes');
+  const progress = new Progress('Saving', { unit: 'bytes' });
+  const saved = pipeline(body, createWriteStream(path, { mode: 0o600 }));
+  body.on('data', (chunk: Buffer) => progress.add(chunk.length));
+  try {
+    await saved;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
+    throw new Error(`${address} closed the connection before the snapshot was complete; try again`);
+  } finally {
+    progress.finish();
   }
 }
 
@@ -49,6 +88,7 @@ function describe({ format, revision, keys, sizeBytes }: Contents): string {
 function readContents(path: string): Contents {
   const file = new SnapshotFile(path);
   const { sizeBytes } = file;
+  const progress = new Progress('Verifying', { unit: 'bytes', total: sizeBytes });
   try {
     if (!file.isOwn) {
       if (file.hasHash && !file.fitsHash)
@@ -56,7 +96,7 @@ function readContents(path: string): Contents {
       const { revision, keys } = etcdContents(new BoltReader(file.read));
       return { format: 'etcd', revision, keys: { etcd: keys }, sizeBytes };
     }
-    const state = loadState(readBackup(file.read));
+    const state = loadState(readBackup(file.readWith(progress)));
     const doors = EXTENSIONS.map(({ name, keyspaces }): [string, number] => [
       name,
       keyspaces.reduce((sum, keyspace) => sum + state.size(keyspace), 0),
@@ -68,6 +108,7 @@ function readContents(path: string): Contents {
       sizeBytes,
     };
   } finally {
+    progress.finish();
     file.close();
   }
 }

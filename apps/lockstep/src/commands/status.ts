@@ -1,8 +1,8 @@
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
-import Table from 'cli-table3';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../client/admin-client.ts';
 import { forTerminal, printJson } from '../client/output.ts';
+import { type Cell, green, printTable, red } from '../client/table.ts';
 import { PROTOCOLS } from '../settings/options.ts';
 import { releaseOf } from '../version.ts';
 
@@ -22,29 +22,26 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     printJson({ members: members.map((m, i) => ({ ...m, status: rows[i] })) });
     return;
   }
-  const table = new Table({
-    head: [
-      'member',
-      'version',
-      'role',
-      'term',
-      'applied',
-      'revision',
-      'state hash',
-      ...PROTOCOLS,
-      'health',
-    ],
-    style: { head: [], border: [], compact: true },
-  });
-  forTerminal(members).forEach((member, i) => {
-    const row = rows[i] && forTerminal(rows[i]);
+  const head = [
+    'member',
+    'version',
+    'role',
+    'term',
+    'applied',
+    'revision',
+    'state hash',
+    ...PROTOCOLS,
+    'health',
+  ];
+  const lines = members.map((member, i) => {
+    const row = rows[i];
     const version = member.version === '' ? '-' : `${member.version} (${member.featureLevel})`;
     // One that has not started yet has no name.
     const name = member.name || `member ${member.id}, not started`;
     const role = member.learner ? 'learner' : (row?.role ?? '');
-    table.push(row === undefined ? silentRow(name, version) : statusRow(row, version, role));
+    return row === undefined ? silentRow(name, version) : statusRow(row, version, role);
   });
-  console.log(table.toString());
+  printTable(head, lines);
   console.log(levelLine(self, forTerminal(members)));
   if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(forTerminal(self)));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
@@ -68,9 +65,9 @@ function spaceLine({ memoryBytes = 0, memoryLimitBytes, outOfSpace }: MemberStat
   return `${line}; ${colors.red(`${cause} reached, writes that add data are refused`)}`;
 }
 
-function statusRow(row: MemberStatus, version: string, part: string): string[] {
+function statusRow(row: MemberStatus, version: string, part: string): Cell[] {
   const health = row.health === 'ok' && !row.leader ? 'no leader' : row.health;
-  const role = row.role === 'leader' ? colors.green('leader') : part;
+  const role = row.role === 'leader' ? green('leader') : part;
   return [
     row.name,
     version,
@@ -80,13 +77,13 @@ function statusRow(row: MemberStatus, version: string, part: string): string[] {
     String(row.revision),
     row.stateHash,
     ...PROTOCOLS.map((protocol) => row.addresses[protocol] ?? '-'),
-    health === 'ok' ? health : colors.red(health),
+    health === 'ok' ? health : red(health),
   ];
 }
 
-const silentRow = (name: string, version: string): string[] => [
+const silentRow = (name: string, version: string): Cell[] => [
   name,
   version,
-  colors.red('no answer'),
+  red('no answer'),
   ...Array<string>(5 + PROTOCOLS.length).fill('-'),
 ];

@@ -5,9 +5,19 @@ const PREFIX = 'LOCKSTEP_';
 /** Variables that are read, or that `lockstep lock` gives to its command. */
 const KNOWN = [
   ...OPTIONS.map(({ name }) => variableOf(name)),
-  ...['CONFIG', 'ZOO_CFG', 'CACERT', 'CERT', 'KEY', 'TOKEN', 'LOCK', 'OWNER'].map(
-    (name) => PREFIX + name,
-  ),
+  ...[
+    'CONFIG',
+    'ZOO_CFG',
+    'ADMIN',
+    'ADMIN_TOKEN',
+    'ADMIN_TOKEN_FILE',
+    'CACERT',
+    'CERT',
+    'KEY',
+    'TOKEN',
+    'LOCK',
+    'OWNER',
+  ].map((name) => PREFIX + name),
 ];
 /** What Kubernetes sets in every pod beside a service that is called lockstep. */
 const OF_A_SERVICE = /^LOCKSTEP_(\w+_)?(SERVICE|PORT)(_|$)/;

@@ -1,0 +1,109 @@
+import { type Command, Option as Flag } from 'commander';
+import { OPTIONS, type Option } from '../settings/options.ts';
+import { expandHome } from '../settings/text-file.ts';
+import { givenFlags } from './serve.ts';
+import {
+  type AdminFlags,
+  adminOption,
+  type OutputFlags,
+  outputOption,
+  reasonOption,
+} from './shared-flags.ts';
+import { wholeNumber } from './values.ts';
+
+/** With the floor added, a larger bump would give tokens that Lua prints rounded. */
+const BUMP_MAX = 9 * 10 ** 13;
+const bumpOption = () =>
+  new Flag(
+    '--bump-revision <count>',
+    'Raise the revision by at least this much. If clocks may be wrong, pass the highest token.',
+  ).argParser(wholeNumber(1, BUMP_MAX));
+
+/** The settings of `serve` that a restore needs. */
+const FORMING = ['name', 'data-dir', 'initial-cluster', 'initial-cluster-token', 'advertise-peer'];
+
+export function declareSnapshot(program: Command): void {
+  const snapshot = program
+    .command('snapshot')
+    .description('Save, inspect or restore a backup of the data of all protocols.');
+
+  snapshot
+    .command('save <file>')
+    .description('Save a snapshot of the running cluster.')
+    .addOption(adminOption())
+    .addOption(reasonOption())
+    .addOption(outputOption())
+    .action(async (file: string, { admin, json, reason }: AdminFlags) => {
+      const { saveSnapshot } = await import('../commands/snapshot.ts');
+      await saveSnapshot(admin, file, json, reason);
+    });
+
+  snapshot
+    .command('status <file>')
+    .description('Verify a Lockstep or etcd snapshot and show what it contains.')
+    .addOption(outputOption())
+    .action(async (file: string, { json }: OutputFlags) => {
+      const { printSnapshot } = await import('../commands/snapshot.ts');
+      printSnapshot(file, json === true);
+    });
+
+  const restoring = snapshot
+    .command('restore <file>')
+    .description(
+      "Create the data directory of a new cluster's member from a Lockstep or etcd snapshot.",
+    )
+    .option('--skip-hash-check', "Accept a copy of etcd's database file, which has no hash.")
+    .addOption(bumpOption())
+    .option('--config <file>', "The member's YAML file, as for `serve`.")
+    .option('--zoo-cfg <file>', "The member's zoo.cfg, as for `serve`.")
+    .addOption(outputOption());
+  for (const option of OPTIONS as readonly Option[]) {
+    if (FORMING.includes(option.name)) restoring.option(`--${option.name} <value>`, option.doc);
+  }
+  restoring.action(async (file: string, flags: RestoreFlags, command: Command) => {
+    const { readServeSettings } = await import('../settings/sources.ts');
+    const { restoreSnapshot } = await import('../commands/restore.ts');
+    const given = Object.entries(givenFlags(command)).filter(([name]) =>
+      [...FORMING, 'config', 'zoo-cfg'].includes(name),
+    );
+    const { settings } = readServeSettings(Object.fromEntries(given), process.env);
+    return restoreSnapshot(
+      file,
+      settings,
+      flags.skipHashCheck === true,
+      flags.bumpRevision,
+      flags.json,
+    );
+  });
+}
+
+interface RestoreFlags extends OutputFlags {
+  readonly skipHashCheck?: true;
+  readonly bumpRevision?: number;
+}
+
+export function declareRecover(program: Command): void {
+  program
+    .command('recover')
+    .description(
+      'Turn a stopped member into a new single-member cluster after the quorum is lost for good.',
+    )
+    .requiredOption('--data-dir <dir>', 'Data directory of the stopped member.', expandHome)
+    .option(
+      '--advertise-peer <host:port>',
+      'Peer address for members that join later. Defaults to the previous one.',
+    )
+    .addOption(bumpOption())
+    .option('--yes', 'Do not ask for confirmation.')
+    .action(
+      async (flags: {
+        dataDir: string;
+        advertisePeer?: string;
+        bumpRevision?: number;
+        yes?: true;
+      }) => {
+        const { recoverMember } = await import('../commands/recover.ts');
+        await recoverMember({ ...flags, yes: flags.yes === true });
+      },
+    );
+}

@@ -1,0 +1,26 @@
+import type { Command } from 'commander';
+import { parseList } from '../settings/option-value.ts';
+import { expandHome } from '../settings/text-file.ts';
+
+export function declareCerts(program: Command): void {
+  program
+    .command('certs [clients...]')
+    .description(
+      'Create test certificates: a CA, one for the members, and one for each named client.',
+    )
+    .option(
+      '--dir <dir>',
+      'Output directory. An existing CA in it is reused.',
+      expandHome,
+      './certs',
+    )
+    .option('--host <host,…>', 'Host names and IP addresses of the members.', parseList, [
+      'localhost',
+      '127.0.0.1',
+      '::1',
+    ])
+    .action(async (clients: string[], flags: { dir: string; host: string[] }) => {
+      const { makeCertificates } = await import('../commands/certs.ts');
+      await makeCertificates(flags.dir, flags.host, clients);
+    });
+}

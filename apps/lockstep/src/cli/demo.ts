@@ -1,0 +1,25 @@
+import type { Command } from 'commander';
+import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from '../commands/demo.ts';
+import { expandHome } from '../settings/text-file.ts';
+import { wholeNumber } from './values.ts';
+
+export function declareDemo(program: Command): void {
+  program
+    .command('demo')
+    .description('Run a local cluster in this terminal.')
+    .option(
+      '--members <n>',
+      `Number of members, 1 to ${DEMO_MEMBERS_MAX}.`,
+      wholeNumber(1, DEMO_MEMBERS_MAX),
+      3,
+    )
+    .option('--dir <dir>', 'Data directory. Defaults to a temporary one.', expandHome)
+    .option(
+      '--base-port <port>',
+      'First of five consecutive ports for each member. Defaults to the standard ports.',
+      wholeNumber(1, DEMO_BASE_PORT_MAX),
+    )
+    .action((flags: { members: number; dir?: string; basePort?: number }) =>
+      runDemo(flags.members, flags.dir, flags.basePort),
+    );
+}

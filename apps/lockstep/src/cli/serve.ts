@@ -1,0 +1,67 @@
+import { type Command, Option as Flag } from 'commander';
+import { handleSignals } from '../member/signals.ts';
+import { ETCD_NAMES } from '../settings/etcd-flags.ts';
+import { accepted } from '../settings/option-value.ts';
+import { HEADINGS, OPTIONS, type Option } from '../settings/options.ts';
+
+/** Kinds of values that need no more words. */
+const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
+  text: '<text>',
+  path: '<directory>',
+  file: '<file>',
+  list: '<a,b,…>',
+  address: '<host:port>',
+  // May stand alone.
+  switch: '[true]',
+};
+
+export function declareServe(program: Command): void {
+  const serving = program.command('serve').description('Run one member.');
+  addMemberFlags(serving);
+  serving.addHelpText(
+    'after',
+    `
+Every flag is also an environment variable: --listen-etcd is LOCKSTEP_LISTEN_ETCD. A flag takes
+precedence over a variable, and a variable over the file. etcd's flags, ETCD_* variables and
+configuration file work too. Settings that have no effect are logged at startup.`,
+  );
+  serving.action(async (_: unknown, command: Command) => {
+    handleSignals();
+    const { readServeSettings } = await import('../settings/sources.ts');
+    const { serve } = await import('../commands/serve.ts');
+    const { settings, warnings, zoo } = readServeSettings(givenFlags(command), process.env);
+    return serve(settings, warnings, zoo);
+  });
+}
+
+function addMemberFlags(command: Command): void {
+  for (const option of OPTIONS as readonly Option[]) {
+    const heading = HEADINGS[option.name];
+    if (heading !== undefined) command.optionsGroup(heading);
+    const { name, doc, type, default: otherwise } = option;
+    const value = PLACEHOLDERS[type.kind];
+    const notes = [
+      ...(value === undefined ? [accepted(type)] : []),
+      ...(otherwise === '' || otherwise === 'false' ? [] : [`default '${otherwise}'`]),
+    ];
+    const note = notes.length === 0 ? '' : ` (${notes.join('; ')})`;
+    command.option(`--${name} ${value ?? '<value>'}`, doc + note);
+  }
+  command
+    .optionsGroup('Options:')
+    .option('--config <file>', 'YAML file whose keys are the names of these flags.')
+    .option('--zoo-cfg <file>', "ZooKeeper's zoo.cfg. Keys that have no effect are logged.");
+  for (const name of ['config-file', ...ETCD_NAMES]) {
+    command.addOption(new Flag(`--${name} [value]`).hideHelp());
+  }
+}
+
+/** The flags that were given, by name, as text. */
+export function givenFlags(command: Command): Record<string, string> {
+  const flags: Record<string, string> = {};
+  for (const option of command.options) {
+    const value = command.getOptionValue(option.attributeName()) as string | true | undefined;
+    if (value !== undefined) flags[option.name()] = String(value);
+  }
+  return flags;
+}

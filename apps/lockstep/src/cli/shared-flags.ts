@@ -1,0 +1,126 @@
+// Flags that several commands take. A command adds `adminOption()`, `redisOption()` or
+// `outputOption()`; `completeSharedFlags` then adds the flags that go with each.
+import { LockstepError } from '@lockstep/model';
+import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
+import type { Credentials } from '../client/credentials.ts';
+import { DEFAULT_ADMIN, DEFAULT_REDIS } from '../client/default-addresses.ts';
+import { formatAddress, parseList } from '../settings/option-value.ts';
+import { addressOf, redisOf } from './values.ts';
+
+export interface OutputFlags {
+  /** Set by `-o json` and by `--json`. */
+  readonly json?: true;
+}
+
+export interface AdminFlags extends OutputFlags {
+  readonly admin: string[];
+  readonly reason?: string;
+}
+
+export const adminOption = (): Flag =>
+  new Flag(
+    '--admin <host:port,…>',
+    'Admin addresses of members. One that answers is enough. [LOCKSTEP_ADMIN]',
+  )
+    .argParser(adminAddressesOf)
+    .default(DEFAULT_ADMIN, DEFAULT_ADMIN.join(','));
+
+export const outputOption = (): Flag =>
+  new Flag('-o, --output <format>', 'Output format. --json is short for -o json.').choices([
+    'table',
+    'json',
+  ]);
+
+export const reasonOption = (): Flag =>
+  new Flag('--reason <text>', "Why you do this, for the member's audit log.");
+
+export const redisOption = (): Flag =>
+  new Flag(
+    '--redis <host:port,…>',
+    'Redis addresses of members, tried in order. Use rediss:// for TLS.',
+  )
+    .argParser((text) => text.split(',').map((each) => redisOf(each.trim())))
+    .default(DEFAULT_REDIS.map(redisOf), DEFAULT_REDIS.join(','));
+export const passwordOption = (): Flag =>
+  new Flag('--password <text>', 'Redis password of the cluster. [LOCKSTEP_REDIS_PASSWORD]');
+
+const credentialOptions = (): Flag[] => [
+  new Flag('--cacert <file>', 'CA that verifies https:// and rediss:// members. [LOCKSTEP_CACERT]'),
+  new Flag('--cert <file>', 'Client certificate to present to members. [LOCKSTEP_CERT]'),
+  new Flag('--key <file>', 'Private key of --cert. [LOCKSTEP_KEY]'),
+  new Flag(
+    '--admin-token-file <file>',
+    'File with the admin token. [LOCKSTEP_ADMIN_TOKEN_FILE, or the token in LOCKSTEP_ADMIN_TOKEN]',
+  ),
+];
+
+const has = (command: Command, flag: string): boolean =>
+  command.options.some(({ long }) => long === flag);
+const connectsToMembers = (command: Command): boolean =>
+  has(command, '--admin') || has(command, '--redis');
+
+/** Every command below this one, at any depth. */
+export const commandsBelow = (command: Command): Command[] =>
+  command.commands.flatMap((each) => [each, ...commandsBelow(each)]);
+
+/** Call after all commands are declared. */
+export function completeSharedFlags(program: Command): void {
+  for (const option of credentialOptions()) program.addOption(option);
+  for (const command of commandsBelow(program)) {
+    if (has(command, '--output')) {
+      command.addOption(new Flag('--json').hideHelp());
+      command.on('option:output', (format: string) =>
+        command.setOptionValue('json', format === 'json' || undefined),
+      );
+    }
+    // As with etcdctl, the credential flags may also follow the command.
+    if (!connectsToMembers(command)) continue;
+    for (const option of credentialOptions()) command.addOption(option.hideHelp());
+  }
+  program.hook('preAction', async (_, command) => {
+    if (!connectsToMembers(command)) return;
+    const usesAdmin = has(command, '--admin');
+    if (usesAdmin) readAdminVariable(command);
+    const { env } = process;
+    const given: Credentials = {
+      cacert: env.LOCKSTEP_CACERT || undefined,
+      cert: env.LOCKSTEP_CERT || undefined,
+      key: env.LOCKSTEP_KEY || undefined,
+      adminToken: env.LOCKSTEP_ADMIN_TOKEN || undefined,
+      adminTokenFile: env.LOCKSTEP_ADMIN_TOKEN
+        ? undefined
+        : env.LOCKSTEP_ADMIN_TOKEN_FILE || undefined,
+      ...program.opts(),
+      ...command.opts(),
+    };
+    const { trustMembers, useAdminToken } = await import('../client/credentials.ts');
+    trustMembers(given);
+    if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
+  });
+}
+
+/** Commander's own `env()` would refuse an empty variable, which means "not set" here. */
+function readAdminVariable(command: Command): void {
+  const text = process.env.LOCKSTEP_ADMIN?.trim();
+  if (!text || command.getOptionValueSource('admin') !== 'default') return;
+  try {
+    command.setOptionValueWithSource('admin', adminAddressesOf(text), 'env');
+  } catch (error) {
+    if (!(error instanceof InvalidArgumentError)) throw error;
+    throw new LockstepError('INVALID_OPTION', 'LOCKSTEP_ADMIN', `'${text}'`, error.message);
+  }
+}
+
+/** `https://` is kept: it selects TLS. */
+function adminAddressesOf(text: string): string[] {
+  if (text.includes('@')) {
+    // Commander's own error would print the secret.
+    const why = 'pass the token with --admin-token-file or LOCKSTEP_ADMIN_TOKEN';
+    throw new LockstepError('INVALID_OPTION', 'admin address', 'user:password@host', why);
+  }
+  const list = parseList(text);
+  const addresses = (list.length === 0 ? [text] : list).map(
+    (each) => `${each.startsWith('https://') ? 'https://' : ''}${formatAddress(addressOf(each))}`,
+  );
+  return [...new Set(addresses)];
+}

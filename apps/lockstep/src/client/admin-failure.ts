@@ -1,0 +1,92 @@
+// Why one member did not serve a request on its admin port.
+import type { ApiFailure } from '@lockstep/admin/api';
+import { explainFailure, isTlsFailure } from './connection-failure.ts';
+import { adminTokenFor } from './credentials.ts';
+
+/** The most informative first. */
+export const FAILURE_KINDS = [
+  /** The request itself is wrong or conflicts with the state. Every member would say so. */
+  'rejected',
+  'denied',
+  'unavailable',
+  'too-old',
+  'tls',
+  'wrong-port',
+  'timeout',
+  'unreachable',
+] as const;
+
+export type FailureKind = (typeof FAILURE_KINDS)[number];
+
+export class AdminFailure extends Error {
+  readonly kind: FailureKind;
+  readonly address: string;
+  /** The HTTP status, if there was an answer. */
+  readonly status: number | undefined;
+  /** True if a change that failed in this way was certainly not applied. */
+  readonly notApplied: boolean;
+
+  constructor(
+    kind: FailureKind,
+    address: string,
+    message: string,
+    notApplied = true,
+    status?: number,
+  ) {
+    super(message);
+    this.kind = kind;
+    this.address = address;
+    this.notApplied = notApplied;
+    this.status = status;
+  }
+}
+
+const NOT_ADMIN = 'this is not a Lockstep admin port (the default is 7070)';
+
+export const wrongPort = (address: string): AdminFailure =>
+  new AdminFailure('wrong-port', address, NOT_ADMIN, false);
+
+export function failureOfConnection(address: string, error: unknown): AdminFailure {
+  if (error instanceof AdminFailure) return error;
+  const { name, code, syscall, message } = error as NodeJS.ErrnoException;
+  if (name === 'TimeoutError') return new AdminFailure('timeout', address, message, false);
+  if (String(code).startsWith('HPE_')) return wrongPort(address);
+  const why = explainFailure(error, address.startsWith('https://'), 'https://');
+  const neverSent = syscall === 'connect' || syscall === 'getaddrinfo' || code === 'ECONNREFUSED';
+  const kind = !neverSent && isTlsFailure(error) ? 'tls' : 'unreachable';
+  return new AdminFailure(kind, address, why, neverSent);
+}
+
+export function failureOfAnswer(address: string, status: number, text: string): AdminFailure {
+  const body = parseFailure(text);
+  if (body === undefined) return wrongPort(address);
+  const why = body.hint === undefined ? body.error : `${body.error}; ${body.hint}`;
+  const failure = (kind: FailureKind, message: string, notApplied = true): AdminFailure =>
+    new AdminFailure(kind, address, message, notApplied, status);
+  if (status === 405 || (status === 404 && NO_SUCH_ROUTE.test(body.error))) {
+    const why = 'this member is too old for this command (0.2.0 or earlier); upgrade it';
+    return failure('too-old', why);
+  }
+  if (status === 401 || status === 403) {
+    const sent = adminTokenFor(address) !== undefined;
+    const token = sent ? 'the admin token was not accepted: ' : '';
+    const asksForToken = !sent && /token/.test(why) && !why.includes('--admin-token-file');
+    const next = asksForToken ? '; pass --admin-token-file or set LOCKSTEP_ADMIN_TOKEN' : '';
+    return failure('denied', token + why + next);
+  }
+  if (status === 421 || status === 429) return failure('denied', why);
+  if (status < 500) return failure('rejected', why);
+  return failure('unavailable', why, body.outcome === 'failed');
+}
+
+/** As opposed to a route that did not find a key or a lock. */
+const NO_SUCH_ROUTE = /^(no \/api\/\S+; there are|\/api\/\S+ not found;) /;
+
+function parseFailure(text: string): ApiFailure | undefined {
+  try {
+    const body = JSON.parse(text) as ApiFailure;
+    return typeof body.error === 'string' ? body : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,103 @@
+import { printable } from '@lockstep/model';
+
+export interface ProgressOptions {
+  /** `bytes`, or a plural such as `keys`. */
+  readonly unit: string;
+  /** Left out: not known, so no share and no time left are shown. */
+  readonly total?: number | undefined;
+  /** Left out: stderr. */
+  readonly stream?: {
+    readonly isTTY?: boolean;
+    readonly columns?: number;
+    write(text: string): unknown;
+  };
+}
+
+const REDRAW_MS = 200;
+const LINE_MS = 5000;
+const CLEAR_LINE = '\r\x1b[K';
+
+/**
+ * Shows done/total, rate and time left on stderr: one line that is redrawn in a terminal, otherwise
+ * a line every 5 s. Work that ends before the first line is due prints nothing.
+ */
+export class Progress {
+  readonly #label: string;
+  readonly #unit: string;
+  readonly #stream: NonNullable<ProgressOptions['stream']>;
+  readonly #redraws: boolean;
+  readonly #startedAt = performance.now();
+  readonly #timer: NodeJS.Timeout;
+  #shownAt = this.#startedAt;
+  #total: number | undefined;
+  #done = 0;
+  #drawn = false;
+
+  constructor(label: string, { unit, total, stream = process.stderr }: ProgressOptions) {
+    this.#label = printable(label);
+    this.#unit = unit;
+    this.#total = total;
+    this.#stream = stream;
+    this.#redraws = stream.isTTY === true && process.env.TERM !== 'dumb';
+    // The timer reports work that stalls; `set` reports work that never yields to a timer.
+    this.#timer = setInterval(() => this.#showIfDue(), REDRAW_MS).unref();
+  }
+
+  add(count = 1): void {
+    this.set(this.#done + count);
+  }
+
+  set(done: number, total = this.#total): void {
+    this.#done = done;
+    this.#total = total;
+    this.#showIfDue();
+  }
+
+  /** Removes the line from the terminal, so that other output can follow. It returns when due. */
+  clear(): void {
+    if (this.#drawn) this.#stream.write(CLEAR_LINE);
+    this.#drawn = false;
+  }
+
+  /** Call it after a failure too. */
+  finish(): void {
+    clearInterval(this.#timer);
+    this.clear();
+  }
+
+  #showIfDue(): void {
+    const now = performance.now();
+    if (now - this.#shownAt < (this.#redraws ? REDRAW_MS : LINE_MS)) return;
+    this.#shownAt = now;
+    const line = this.#describe((now - this.#startedAt) / 1000);
+    this.#drawn = this.#redraws;
+    // A line that wraps could not be redrawn.
+    const columns = this.#stream.columns || 80;
+    this.#stream.write(this.#redraws ? CLEAR_LINE + line.slice(0, columns - 1) : `${line}\n`);
+  }
+
+  #describe(seconds: number): string {
+    const amount = (count: number): string =>
+      this.#unit === 'bytes' ? formatBytes(count) : `${formatCount(count)} ${this.#unit}`;
+    const rate = this.#done / seconds;
+    const total = this.#total;
+    if (!total) return `${this.#label}: ${amount(this.#done)}, ${amount(rate)}/s`;
+    // A total may be an estimate.
+    const done = Math.min(this.#done, total);
+    const part = this.#unit === 'bytes' ? formatBytes(done) : formatCount(done);
+    const share = `${part} of ${amount(total)} (${Math.floor((100 * done) / total)}%)`;
+    const left = rate > 0 ? `, ${formatSeconds((total - done) / rate)} left` : '';
+    return `${this.#label}: ${share}, ${amount(rate)}/s${left}`;
+  }
+}
+
+const formatCount = (count: number): string => Math.round(count).toLocaleString('en-US');
+
+function formatBytes(bytes: number): string {
+  if (bytes < 1e6) return `${Math.round(bytes / 1e3)} kB`;
+  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(2)} GB`;
+}
+
+function formatSeconds(seconds: number): string {
+  return seconds < 120 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`;
+}
