@@ -1,12 +1,15 @@
 import type { Adapter } from '@lockstep/replica';
 import type { EtcdDoorOptions } from './listener.ts';
 import { startEtcdDoor } from './listener.ts';
+import { etcdKeyStore, nameEtcdLease } from './local/key-store.ts';
 import { etcdExtension } from './procedures/procedures.ts';
 import { etcdLocks } from './state/locks.ts';
 
 export const etcdAdapter: Adapter<EtcdDoorOptions> = {
   name: 'etcd',
   extension: etcdExtension,
+  keys: [etcdKeyStore],
+  nameLease: nameEtcdLease,
   open: startEtcdDoor,
   listLocks: etcdLocks,
 };

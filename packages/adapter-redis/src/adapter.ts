@@ -2,11 +2,14 @@ import type { Adapter } from '@lockstep/replica';
 import { redisLocks } from './commands/lock-list.ts';
 import type { RedisDoorOptions } from './listener.ts';
 import { startRedisDoor } from './listener.ts';
+import { nameRedisLease, redisKeyStores } from './procedures/key-store.ts';
 import { redisExtension } from './procedures/procedures.ts';
 
 export const redisAdapter: Adapter<RedisDoorOptions> = {
   name: 'redis',
   extension: redisExtension,
+  keys: redisKeyStores,
+  nameLease: nameRedisLease,
   open: startRedisDoor,
   listLocks: redisLocks,
 };

@@ -1,5 +1,6 @@
 import type { Adapter } from '@lockstep/replica';
 import { startZookeeperDoor } from './listener.ts';
+import { nameSession, zookeeperKeyStore } from './local/key-store.ts';
 import type { ZooKeeperDoorOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
 import { zookeeperLocks } from './state/locks.ts';
@@ -7,6 +8,8 @@ import { zookeeperLocks } from './state/locks.ts';
 export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
   name: 'zookeeper',
   extension: zookeeperExtension,
+  keys: [zookeeperKeyStore],
+  nameLease: nameSession,
   open: startZookeeperDoor,
   listLocks: zookeeperLocks,
 };

@@ -1,6 +1,8 @@
 export type { AdministrativeAct, Audit } from './audit.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';
+export { keyRoutes } from './keys/key-routes.ts';
+export { leaseRoute } from './leases.ts';
 export * from './listener.ts';
 export type { MemberAction, MemberRow, MemberTable } from './members.ts';
 export * from './metrics.ts';

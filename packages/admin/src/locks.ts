@@ -2,16 +2,13 @@ import type { ServerResponse } from 'node:http';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { TimeSlicer } from '@lockstep/listener';
-import { chunksOf, jsonPieces, type Sliced } from '@lockstep/model';
+import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
-import { send } from './send.ts';
+import { send, sendSliced } from './send.ts';
 
 /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
 export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
-
-/** A client that takes nothing for so long is disconnected, because others wait behind it. */
-const STALLED_MS = 10_000;
 
 /**
  * Answers `/locks` in slices, one request at a time, so that only one list is in memory. A long
@@ -47,12 +44,7 @@ export class LockListing {
     if (response.destroyed) return;
     const listed = this.#list(Math.max(clusterMs, this.#replica.state.time));
     const locks = Array.isArray(listed) ? listed : await this.#gather(listed, response);
-    for (const chunk of chunksOf(jsonPieces({ locks }))) {
-      if (response.destroyed) return;
-      if (!response.write(chunk)) await drained(response);
-      await nextTurn();
-    }
-    response.end('\n');
+    await sendSliced(response, { locks });
   }
 
   #gather(work: Sliced<LockRow[]>, response: ServerResponse): Promise<LockRow[]> {
@@ -61,19 +53,4 @@ export class LockListing {
       this.#slicer.run(work, resolve, () => response.destroyed);
     });
   }
-}
-
-function drained(response: ServerResponse): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      clearTimeout(timer);
-      response.off('drain', done).off('close', done);
-      resolve();
-    };
-    const timer = setTimeout(() => {
-      response.destroy();
-      done();
-    }, STALLED_MS);
-    response.on('drain', done).on('close', done);
-  });
 }

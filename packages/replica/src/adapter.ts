@@ -1,11 +1,16 @@
 import type { Sliced } from '@lockstep/model';
-import type { Extension, LockRow, StateView } from '@lockstep/state-machine';
+import type { Extension, Lease, LockRow, StateView } from '@lockstep/state-machine';
+import type { KeyStore, LeaseName } from './key-store.ts';
 
 /** A protocol in front of a replica. Each adapter package exports one such value. */
 export interface Adapter<Options> {
   readonly name: string;
   /** Its keyspaces, procedures and lease kinds. Every member needs it, even with closed ports. */
   readonly extension: Extension;
+  /** Its keys, for the console and `lockstep get`. The first store has the adapter's name. */
+  readonly keys?: readonly KeyStore[];
+  /** Names a lease of one of its kinds. Undefined leaves the lease out of listings. */
+  nameLease?(lease: Lease): LeaseName | undefined;
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
   /**

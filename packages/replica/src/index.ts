@@ -6,6 +6,7 @@ export { type Founders, type Restored, type RestoreOptions, restore } from './ba
 export * from './contract.ts';
 export { readConfiguration } from './image/configuration-format.ts';
 export { ImageChanges } from './image/image-changes.ts';
+export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
 export {
   type ChangeRefusal,
   changeMembership,

@@ -185,6 +185,19 @@ export class HistoryTable {
     return this.#reference(history, at);
   }
 
+  /** The kept versions of a key before `revision`, newest first, tombstones included. */
+  versionsBefore(key: ByteString, revision: Revision, limit: number): HistoryReference[] {
+    const history = this.#keys.get(key);
+    const versions: HistoryReference[] = [];
+    if (history === undefined || revision <= this.compacted) return versions;
+    for (let at = history.find(revision - 1); at >= 0 && versions.length < limit; at--) {
+      versions.push(this.#reference(history, at));
+      // Older ones wait for their removal.
+      if (history.revision(at) <= this.compacted) break;
+    }
+    return versions;
+  }
+
   #reference(history: KeyHistory, at: number): HistoryReference {
     return {
       keyspace: this.#definition,

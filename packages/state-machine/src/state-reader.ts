@@ -238,6 +238,15 @@ export class StoreReader implements StateReader {
     return this.#history(keyspace).versionBefore(key, revision);
   }
 
+  versionsBefore(
+    keyspace: AnyKeyspace,
+    key: ByteString,
+    revision: Revision,
+    limit: number,
+  ): HistoryReference[] {
+    return this.#history(keyspace).versionsBefore(key, revision, limit);
+  }
+
   #history(keyspace: AnyKeyspace): HistoryTable {
     const { history } = this.store.table(keyspace);
     invariant(history !== undefined, () => `keyspace ${keyspace.name} keeps no history`);

@@ -1,4 +1,4 @@
-import { clusterRoute, startAdmin } from '@lockstep/admin';
+import { clusterRoute, keyRoutes, leaseRoute, startAdmin } from '@lockstep/admin';
 import { ascending, type Sliced, sortSliced } from '@lockstep/model';
 import type { LockRow, StateView } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
@@ -30,6 +30,7 @@ export async function openAdmin(
     ...addressesOf(settings['advertise-admin']),
   ];
   const names = known.map((text) => parseAddress(text)!.host);
+  const protocols = adapters.map(({ adapter }) => adapter);
   const options = {
     replica,
     version: VERSION,
@@ -39,6 +40,8 @@ export async function openAdmin(
     names,
     routes: [
       clusterRoute(member.monitor),
+      ...keyRoutes(replica, protocols),
+      leaseRoute(replica, protocols),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),
     ],
     ports: ADAPTER_PORTS,

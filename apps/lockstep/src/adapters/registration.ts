@@ -12,7 +12,7 @@ import type { Port } from './port.ts';
 
 /** How one adapter becomes part of a member: its flags, ports and background work. */
 export interface Registration {
-  readonly adapter: Pick<Adapter<never>, 'name' | 'extension' | 'listLocks'>;
+  readonly adapter: Omit<Adapter<never>, 'open'>;
   /** All its ports, the closed ones too. */
   ports(settings: Settings): Port[];
   /** Whether its clients must authenticate at present. Left out: never. */

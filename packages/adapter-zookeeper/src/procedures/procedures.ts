@@ -1,4 +1,5 @@
 import type { AnyProcedure } from '@lockstep/state-machine';
+import { adminWrite } from './admin-write.ts';
 import { CHANGE_PROCEDURES } from './changes.ts';
 import { attachSession, closeSession, openSession } from './sessions.ts';
 
@@ -8,4 +9,5 @@ export const ZOOKEEPER_PROCEDURES: readonly AnyProcedure[] = [
   attachSession,
   closeSession,
   ...CHANGE_PROCEDURES,
+  adminWrite,
 ];

@@ -197,6 +197,13 @@ export interface StateView extends StateReader {
   readonly memoryBytes?: number;
   /** Lowest memory limit among the voters; 0 when none has one. */
   readonly memoryLimitBytes?: number;
+  /** The kept versions of `key` strictly before `revision`, newest first, tombstones included. */
+  versionsBefore?(
+    keyspace: AnyKeyspace,
+    key: ByteString,
+    revision: Revision,
+    limit: number,
+  ): HistoryReference[];
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];
 }

@@ -1,0 +1,190 @@
+import { type ByteString, LIMITS } from '@lockstep/model';
+import type { Adapter, KeyStore, KeyWrite, Replica } from '@lockstep/replica';
+import type {
+  KeyChangeReply,
+  KeyEntry,
+  KeyHistory,
+  KeyList,
+  KeyRecord,
+  ProtocolList,
+} from '../api.ts';
+import { caughtUp, inSlices, submitted, wholeNumber } from '../replica-calls.ts';
+import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import { listKeys } from './key-listing.ts';
+import { checkRevision, readAt, recordOf } from './key-records.ts';
+import { keyBytes, keyText, parseBytes } from './key-text.ts';
+import { KeyWatch } from './key-watch.ts';
+
+export type KeySource = Pick<Adapter<never>, 'keys'>;
+
+const PAGE_ENTRIES = 200;
+const PAGE_ENTRIES_MAX = 1000;
+/** A page with values ends after about so many bytes. */
+const PAGE_BYTES = 1024 * 1024;
+
+/** The routes that read, change and watch the keys of every adapter. */
+export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): ApiRoute[] {
+  const keys = new Keys(replica, adapters);
+  // JSON can take six bytes for one.
+  const bodyBytesMax = 6 * LIMITS.entryBytesMax;
+  return [
+    { method: 'GET', path: '/api/protocols', answer: async () => keys.protocols() },
+    { method: 'GET', path: '/api/keys', answer: (call) => keys.list(call) },
+    { method: 'GET', path: '/api/key', answer: (call) => keys.read(call) },
+    { method: 'GET', path: '/api/key/history', answer: (call) => keys.history(call) },
+    { method: 'GET', path: '/api/watch', answer: (call) => keys.watch(call) },
+    { method: 'POST', path: '/api/key', bodyBytesMax, answer: (call) => keys.change(call) },
+  ];
+}
+
+function keyOf(given: unknown): ByteString {
+  if (typeof given === 'string') return keyBytes(given);
+  throw new ApiError(400, 'the request names no key');
+}
+
+function pageLimit({ query }: ApiCall): number {
+  return Math.min(wholeNumber('limit', query.get('limit')) || PAGE_ENTRIES, PAGE_ENTRIES_MAX);
+}
+
+class Keys {
+  readonly #replica: Replica;
+  readonly #adapters: readonly KeySource[];
+
+  constructor(replica: Replica, adapters: readonly KeySource[]) {
+    this.#replica = replica;
+    this.#adapters = adapters;
+  }
+
+  /** An adapter's further stores are listed while they have keys. */
+  protocols(): ProtocolList {
+    const { state } = this.#replica;
+    const stores = this.#adapters.flatMap(({ keys = [] }) =>
+      keys.filter(({ keyspace }, at) => at === 0 || state.size(keyspace) > 0),
+    );
+    return { protocols: stores.map(({ name, keyspace }) => ({ name, history: keyspace.history })) };
+  }
+
+  async list(call: ApiCall): Promise<KeyList> {
+    const { query } = call;
+    const store = this.#store(query.get('protocol'));
+    const prefix = keyBytes(query.get('prefix') ?? '');
+    const after = query.get('after') ? keyOf(query.get('after')) : undefined;
+    const [limit, flat] = [pageLimit(call), query.get('flat') === '1'];
+    const clusterMs = await caughtUp(this.#replica);
+    const work = listKeys(this.#replica.state, store, { prefix, after, limit, flat });
+    const listed = await inSlices(call, work);
+    const { state } = this.#replica;
+    const entries: KeyEntry[] = [];
+    let taken = 0;
+    for (let bytes = 0; taken < Math.min(limit, listed.length) && bytes < PAGE_BYTES; taken++) {
+      const { key, folder } = listed[taken]!;
+      const content = flat ? store.read(state, key) : undefined;
+      if (flat && content === undefined) continue;
+      const record = content && recordOf(state, key, content, clusterMs);
+      entries.push({ key: keyText(key), folder, ...(record && { record }) });
+      bytes += key.length + (content?.value.length ?? 0);
+    }
+    const next = taken < listed.length && { next: keyText(listed[taken - 1]!.key) };
+    return { revision: state.revision, entries, ...next };
+  }
+
+  async read({ query }: ApiCall): Promise<KeyRecord> {
+    const store = this.#store(query.get('protocol'));
+    const key = keyOf(query.get('key'));
+    const revision = wholeNumber('revision', query.get('revision'));
+    const clusterMs = await caughtUp(this.#replica);
+    const content = revision
+      ? await readAt(this.#replica, store, key, revision)
+      : store.read(this.#replica.state, key);
+    if (content === undefined) throw noKey(store, key, revision);
+    return recordOf(this.#replica.state, key, content, revision ? undefined : clusterMs);
+  }
+
+  async history(call: ApiCall): Promise<KeyHistory> {
+    const store = this.#store(call.query.get('protocol'));
+    const key = keyOf(call.query.get('key'));
+    const before = wholeNumber('before', call.query.get('before'));
+    const limit = pageLimit(call);
+    await caughtUp(this.#replica);
+    const { state } = this.#replica;
+    checkRevision(state, store, state.revision);
+    const kept = state.versionsBefore?.(
+      store.keyspace,
+      key,
+      before || state.revision + 1,
+      limit + 1,
+    );
+    const versions = (kept ?? []).map(({ revision, live }) => ({ revision, deleted: !live }));
+    return { versions: versions.slice(0, limit), more: versions.length > limit };
+  }
+
+  async watch({ query, response }: ApiCall): Promise<undefined> {
+    const store = this.#store(query.get('protocol'));
+    const only = query.has('key') ? keyOf(query.get('key')) : undefined;
+    const prefix = keyBytes(query.get('prefix') ?? '');
+    const since = wholeNumber('since', query.get('since'));
+    const matches = (key: ByteString): boolean =>
+      only === undefined ? key.startsWith(prefix) : key === only;
+    await caughtUp(this.#replica);
+    await new KeyWatch(this.#replica, store, matches, response).run(since);
+    return undefined;
+  }
+
+  async change({ body, audit }: ApiCall): Promise<KeyChangeReply> {
+    const store = this.#store(body.protocol);
+    const key = keyOf(body.key);
+    const write = await this.#writeOf(store, key, body);
+    const command = store.encode(this.#replica.state, write);
+    if ('refused' in command) throw new ApiError(400, command.refused);
+    const applied = await submitted(this.#replica, command);
+    if (applied.kind === 'void') {
+      if (applied.reason !== 'no-space') throw new ApiError(503, `not applied: ${applied.reason}`);
+      throw new ApiError(507, 'the store is full', 'delete keys or compact');
+    }
+    const outcome = store.outcomeOf(applied.result);
+    if (outcome === 'conflict') {
+      throw new ApiError(409, `'${keyText(key)}' has changed meanwhile`, 'read it again');
+    }
+    if (typeof outcome === 'object') throw new ApiError(422, outcome.refused);
+    const changed = outcome === 'changed';
+    const reason = typeof body.reason === 'string' ? body.reason : undefined;
+    const action = body.action === 'rollback' ? 'roll back' : body.action;
+    if (changed) audit({ action: `${action} ${store.name} key`, subject: keyText(key), reason });
+    return { revision: applied.revision || this.#replica.state.revision, changed };
+  }
+
+  async #writeOf(store: KeyStore, key: ByteString, body: ApiCall['body']): Promise<KeyWrite> {
+    const ifRevision = wholeNumber('ifRevision', body.ifRevision);
+    if (body.action === 'delete') return { key, value: undefined, ifRevision, keepsLease: false };
+    if (body.action === 'put') {
+      const value = parseBytes(body.value);
+      if (value !== undefined) return { key, value, ifRevision, keepsLease: false };
+      throw new ApiError(400, 'value must be {"text": …} or {"base64": …}');
+    }
+    const revision = wholeNumber('revision', body.revision);
+    if (body.action !== 'rollback' || !revision) {
+      throw new ApiError(400, 'action must be put, delete, or rollback with a revision');
+    }
+    await caughtUp(this.#replica);
+    const former = await readAt(this.#replica, store, key, revision);
+    if (former === undefined) throw noKey(store, key, revision);
+    // A key that has a lease today must still end with it.
+    const present = store.read(this.#replica.state, key);
+    const keepsLease = present !== undefined && present.lease !== 0;
+    const unchanged = ifRevision ?? present?.modRevision ?? 0;
+    return { key, value: former.value, ifRevision: unchanged, keepsLease };
+  }
+
+  #store(name: unknown): KeyStore {
+    const stores = this.#adapters.flatMap(({ keys = [] }) => keys);
+    const store = name ? stores.find((one) => one.name === name) : stores[0];
+    if (store !== undefined) return store;
+    const names = this.protocols().protocols.map((one) => one.name);
+    throw new ApiError(400, `there is no protocol '${name}'`, `use one of ${names.join(', ')}`);
+  }
+}
+
+function noKey(store: KeyStore, key: ByteString, revision: number | undefined): ApiError {
+  const when = revision ? ` at revision ${revision}` : '';
+  return new ApiError(404, `${store.name} has no key '${keyText(key)}'${when}`);
+}

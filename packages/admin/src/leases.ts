@@ -1,0 +1,49 @@
+import { ascending, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
+import type { Adapter, Replica } from '@lockstep/replica';
+import type { StateView } from '@lockstep/state-machine';
+import type { Lease, LeaseList } from './api.ts';
+import { caughtUp, inSlices, wholeNumber } from './replica-calls.ts';
+import { ApiError, type ApiRoute } from './route.ts';
+import { sendSliced } from './send.ts';
+
+export type LeaseSource = Pick<Adapter<never>, 'name' | 'extension' | 'nameLease'>;
+
+function* listLeases(
+  state: StateView,
+  adapters: readonly LeaseSource[],
+  clusterMs: number,
+): Sliced<Lease[]> {
+  let leases: Lease[] = [];
+  for (const { name: protocol, extension, nameLease } of adapters) {
+    for (const { kind } of extension.leaseKinds ?? []) {
+      const ofKind = yield* mapSliced(state.eachLease(kind), (lease): Lease | undefined => {
+        const name = nameLease ? nameLease(lease) : { id: String(lease.id), kind: 'lease' };
+        const msLeft = Math.max(0, Math.round(lease.deadline - clusterMs));
+        return name && { protocol, ...name, ttlMs: lease.ttlMs, msLeft, keys: lease.keyCount };
+      });
+      leases = leases.concat(yield* sortSliced(ofKind, (a, b) => ascending(a.id, b.id)));
+    }
+  }
+  return leases;
+}
+
+export function leaseRoute(replica: Replica, adapters: readonly LeaseSource[]): ApiRoute {
+  return {
+    method: 'GET',
+    path: '/api/leases',
+    async answer(call) {
+      const protocol = call.query.get('protocol') || undefined;
+      const chosen = adapters.filter(({ name }) => protocol === undefined || name === protocol);
+      if (chosen.length === 0) {
+        const names = adapters.map(({ name }) => name).join(', ');
+        throw new ApiError(400, `there is no protocol '${protocol}'`, `use one of ${names}`);
+      }
+      const limit = wholeNumber('limit', call.query.get('limit'));
+      const clusterMs = await caughtUp(replica);
+      const { revision } = replica.state;
+      const all = await inSlices(call, listLeases(replica.state, chosen, clusterMs));
+      const list: LeaseList = { revision, total: all.length, leases: all.slice(0, limit) };
+      return sendSliced(call.response, list);
+    },
+  };
+}

@@ -1,0 +1,41 @@
+import { performance } from 'node:perf_hooks';
+import { TimeSlicer } from '@lockstep/listener';
+import type { ClusterTimeMs, Sliced } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import type { CommandOutcome } from '@lockstep/state-machine';
+import { type ApiCall, ApiError } from './route.ts';
+
+const slicer = new TimeSlicer({
+  clock: { monotonicMs: () => performance.now() },
+  scheduler: { post: setImmediate },
+});
+
+/** Resolves to the cluster's time once this member has all that was committed before the call. */
+export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
+  return new Promise((resolve, failed) => {
+    replica.barrier({
+      reached: ({ clusterMs }) => resolve(Math.max(clusterMs, replica.state.time)),
+      failed,
+    });
+  });
+}
+
+export function submitted(replica: Replica, command: Uint8Array): Promise<CommandOutcome> {
+  return new Promise((applied, failed) => replica.submit(command, { applied, failed }));
+}
+
+/** Does long work in slices, and gives it up when the caller goes away. */
+export function inSlices<T>({ response }: ApiCall, work: Sliced<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    response.once('close', () => reject(new ApiError(499, 'the connection was closed')));
+    slicer.run(work, resolve, () => response.destroyed);
+  });
+}
+
+/** A query parameter or a field that must be a whole number, if it is there. */
+export function wholeNumber(name: string, given: unknown): number | undefined {
+  if (given === undefined || given === null || given === '') return undefined;
+  const value = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
+  if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number;
+  throw new ApiError(400, `${name} must be a whole number, 0 or more`);
+}

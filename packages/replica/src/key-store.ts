@@ -1,0 +1,56 @@
+import type { ByteString, ClusterTimeMs, LeaseHandle, Revision } from '@lockstep/model';
+import type { AnyKeyspace, ChangeEvent, LiveRecord, StateView } from '@lockstep/state-machine';
+
+/** A protocol's keys as an administrator reads and changes them, whatever its access rules say. */
+export interface KeyStore {
+  /** The adapter's name, with a suffix for its further stores. */
+  readonly name: string;
+  readonly keyspace: AnyKeyspace;
+  /** Each of these characters ends a folder. */
+  readonly separators: string;
+  /**
+   * For a keyspace that is not ordered: at least the keys with the prefix, in any order. Unless
+   * `deep`, a folder may stand for the keys in it. The state can change during the iteration.
+   */
+  candidates?(state: StateView, prefix: ByteString, deep: boolean): Iterable<ByteString>;
+  read(state: StateView, key: ByteString): KeyContent | undefined;
+  /** For a keyspace with history: what a stored version held. */
+  contentOf?(record: LiveRecord): KeyContent;
+  /** Left out: the record's own key. Undefined: nothing that clients see as a put or delete. */
+  changedKey?(event: ChangeEvent): ByteString | undefined;
+  /** The command for a change, or why there can be none. */
+  encode(state: StateView, change: KeyWrite): Uint8Array | KeyRefusal;
+  /** What the result of that command means. */
+  outcomeOf(result: unknown): 'changed' | 'absent' | 'conflict' | KeyRefusal;
+}
+
+export interface KeyContent {
+  readonly value: Uint8Array;
+  readonly createRevision: Revision;
+  readonly modRevision: Revision;
+  /** 0: none. */
+  readonly lease: LeaseHandle;
+  readonly deadline: ClusterTimeMs;
+  readonly facts: Readonly<Record<string, string>>;
+}
+
+export interface KeyWrite {
+  readonly key: ByteString;
+  /** Undefined deletes the key. */
+  readonly value: Uint8Array | undefined;
+  /** The key's present `modRevision`, 0 if it must be absent. Undefined: any. */
+  readonly ifRevision: Revision | undefined;
+  /** The key stays attached to its lease. */
+  readonly keepsLease: boolean;
+}
+
+export interface KeyRefusal {
+  readonly refused: string;
+}
+
+/** A lease as its protocol's tools show it. */
+export interface LeaseName {
+  readonly id: string;
+  /** The protocol's word, such as `lease` or `session`. */
+  readonly kind: string;
+}
