@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { X509Certificate, X509CrlGenerator } from '@peculiar/x509';
+import { AuthorityKeyIdentifierExtension, X509Certificate, X509CrlGenerator } from '@peculiar/x509';
 import {
   type CertificateFiles,
   issueCertificate,
@@ -33,6 +33,7 @@ export class TestAuthority {
     });
     const list = await X509CrlGenerator.create({
       ...{ issuer: certificate.subjectName, signingKey: key, entries },
+      extensions: [await AuthorityKeyIdentifierExtension.create(certificate.publicKey)],
       thisUpdate: new Date(Date.now() - 60_000),
       nextUpdate: new Date(Date.now() + 3_600_000),
       signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },

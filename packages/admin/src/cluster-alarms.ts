@@ -33,15 +33,14 @@ function quorumAlarms({ quorum, members, status }: ClusterFacts): Alarm[] {
   const reached = voters.length - missing.length;
   const needed = Math.floor(voters.length / 2) + 1;
   const self = members.find(({ id }) => id === status.member)?.name ?? 'this member';
+  const count = `No quorum: ${self} reaches ${reached} of ${voters.length} voters`;
   const alarm = { id: 'no-quorum', level: 'error', command: 'lockstep status' } as const;
   if (reached >= needed) {
-    const reason = `No quorum: ${self} reaches ${reached} of ${voters.length} voters, but no leader.`;
+    const reason = `${count}, but no leader.`;
     const remedy = "If the election does not end in seconds, check the members' disks and logs.";
     return [{ ...alarm, reason, remedy }];
   }
-  const reason =
-    `No quorum: ${self} reaches ${reached} of ${voters.length} voters and needs ${needed}. ` +
-    'Writes and linearizable reads fail.';
+  const reason = `${count} and needs ${needed}. Writes and linearizable reads fail.`;
   const remedy =
     `Start or reconnect ${missing.map(({ name }) => name).join(', ')}. Only if their data is ` +
     'lost for good, run lockstep recover on a survivor (docs/operations/recovery.md).';

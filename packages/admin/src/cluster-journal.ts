@@ -53,7 +53,7 @@ export class ClusterJournal {
   #followElection({ leader, term, role, member }: ReplicaStatus): void {
     const isCampaigning = role === 'candidate' || role === 'pre-candidate';
     if (leader === 0 && this.#leader !== 0) {
-      const text = `${this.#nameOf(this.#leader)} is no longer the leader; waiting for an election.`;
+      const text = `${this.#nameOf(this.#leader)} is no longer the leader.`;
       this.#emit('election', 'info', text);
     }
     if (isCampaigning && !this.#isCampaigning) {

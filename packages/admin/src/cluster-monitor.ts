@@ -1,5 +1,5 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
-import type { Replica, ReplicaStatus } from '@lockstep/replica';
+import { memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { clusterAlarms } from './cluster-alarms.ts';
@@ -24,7 +24,7 @@ export interface ClusterMonitorOptions {
   readonly peersSecured?: boolean;
   /** The release that a member runs. Left out: the version in its record. */
   readonly releaseOf?: (member: MemberRecord) => string;
-  readonly onEvent?: (event: ClusterEvent) => void;
+  readonly onEvent?: (event: ClusterEvent, fields?: object) => void;
 }
 
 interface Received {
@@ -99,21 +99,20 @@ export class ClusterMonitor {
     return this.#events.filter((event) => event.sequence > sequence);
   }
 
-  /** Adds an event, and passes it to `onEvent`. */
-  record(kind: ClusterEvent['kind'], level: ClusterEvent['level'], text: string): void {
+  /** Adds an event, and passes it to `onEvent`, with `fields` for a structured log. */
+  record(
+    kind: ClusterEvent['kind'],
+    level: ClusterEvent['level'],
+    text: string,
+    fields?: object,
+  ): void {
     const at = this.#options.clock.wallMs();
     const event: ClusterEvent = { kind, sequence: ++this.#sequence, at, level, text };
     if (this.#events.push(event) > EVENTS_MAX) this.#events.shift();
-    this.#options.onEvent?.(event);
+    this.#options.onEvent?.(event, fields);
   }
 
-  /** A member that has not started has no name yet, and goes by its peer address. */
-  readonly nameOf = (member: MemberId): string => {
-    const { state } = this.#options.replica;
-    const isIt = ({ id }: { readonly id: MemberId }): boolean => id === member;
-    const record = state.members().find(isIt) ?? state.removedMembers().find(isIt);
-    return record?.name || record?.peerAddress || `member ${member}`;
-  };
+  readonly nameOf = (member: MemberId): string => memberName(this.#options.replica.state, member);
 
   close(done: () => void = () => {}): void {
     this.#timer.cancel();

@@ -1,24 +1,119 @@
-import type { IncomingMessage } from 'node:http';
-import { isTrustedSocket } from '@lockstep/listener';
+// Who may send which request to the admin port, WebSocket upgrades included.
+import type { IncomingMessage, Server } from 'node:http';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import {
+  type Credentials,
+  describeSocket,
+  isAdministratorSocket,
+  isFromForeignPage,
+  isTrustedSocket,
+  isTrustRestricted,
+} from '@lockstep/listener';
+import { type AdminToken, bearerOf } from './admin-token.ts';
+import type { ApiFailure } from './api.ts';
+import { isConsolePath } from './console-files.ts';
+import { isMeant } from './host-name.ts';
 
 /** Routes that show what clients have stored. Every POST changes something. */
 const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
+const LOGIN: readonly string[] = ['/api/session', '/api/login', '/api/logout'];
+/** Probes and collectors use many host names, and get no client data. */
+const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
 
 export const GUARDED = {
   error: 'this cluster requires authentication, so remote clients need a client certificate here',
   hint: "run the command on a member's own machine, or see docs/operations/security.md",
 };
 
+export interface AccessRules {
+  /** Left out: plain HTTP. */
+  readonly credentials?: Credentials | undefined;
+  /** Host names by which requests over plain HTTP may call this member. */
+  readonly names?: readonly string[];
+  /** True while only trusted callers may read clients' data. Left out: if there is a token. */
+  readonly guarded?: () => boolean;
+  /** Called for each request or login with a wrong token. */
+  readonly onWrongToken?: (caller: string) => void;
+}
+
+export type Refusal = readonly [status: number, body: ApiFailure];
+
+const tokens = new WeakMap<Socket, AdminToken>();
+
+/** From now on the requests of this server need the token, or an admin certificate. */
+export function requireToken(server: Server, token: AdminToken): void {
+  for (const event of ['connection', 'secureConnection']) {
+    server.prependListener(event, (socket: Socket) => tokens.set(socket, token));
+  }
+}
+
+/** The token of the server that received the request. */
+export const tokenOf = ({ socket }: IncomingMessage): AdminToken | undefined => tokens.get(socket);
+
 /** Whether a request changes the cluster or reads clients' data. */
 export const isSensitive = (request: IncomingMessage, path: string): boolean =>
   request.method === 'POST' || CONTENTS.includes(path) || path.startsWith('/api/');
 
-/** Whether a request is sensitive and comes from an unauthenticated remote client. */
+/** Whether a request is sensitive and does not come from an administrator. */
 export function needsTrust(request: IncomingMessage, path: string): boolean {
-  return isSensitive(request, path) && !isTrusted(request);
+  return isSensitive(request, path) && !LOGIN.includes(path) && !isTrusted(request);
 }
 
-export const isTrusted = ({ socket }: IncomingMessage): boolean => isTrustedSocket(socket);
+/** Whether the caller may change the cluster. */
+export function isTrusted(request: IncomingMessage): boolean {
+  const token = tokenOf(request);
+  if (token === undefined) return isTrustedSocket(request.socket);
+  return token.proofOf(request) !== undefined || isAdministratorSocket(request.socket);
+}
+
+/** Whether the caller may read clients' data. */
+export function mayRead(request: IncomingMessage, rules: AccessRules): boolean {
+  if (isTrusted(request)) return true;
+  const isGuarded = rules.guarded?.() ?? tokenOf(request) !== undefined;
+  return !isGuarded && !lacksCertificate(request, rules);
+}
+
+/** Why the request is refused, whatever its route; undefined if it may go on. */
+export function refusalOf(
+  request: IncomingMessage,
+  path: string,
+  rules: AccessRules,
+): Refusal | undefined {
+  if (!PROBES.includes(path) && !isMeant(request, rules.names ?? [])) {
+    const { host } = request.headers;
+    return [421, { error: `unknown host '${host}'; use the IP address, or set --advertise-admin` }];
+  }
+  if (isSensitive(request, path) && isFromForeignPage(request)) {
+    return [403, { error: 'requests from web pages of another origin are refused' }];
+  }
+  const isForLogin = LOGIN.includes(path) || (request.method !== 'POST' && isConsolePath(path));
+  const isRestricted = isSensitive(request, path) || lacksCertificate(request, rules);
+  if (isForLogin || !isRestricted || mayRead(request, rules)) return undefined;
+  if (tokenOf(request) && bearerOf(request) !== undefined) rules.onWrongToken?.(callerOf(request));
+  return untrusted(request, GUARDED);
+}
+
+/** What an untrusted caller lacks. `otherwise` applies without an admin token, CA or name list. */
+export function untrusted(request: IncomingMessage, otherwise: ApiFailure): Refusal {
+  const hint = 'see docs/operations/security.md';
+  if (tokenOf(request) !== undefined) {
+    const isWrong = bearerOf(request) !== undefined;
+    const error = isWrong ? 'the admin token is wrong' : 'this request needs the admin token';
+    return [401, { error, hint }];
+  }
+  if (!isTrustRestricted()) return [403, otherwise];
+  return [403, { error: 'this request needs an admin certificate', hint }];
+}
+
+/** The TLS handshake admits browsers that come to log in. That must open nothing else. */
+const lacksCertificate = ({ socket }: IncomingMessage, { credentials }: AccessRules): boolean =>
+  credentials?.asksClients === true && !(socket as TLSSocket).authorized;
 
 /** Who sent a request, as the audit log names them. */
-export const callerOf = ({ socket }: IncomingMessage): string => socket.remoteAddress ?? 'unknown';
+export function callerOf(request: IncomingMessage): string {
+  const origin = describeSocket(request.socket);
+  const proof = tokenOf(request)?.proofOf(request);
+  if (proof === undefined) return origin;
+  return `${origin} (${proof === 'bearer' ? 'admin token' : 'console login'})`;
+}

@@ -1,4 +1,4 @@
-export type { AdministrativeAct, Audit } from './audit.ts';
+export { type AdministrativeAct, type Audit, describeAct } from './audit.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';
 export { keyRoutes } from './keys/key-routes.ts';

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { isTrusted } from './guard.ts';
+import { isTrusted, untrusted } from './guard.ts';
 
 export type Answer = (status: number, body: object) => void;
 
@@ -19,9 +19,19 @@ export function readJsonBody(
   if (!isTrusted(request)) {
     const error =
       "admin writes require a connection from the member's own machine, or a client certificate";
-    answer(403, { error });
+    answer(...untrusted(request, { error }));
     return;
   }
+  readJson(request, answer, take, bytesMax);
+}
+
+/** The same for any caller. */
+export function readJson(
+  request: IncomingMessage,
+  answer: Answer,
+  take: (body: Readonly<Record<string, unknown>>) => void,
+  bytesMax = BODY_BYTES_MAX,
+): void {
   if (request.headers['content-type']?.split(';')[0]?.trim() !== 'application/json') {
     answer(415, { error: 'send content-type: application/json' });
     return;

@@ -1,13 +1,14 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { bind, type Credentials, createHttpServer, isFromForeignPage } from '@lockstep/listener';
+import { bind, createHttpServer } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
+import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
-import { GUARDED, isSensitive, needsTrust } from './guard.ts';
-import { isMeant } from './host-name.ts';
+import { type AccessRules, refusalOf, requireToken } from './guard.ts';
 import { LockListing } from './locks.ts';
+import { answerLogin } from './login.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
 import type { Metrics } from './metrics.ts';
 import { setOption, showOptions } from './options.ts';
@@ -22,21 +23,16 @@ export interface LockTable {
   readonly locks: readonly LockRow[];
 }
 
-export interface AdminOptions {
+export interface AdminOptions extends AccessRules {
   readonly replica: Replica;
   readonly version: string;
   readonly host: string;
   readonly port: number;
-  /** Left out: plain HTTP. */
-  readonly credentials?: Credentials | undefined;
-  /** Host names by which requests over plain HTTP may call this member. */
-  readonly names?: readonly string[];
+  /** The admin token. With one, loopback and ordinary client certificates are not trusted. */
+  readonly token?: string | undefined;
   /** Whether members show each other certificates. */
   readonly peersSecured?: boolean;
   readonly ports: MemberPorts;
-  /** True while a door asks its clients to log in: then contents and changes are for this machine
-   * and for whoever shows a certificate. Left out: never. */
-  readonly guarded?: () => boolean;
   readonly metrics: Metrics;
   /** Locks of all doors; `clusterMs` is the leader's present cluster time. */
   readonly locks: (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
@@ -67,7 +63,8 @@ export function startAdmin(
     options.credentials,
     (request, response) => answer(options, listing, () => stopping, request, response),
   );
-  const { host, port } = options;
+  const { host, port, token, ports } = options;
+  if (token !== undefined) requireToken(server, new AdminToken(token, () => ports.clock.wallMs()));
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   bind(server, { address, flag: '--listen-admin' }, (error, listener) => {
     if (listener === undefined) return done(error);
@@ -93,27 +90,19 @@ function answer(
 ): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
-  // Probes and collectors come by many names, and are told nothing of the data.
-  if (!PROBES.includes(path) && !isMeant(request, options.names ?? [])) {
-    const { host } = request.headers;
-    reply(421, { error: `unknown host '${host}'; use the IP address, or set --advertise-admin` });
+  const refusal = refusalOf(request, path, options);
+  if (refusal !== undefined) {
+    reply(...refusal);
     return;
   }
-  if (isSensitive(request, path) && isFromForeignPage(request)) {
-    reply(403, { error: 'requests from web pages of another origin are refused' });
-    return;
-  }
-  if (needsTrust(request, path) && options.guarded?.()) {
-    reply(403, GUARDED);
-    return;
-  }
+  if (answerLogin(options, path, request, response)) return;
   const route = options.routes?.find((one) => one.path === path && one.method === request.method);
   if (route !== undefined) {
     callRoute(route, request, response, options.audit);
     return;
   }
   if (request.method === 'POST' && path === '/options') {
-    setOption(options.replica, request, reply);
+    setOption(options.replica, request, reply, options.audit);
     return;
   }
   if (request.method === 'POST' && path === '/members') {
@@ -151,7 +140,7 @@ function answer(
       showMembers(options, reply);
       return;
     case '/snapshot':
-      sendSnapshot(options.replica, response, reply);
+      sendSnapshot(options.replica, request, response, reply, options.audit);
       return;
     case '/metrics':
       options.metrics.text().then(
@@ -164,7 +153,6 @@ function answer(
   }
 }
 
-const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 
 /** Healthy: a barrier, hence a majority, answers, and writes are committed. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Clock, LockstepError, MemberId, Random } from '@lockstep/model';
 import {
+  auditMembership,
   type ChangeRefusal,
   changeMembership,
   isPeerAddress,
@@ -9,6 +10,7 @@ import {
   type Replica,
 } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
+import { type Audit, auditOf, type RecordAct, reasonOf } from './audit.ts';
 import { type Answer, readJsonBody } from './json-body.ts';
 
 /** One member as `/members` shows it. */
@@ -36,13 +38,14 @@ export interface MemberTable {
   readonly changed?: MemberId;
 }
 
-/** Body of `POST /members`. */
-export type MemberAction =
+/** Body of `POST /members`. `reason` goes to the audit log. */
+export type MemberAction = { readonly reason?: string | undefined } & (
   | { readonly action: 'add'; readonly peerAddress: string; readonly learner: boolean }
   | { readonly action: 'promote' | 'remove'; readonly member: MemberId }
   | { readonly action: 'update'; readonly member: MemberId; readonly peerAddress: string }
   /** Without `member`: to the most suitable other voter. `changed` is the new leader. */
-  | { readonly action: 'transfer-leader'; readonly member?: MemberId };
+  | { readonly action: 'transfer-leader'; readonly member?: MemberId }
+);
 
 export interface MemberPorts {
   readonly clock: Clock;
@@ -54,6 +57,7 @@ interface Surroundings {
   readonly replica: Replica;
   readonly ports: MemberPorts;
   readonly peersSecured?: boolean;
+  readonly audit?: Audit;
 }
 
 const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
@@ -84,9 +88,11 @@ export function changeMembers(
 ): void {
   const { replica, ports } = surroundings;
   readJsonBody(request, answer, (body) => {
+    const audit = auditOf(request, surroundings.audit);
+    const record: RecordAct = (act) => audit({ ...act, reason: reasonOf(body.reason) });
     const done = (changed: MemberId): void => answer(200, { ...tableOf(surroundings), changed });
     if (body.action === 'transfer-leader') {
-      transferLeader(replica, body.member, answer, done);
+      transferLeader(replica, body.member, answer, record, done);
       return;
     }
     const change = changeOf(body, ports.random);
@@ -94,7 +100,9 @@ export function changeMembers(
       answer(400, { error: 'unknown action or missing field' });
       return;
     }
+    const recordResult = auditMembership(replica.state, change, record);
     changeMembership(replica, ports.clock, change, (result) => {
+      recordResult(result);
       if (result.kind === 'failed') failed(answer)(result.error);
       else if (result.kind === 'refused') answer(409, { error: REFUSALS[result.reason] });
       else done(result.member);
@@ -106,6 +114,7 @@ function transferLeader(
   replica: Replica,
   target: unknown,
   answer: Answer,
+  record: RecordAct,
   done: (leader: MemberId) => void,
 ): void {
   if (target !== undefined && !Number.isSafeInteger(target)) {
@@ -120,6 +129,9 @@ function transferLeader(
       return;
     }
     replica.transferLeadership(member, (error) => {
+      const heir = error === undefined ? replica.status().leader : member;
+      const subject = replica.state.members().find(({ id }) => id === heir)?.name ?? '';
+      record({ action: 'transfer leadership to', subject, outcome: error && 'unknown' });
       if (error === undefined) done(replica.status().leader);
       else if (error.code !== 'NO_LEADER') failed(answer)(error);
       else answer(503, TRANSFER_FAILED);

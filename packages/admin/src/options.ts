@@ -11,6 +11,7 @@ import {
   PREFERRED_LEADERS_OPTION,
   type SetOptionOutcome,
 } from '@lockstep/state-machine';
+import { type Audit, auditOf, type RecordAct, reasonOf } from './audit.ts';
 import { type Answer, readJsonBody } from './json-body.ts';
 
 /** One cluster option as `/options` shows it: its definition, and what it is set to. */
@@ -42,15 +43,23 @@ export function showOptions(replica: Replica, answer: Answer): void {
   });
 }
 
-/** Sets one cluster option through the log: body `{"name": …, "value": …}`. */
-export function setOption(replica: Replica, request: IncomingMessage, answer: Answer): void {
-  readJsonBody(request, answer, (body) => proposeOption(replica, body, answer));
+/** Sets one cluster option through the log: body `{"name": …, "value": …, "reason": …}`. */
+export function setOption(
+  replica: Replica,
+  request: IncomingMessage,
+  answer: Answer,
+  audit?: Audit,
+): void {
+  readJsonBody(request, answer, (body) =>
+    proposeOption(replica, body, answer, auditOf(request, audit)),
+  );
 }
 
 function proposeOption(
   replica: Replica,
-  { name, value }: Readonly<Record<string, unknown>>,
+  { name, value, reason }: Readonly<Record<string, unknown>>,
   answer: Answer,
+  record: RecordAct,
 ): void {
   const setting = replica.state.options().find(({ option }) => option.name === name);
   if (setting === undefined) {
@@ -76,9 +85,16 @@ function proposeOption(
     answer(409, { error: `${option.name}: ${unknown}` });
     return;
   }
+  const act = { action: 'set option', subject: `${name}=${value}`, reason: reasonOf(reason) };
   replica.submit(encodeSetOption(option.name, value), {
-    applied: (outcome) => answerApplied(outcome, { ...rowOf(setting), value }, answer),
-    failed: failed(answer),
+    applied: (outcome) => {
+      if (outcome.kind === 'done' && outcome.result === 'set') record(act);
+      answerApplied(outcome, { ...rowOf(setting), value }, answer);
+    },
+    failed: (error) => {
+      if (error.outcome === 'unknown') record({ ...act, outcome: 'unknown' });
+      failed(answer)(error);
+    },
   });
 }
 

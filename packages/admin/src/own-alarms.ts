@@ -51,7 +51,8 @@ function diskAlarms({ name, status, quorum, instruments }: OwnFacts): Alarm[] {
   }
   const { stalledMs = 0 } = status;
   if (!quorum || stalledMs === 0) return [];
-  const reason = `${name} has a leader but has applied nothing for ${Math.floor(stalledMs / 1000)} s.`;
+  const seconds = Math.floor(stalledMs / 1000);
+  const reason = `${name} has a leader but has applied nothing for ${seconds} s.`;
   const remedy = `Check the disks and logs of ${name} and of the leader.`;
   const command = 'lockstep status';
   return [{ id: 'stalled', level: 'error', member: name, reason, remedy, command }];

@@ -8,6 +8,7 @@ const STALLED_MS = 10_000;
 /** Answers with JSON, or with Prometheus text for a string. */
 export function send(response: ServerResponse, status: number, body: object | string): void {
   if (response.headersSent || response.destroyed) return;
+  if (status === 401) response.setHeader('www-authenticate', 'Bearer');
   const text = typeof body === 'string';
   response.writeHead(status, {
     'content-type': text ? 'text/plain; version=0.0.4; charset=utf-8' : 'application/json',

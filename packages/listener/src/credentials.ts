@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import {
   type ConnectionOptions,
@@ -14,6 +15,12 @@ export interface CredentialOptions {
   readonly keyFile: string;
   /** Who signs the certificates of the other side. Left out: clients are asked for none. */
   readonly trustedCaFile?: string | undefined;
+  /** The CAs that issue admin certificates. They are trusted for clients too. */
+  readonly adminCaFile?: string | undefined;
+  /** Common names of admin certificates. With `adminCaFile`, a certificate must match both. */
+  readonly adminNames?: readonly string[];
+  /** The handshake admits clients without a trusted certificate: the server has to check. */
+  readonly isCertificateOptional?: boolean;
   /** Certificates that are trusted no more. */
   readonly revokedFile?: string | undefined;
   /** Common names; empty: any. */
@@ -37,6 +44,7 @@ export class Credentials {
   readonly #options: CredentialOptions;
   #seen: string;
   #secrets: SecureContextOptions;
+  #adminCas: readonly X509Certificate[] = [];
 
   /** Throws when the files are not there, not readable or do not belong together. */
   constructor(options: CredentialOptions) {
@@ -70,6 +78,25 @@ export class Credentials {
     return this.#options.trustedCaFile !== undefined;
   }
 
+  /** The same files, for a server that also admits clients without a certificate. */
+  withOptionalCertificate(): Credentials {
+    return new Credentials({ ...this.#options, isCertificateOptional: true });
+  }
+
+  get isCertificateOptional(): boolean {
+    return this.#options.isCertificateOptional === true;
+  }
+
+  /** Whether a certificate that the handshake has verified is an admin certificate. */
+  isAdministrator(certificate: PeerCertificate): boolean {
+    const { adminCaFile, adminNames = [] } = this.#options;
+    const isNamed = adminNames.includes(commonNameOf(certificate) ?? '');
+    if (adminCaFile === undefined || (adminNames.length > 0 && !isNamed)) return isNamed;
+    // Only the direct issuer counts: the admin CA and the client CA may have the same root.
+    const leaf = new X509Certificate(certificate.raw);
+    return this.#adminCas.some((ca) => leaf.checkIssued(ca) && leaf.verify(ca.publicKey));
+  }
+
   /** For one connection to a server, whose certificate must be for the host dialled. */
   get dialling(): ConnectionOptions {
     return {
@@ -93,8 +120,9 @@ export class Credentials {
   }
 
   get #files(): readonly string[] {
-    const { certFile, keyFile, trustedCaFile, revokedFile } = this.#options;
-    return [certFile, keyFile, trustedCaFile, revokedFile].filter((file) => file !== undefined);
+    const { certFile, keyFile, trustedCaFile, adminCaFile, revokedFile } = this.#options;
+    const files = [certFile, keyFile, trustedCaFile, adminCaFile, revokedFile];
+    return files.filter((file) => file !== undefined);
   }
 
   /** Cheap beside a handshake, and sure: a watch may miss files that are replaced by links. */
@@ -103,25 +131,38 @@ export class Credentials {
   }
 
   #read(): SecureContextOptions {
-    const { certFile, keyFile, trustedCaFile, revokedFile } = this.#options;
+    const { certFile, keyFile, trustedCaFile, adminCaFile, revokedFile } = this.#options;
     const { minVersion, maxVersion, ciphers } = this.#options;
+    const adminCas = adminCaFile === undefined ? [] : blocksOf(adminCaFile, 'CERTIFICATE');
+    const cas = [
+      ...(trustedCaFile === undefined ? [] : [readFileSync(trustedCaFile)]),
+      ...adminCas,
+    ];
     const secrets: SecureContextOptions = {
       cert: readFileSync(certFile),
       key: readFileSync(keyFile),
-      ...(trustedCaFile !== undefined && { ca: readFileSync(trustedCaFile) }),
-      ...(revokedFile !== undefined && { crl: readFileSync(revokedFile) }),
+      ...(cas.length > 0 && { ca: cas }),
+      // Node.js reads one list from each item, and every CA needs its own.
+      ...(revokedFile !== undefined && { crl: blocksOf(revokedFile, 'X509 CRL') }),
       ...(minVersion !== undefined && { minVersion }),
       ...(maxVersion !== undefined && { maxVersion }),
       ...(ciphers !== undefined && { ciphers }),
     };
     try {
       createSecureContext(secrets);
+      this.#adminCas = adminCas.map((pem) => new X509Certificate(pem));
     } catch (error) {
       const { reason = (error as Error).message } = error as { reason?: string };
       throw new Error(`${this.#files.join(', ')}: ${reason}`);
     }
     return secrets;
   }
+}
+
+/** The PEM blocks of one type in a file. Without any, the whole file, which then fails to parse. */
+function blocksOf(file: string, type: string): string[] {
+  const text = readFileSync(file, 'latin1');
+  return text.match(new RegExp(`-----BEGIN ${type}-----[^-]+-----END ${type}-----`, 'g')) ?? [text];
 }
 
 function fingerprint(file: string): string {

@@ -1,3 +1,4 @@
+export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { endSocket } from './end-socket.ts';
@@ -16,9 +17,13 @@ export { TimeSlicer } from './time-slicer.ts';
 export {
   ADMINISTRATION_REFUSED,
   type ClientStanding,
+  describeSocket,
   type IsProtected,
+  isAdministratorSocket,
   isFromForeignPage,
   isTrustedSocket,
+  isTrustRestricted,
   mayAdminister,
+  restrictTrust,
 } from './trust.ts';
 export { Turns } from './turns.ts';

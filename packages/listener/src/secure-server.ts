@@ -1,7 +1,9 @@
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket, TlsOptions } from 'node:tls';
+import { commonNameOf } from './certificate-name.ts';
 import type { Credentials } from './credentials.ts';
 import { RefusalLog } from './refusal-log.ts';
+import { noteCertificate } from './trust.ts';
 
 /** Whoever says nothing holds one of few places meanwhile; Node would wait two minutes. */
 const HANDSHAKE_MS_MAX = 10_000;
@@ -13,8 +15,8 @@ export type OnHandshake = (step: 'begun' | 'done' | 'failed') => void;
 export function tlsOptions(credentials: Credentials): TlsOptions {
   return {
     ...credentials.secrets,
-    requestCert: credentials.asksClients,
-    rejectUnauthorized: true,
+    requestCert: credentials.asksClients || credentials.isCertificateOptional,
+    rejectUnauthorized: !credentials.isCertificateOptional,
     handshakeTimeout: HANDSHAKE_MS_MAX,
   };
 }
@@ -39,8 +41,16 @@ export function secure<S extends Server>(
   const serve = server.listeners('secureConnection');
   server.removeAllListeners('secureConnection');
   server.on('secureConnection', (socket: TLSSocket) => {
-    const refusal = credentials.refusal(socket.getPeerCertificate());
+    const certificate = socket.getPeerCertificate();
+    // Node.js reports a resumed TLS 1.3 session as authorized even if it has no certificate.
+    if (certificate?.raw === undefined) socket.authorized = false;
+    const isAnonymous = credentials.isCertificateOptional && !socket.authorized;
+    const refusal = isAnonymous ? undefined : credentials.refusal(certificate);
     if (refusal === undefined) {
+      if (socket.authorized) {
+        const isAdministrator = credentials.isAdministrator(certificate);
+        noteCertificate(socket, { name: commonNameOf(certificate) ?? '', isAdministrator });
+      }
       for (const listener of serve) listener.call(server, socket);
       return;
     }

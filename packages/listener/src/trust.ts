@@ -18,12 +18,14 @@ export interface ClientStanding {
 
 /** Once any protocol requires authentication, unauthenticated remote clients may not administer. */
 export function mayAdminister(client: ClientStanding, isProtected?: IsProtected): boolean {
-  return client.trusted === true || client.authenticated === true || isProtected?.() !== true;
+  if (client.trusted === true || client.authenticated === true) return true;
+  return !isRestricted && isProtected?.() !== true;
 }
 
 export const ADMINISTRATION_REFUSED =
   'this cluster requires authentication, and this request affects the whole cluster; ' +
-  "authenticate, present a client certificate, or connect from the member's own machine";
+  "authenticate, present a client certificate, or connect from the member's own machine " +
+  '(with an admin token, CA or name list: authenticate, or present an admin certificate)';
 
 /** A missing address does not show a Unix socket: a TCP socket that was reset has none either. */
 const unixSockets = new WeakSet<Socket>();
@@ -33,8 +35,48 @@ export function trustUnixServer(server: Server): void {
   server.prependListener('connection', (socket) => unixSockets.add(socket));
 }
 
-/** Whether the client is on this machine, or presented a certificate that a trusted CA signed. */
+interface VerifiedCertificate {
+  readonly name: string;
+  readonly isAdministrator: boolean;
+}
+
+/** As of the first handshake: a renegotiation could bring a certificate that nobody verified. */
+const certificates = new WeakMap<Socket, VerifiedCertificate>();
+
+export function noteCertificate(socket: Socket, certificate: VerifiedCertificate): void {
+  certificates.set(socket, certificate);
+}
+
+let isRestricted = false;
+
+/**
+ * Ends the trust in loopback and in ordinary client certificates, for a member that names its
+ * administrators. It applies to the whole process, so that no adapter can leave a port out.
+ */
+export function restrictTrust(restricted = true): void {
+  isRestricted = restricted;
+}
+
+export const isTrustRestricted = (): boolean => isRestricted;
+
+/** Whether the client presented an admin certificate, or may open the member's Unix socket. */
+export const isAdministratorSocket = (socket: Socket): boolean =>
+  unixSockets.has(socket) || certificates.get(socket)?.isAdministrator === true;
+
+/** The client's address and the name in its certificate, for the audit log. */
+export function describeSocket(socket: Socket): string {
+  if (unixSockets.has(socket)) return 'a Unix socket';
+  const address = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unknown';
+  const name = certificates.get(socket)?.name;
+  return name === undefined ? address : `${address} with certificate ${JSON.stringify(name)}`;
+}
+
+/**
+ * Whether the client is on this machine, or presented a certificate that a trusted CA signed.
+ * After `restrictTrust`, see `isAdministratorSocket`.
+ */
 export function isTrustedSocket(socket: Socket): boolean {
+  if (isRestricted) return isAdministratorSocket(socket);
   if ((socket as Partial<TLSSocket>).authorized === true) return true;
   return unixSockets.has(socket) || LOOPBACK.test(socket.remoteAddress ?? '');
 }

@@ -7,6 +7,7 @@ export * from './contract.ts';
 export { readConfiguration } from './image/configuration-format.ts';
 export { ImageChanges } from './image/image-changes.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
+export { auditMembership, memberName } from './membership/member-names.ts';
 export {
   type ChangeRefusal,
   changeMembership,

@@ -1,4 +1,5 @@
 import { clusterRoute, keyRoutes, leaseRoute, startAdmin } from '@lockstep/admin';
+import { RefusalLog } from '@lockstep/listener';
 import { ascending, type Sliced, sortSliced } from '@lockstep/model';
 import type { LockRow, StateView } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
@@ -31,12 +32,19 @@ export async function openAdmin(
   ];
   const names = known.map((text) => parseAddress(text)!.host);
   const protocols = adapters.map(({ adapter }) => adapter);
+  const refusals = new RefusalLog(
+    (text) => member.log.warn(text),
+    () => performance.now(),
+  );
   const options = {
     replica,
     version: VERSION,
     host,
     port,
     credentials,
+    token: security.adminToken,
+    onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
+    audit: member.audit,
     names,
     routes: [
       clusterRoute(member.monitor),

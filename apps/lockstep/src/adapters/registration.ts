@@ -1,5 +1,5 @@
 import type { ApiRoute, ClusterMonitor, Instruments, Metrics } from '@lockstep/admin';
-import type { IsProtected } from '@lockstep/listener';
+import type { Audit, IsProtected } from '@lockstep/listener';
 import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -48,6 +48,8 @@ export interface MemberContext {
   readonly log: Logger;
   /** Pass it to `mayAdminister` before any request that affects the whole cluster. */
   readonly isProtected: IsProtected;
+  /** Call it after each request that changed the whole cluster or broke another client's lock. */
+  readonly audit: Audit;
   /** How long the replica took to load its data. */
   readonly loadMs: number;
 }

@@ -1,5 +1,6 @@
 import { isLateGrpcJsResponse } from '@lockstep/adapter-etcd';
 import { Instruments, Metrics, serveStartupProbes } from '@lockstep/admin';
+import { restrictTrust } from '@lockstep/listener';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   isLedByAnother,
@@ -34,7 +35,7 @@ import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
-import { startMonitor } from '../member/monitoring.ts';
+import { auditWith, startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
 import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
@@ -66,6 +67,7 @@ export async function serve(
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, (text) => log.warn(text));
   const security = openSecurity(settings, log);
+  restrictTrust(security.namesAdministrators === true);
   const [admin] = placesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
@@ -104,8 +106,21 @@ export async function serve(
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const monitor = startMonitor(replica, instruments, settings, security, log);
   const metrics = new Metrics(replica, instruments);
-  const isProtected = (): boolean => requiresAuthentication(adapters, settings, replica.state, zoo);
-  const context = { isProtected, settings, security, replica, metrics, monitor, log, loadMs };
+  const isProtected = (): boolean =>
+    security.namesAdministrators === true ||
+    requiresAuthentication(adapters, settings, replica.state, zoo);
+  const audit = auditWith(monitor);
+  const context = {
+    isProtected,
+    audit,
+    settings,
+    security,
+    replica,
+    metrics,
+    monitor,
+    log,
+    loadMs,
+  };
   await closeProbes?.();
   const open: Door[] = [];
   for (const adapter of [...prepared, { open: () => openAdmin(context, adapters) }]) {

@@ -13,7 +13,12 @@ const parsed = new WeakMap<SecureContextOptions, CertificateFile[]>();
 /** The validity of the certificates and CAs that a member uses at present. */
 export function certificateFiles(settings: Settings, security: Security): CertificateFile[] {
   const files = [
-    ...filesOf(security.clients, settings['cert-file'], settings['trusted-ca-file']),
+    ...filesOf(
+      security.clients,
+      settings['cert-file'],
+      settings['trusted-ca-file'],
+      settings['admin-ca-file'],
+    ),
     ...filesOf(security.peers, settings['peer-cert-file'], settings['peer-trusted-ca-file']),
   ];
   return [...new Map(files.map((file) => [file.path, file])).values()];
@@ -23,13 +28,17 @@ function filesOf(
   credentials: Credentials | undefined,
   certPath: string,
   caPath: string,
+  adminCaPath = '',
 ): CertificateFile[] {
   if (credentials === undefined) return [];
   const { secrets } = credentials;
-  // A chain ends with its first expiry. A CA file keeps the old CA beside the new one in a rotation.
+  const cas = [secrets.ca ?? []].flat();
+  const [ca, adminCa] = caPath === '' ? [[], cas] : [cas.slice(0, 1), cas.slice(1)];
+  // A chain ends with its first expiry. In a rotation, a CA file has the old CA and the new one.
   const files = parsed.get(secrets) ?? [
     ...byExpiry(certPath, secrets.cert).slice(0, 1),
-    ...byExpiry(caPath, secrets.ca).slice(-1),
+    ...byExpiry(caPath, ca).slice(-1),
+    ...byExpiry(adminCaPath, adminCa).slice(-1),
   ];
   parsed.set(secrets, files);
   return files;

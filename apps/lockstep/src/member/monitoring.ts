@@ -1,4 +1,5 @@
-import { ClusterMonitor, type Instruments } from '@lockstep/admin';
+import { ClusterMonitor, describeAct, type Instruments } from '@lockstep/admin';
+import type { Audit } from '@lockstep/listener';
 import type { Replica } from '@lockstep/replica';
 import type { Logger } from 'pino';
 import type { Security } from '../settings/security.ts';
@@ -22,6 +23,12 @@ export function startMonitor(
     certificates: () => certificateFiles(settings, security),
     peersSecured: security.peers !== undefined,
     releaseOf,
-    onEvent: ({ kind, level, text }) => log[level]({ event: kind }, text),
+    onEvent: ({ kind, level, text }, fields) => log[level]({ event: kind, ...fields }, text),
   });
 }
+
+/** Administrative acts go to the log and to the console's events. */
+export const auditWith =
+  (monitor: ClusterMonitor): Audit =>
+  (act) =>
+    monitor.record('audit', 'info', describeAct(act), { action: act.action, caller: act.caller });

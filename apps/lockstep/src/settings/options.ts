@@ -324,6 +324,12 @@ export const OPTIONS = [
       'flags, so prefer --redis-password-file.',
   },
   file('redis-password-file', 'File that contains the password of the default Redis user.'),
+  file(
+    'admin-token-file',
+    'File that contains the admin token. Alternatively, set LOCKSTEP_ADMIN_TOKEN to the token.',
+  ),
+  file('admin-ca-file', 'CA that issues admin certificates (PEM). Other clients are not admins.'),
+  list('admin-names', 'Common names of the client certificates that may administer the cluster.'),
   {
     name: 'auth-token',
     type: { kind: 'text' },

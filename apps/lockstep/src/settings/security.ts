@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import type { SecureVersion } from 'node:tls';
-import { Credentials, type SecureAddress } from '@lockstep/listener';
+import { type CredentialOptions, Credentials, type SecureAddress } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import type { Logger } from 'pino';
+import { readAdminToken } from './admin-token.ts';
 import { cipherSuites } from './cipher-suites.ts';
 import { addressesOf, formatAddress, isSocket, parseAddress, parseList } from './option-value.ts';
 import type { OptionName } from './options.ts';
@@ -47,11 +48,36 @@ export interface Security {
   readonly clients: Credentials | undefined;
   /** Presented to the other members, on incoming and outgoing connections. */
   readonly peers: Credentials | undefined;
+  /** `clients` for the admin port, if that must admit callers without a client certificate. */
+  readonly admin?: Credentials | undefined;
+  readonly adminToken?: string | undefined;
+  /** Whether there is an admin token, CA or name list. */
+  readonly namesAdministrators?: boolean;
 }
 
 /** Reads the certificates that the options name. Throws INVALID_OPTION. */
 export function openSecurity(settings: Settings, log: Logger): Security {
-  const security = { clients: open(settings, CLIENTS, log), peers: open(settings, PEERS, log) };
+  const adminToken = readAdminToken(settings, process.env, (text) => log.warn(text));
+  const administrators = adminCertificates(settings);
+  const hasCertificates =
+    administrators.adminCaFile !== undefined || settings['admin-names'] !== '';
+  const clients = open(settings, CLIENTS, log, administrators);
+  const isOptional =
+    clients?.asksClients === true ? adminToken !== undefined : settings['admin-ca-file'] !== '';
+  const security = {
+    clients,
+    peers: open(settings, PEERS, log),
+    admin: isOptional ? clients?.withOptionalCertificate() : undefined,
+    adminToken,
+    namesAdministrators: hasCertificates || adminToken !== undefined,
+  };
+  const isPlain = /^(?!https:|none$)/.test(settings['listen-admin']);
+  if (hasCertificates && adminToken === undefined && isPlain) {
+    log.warn(
+      'Nobody can administer through the admin port: it has no TLS for admin certificates. ' +
+        'Prefix --listen-admin with https://, or set --admin-token-file.',
+    );
+  }
   if (security.peers !== undefined) return security;
   for (const name of ['listen-peer', 'advertise-peer', 'initial-cluster'] as const) {
     if (!settings[name].includes('https://')) continue;
@@ -61,7 +87,29 @@ export function openSecurity(settings: Settings, log: Logger): Security {
   return security;
 }
 
-function open(settings: Settings, names: Names, log: Logger): Credentials | undefined {
+type AdminCertificates = Pick<CredentialOptions, 'adminCaFile' | 'adminNames'>;
+
+function adminCertificates(settings: Settings): AdminCertificates {
+  const { 'admin-ca-file': caFile, 'admin-names': names } = settings;
+  const refusal = (flag: OptionName, why: string): LockstepError =>
+    new LockstepError('INVALID_OPTION', `--${flag}`, settings[flag], why);
+  if (names !== '' && caFile === '' && settings['trusted-ca-file'] === '') {
+    throw refusal('admin-names', 'it needs --trusted-ca-file or --admin-ca-file');
+  }
+  if (caFile === '') return { adminNames: parseList(names) };
+  if (settings['cert-file'] === '') throw refusal('admin-ca-file', 'it needs --cert-file');
+  if (!readPem('admin-ca-file', caFile).includes('-----BEGIN CERTIFICATE-----')) {
+    throw refusal('admin-ca-file', 'it contains no PEM certificate');
+  }
+  return { adminCaFile: caFile, adminNames: parseList(names) };
+}
+
+function open(
+  settings: Settings,
+  names: Names,
+  log: Logger,
+  administrators: AdminCertificates = {},
+): Credentials | undefined {
   const given = (name: OptionName | undefined): string | undefined =>
     name === undefined || settings[name] === 'false' ? undefined : settings[name] || undefined;
   const needs = (name: OptionName, other: OptionName): void => {
@@ -90,6 +138,7 @@ function open(settings: Settings, names: Names, log: Logger): Credentials | unde
   const ciphers = cipherSuites(settings['cipher-suites']);
   try {
     return new Credentials({
+      ...administrators,
       certFile: settings[cert],
       keyFile: settings[key],
       trustedCaFile: given(trustedCa),
@@ -158,7 +207,12 @@ export function secureAddress(
   return { address: formatAddress(address), credentials: demand(settings, listener, security) };
 }
 
-function demand(settings: Settings, listener: OptionName, { clients }: Security): Credentials {
+function demand(
+  settings: Settings,
+  listener: OptionName,
+  { clients, admin }: Security,
+): Credentials {
+  if (listener === 'listen-admin' && admin !== undefined) return admin;
   if (clients !== undefined) return clients;
   const why = 'TLS needs --cert-file and --key-file';
   throw new LockstepError('INVALID_OPTION', `--${listener}`, settings[listener], why);

@@ -1,0 +1,19 @@
+/** Something that an administrator did to the cluster. */
+export interface AdministrativeAct {
+  /** A verb and its object, such as `release lock`. */
+  readonly action: string;
+  /** What it was done to. It may be clients' text. */
+  readonly subject: string;
+  readonly caller: string;
+  readonly reason?: string | undefined;
+  /** The request timed out, and may still be applied. Left out: it was applied. */
+  readonly outcome?: 'unknown' | undefined;
+}
+
+export type Audit = (act: AdministrativeAct) => void;
+
+/** The caller of an act on a protocol's own port. `origin` comes from `describeSocket`. */
+export function protocolCaller(protocol: string, user?: string, origin?: string): string {
+  const who = user === undefined ? 'client' : `user ${JSON.stringify(user)}`;
+  return `${protocol} ${who}${origin === undefined ? '' : ` at ${origin}`}`;
+}
