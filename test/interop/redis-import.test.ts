@@ -1,9 +1,18 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN } from '../support/cluster.ts';
-import { REDIS_SERVER, type RedisTarget, startOurs, startReference } from './redis-targets.ts';
+import {
+  REDIS_SERVER,
+  type RedisTarget,
+  startOurs,
+  startReference,
+  startSentinel,
+} from './redis-targets.ts';
 
 /** `lockstep import redis` from the real thing. Database 9 is nobody else's. */
 
@@ -30,12 +39,13 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
     await Promise.all([reference, ...ours].map((target) => target.close()));
   });
 
-  async function run(...flags: string[]): Promise<{ code: number; stdout: string }> {
+  const run = (...flags: string[]) => runFrom(`127.0.0.1:${reference.port}`, ...flags);
+
+  async function runFrom(source: string, ...flags: string[]) {
     const target = `127.0.0.1:${ours[0]!.port}`;
-    const source = `127.0.0.1:${reference.port}`;
     const args = [MAIN, 'import', 'redis', source, '--redis', target, ...flags];
     return promisify(execFile)(process.execPath, args).then(
-      ({ stdout }) => ({ code: 0, stdout }),
+      ({ stdout, stderr }) => ({ code: 0, stdout: stdout + stderr }),
       ({ code, stdout, stderr }) => ({ code, stdout: stdout + stderr }),
     );
   }
@@ -102,6 +112,138 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
     expect((await run('--match', 'jobs')).stdout).toContain('imported 1 key');
     expect(await to.lrange('jobs', 0, -1)).toEqual(jobs);
     await Promise.all([from.del('jobs'), to.del('jobs')]);
+  });
+
+  /** The source behind a proxy that awaits `before` for each piece of a request. */
+  async function withProxy(before, use) {
+    const server = createServer(async (client) => {
+      const upstream = connect(reference.port, '127.0.0.1');
+      upstream.on('error', () => {}).pipe(client.on('error', () => {}));
+      for await (const chunk of client) {
+        await before(chunk.toString('latin1'));
+        upstream.write(chunk);
+      }
+      upstream.end();
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return use(`127.0.0.1:${server.address().port}`).finally(() => server.close());
+  }
+
+  const items = (name: string) => Array.from({ length: 1500 }, (_, i) => `${name}${i}`);
+  const FILLS = {
+    set: (name) => [['SADD', 'c:set', ...items(name)]],
+    list: (name) => [['RPUSH', 'c:list', ...items(name)]],
+    hash: (name) => [['HSET', 'c:hash', ...items(name).flatMap((item) => [item, name])]],
+    zset: (name) => [['ZADD', 'c:zset', ...items(name).flatMap((item) => [1, item])]],
+    stream: (name) => items(name).map((item, i) => ['XADD', 'c:stream', i + 1, 'f', item]),
+    string: (name) => [['SET', 'c:string', name]],
+  };
+  const CONTENTS = {
+    set: (key) => to.smembers(key),
+    list: (key) => to.lrange(key, 0, -1),
+    hash: (key) => to.hkeys(key),
+    zset: (key) => to.zrange(key, 0, -1),
+    stream: async (key) => (await to.xrange(key, '-', '+')).map(([, fields]) => fields[1]),
+    string: async (key) => items(await to.get(key)),
+  };
+  const changingKeys = Object.keys(FILLS).map((type) => `c:${type}`);
+  /** Version `a` has a TTL and version `b` has none. */
+  const fill = (name: string) =>
+    from
+      .multi([
+        ['del', ...changingKeys],
+        ...Object.values(FILLS).flatMap((of) => of(name).map((words) => ['call', ...words])),
+        ...(name === 'a' ? changingKeys.map((key) => ['pexpire', key, 600_000]) : []),
+      ])
+      .exec();
+
+  it('takes one whole version, with its TTL, of keys that are replaced all the time', async () => {
+    let turn = 0;
+    await fill('a');
+    const replace = () => fill(++turn % 2 ? 'b' : 'a');
+    const { stdout } = await withProxy(replace, (source) => runFrom(source, '--match', 'c:*'));
+    expect(stdout).toContain('imported 6 keys');
+    for (const [type, read] of Object.entries(CONTENTS)) {
+      const version = (await to.pttl(`c:${type}`)) > 0 ? 'a' : 'b';
+      expect((await read(`c:${type}`)).sort(), type).toEqual(items(version).sort());
+    }
+    await Promise.all([from.del(changingKeys), to.del(changingKeys)]);
+  });
+
+  it('takes all or nothing of keys that expire while they are read', async () => {
+    await fill('a');
+    let reads = 0;
+    const expire = async (request) => {
+      if (/[SHZ]SCAN|RANGE|SMEMBERS|HGETALL/.test(request) && ++reads === 2) {
+        await from.del(changingKeys);
+      }
+    };
+    await withProxy(expire, (source) => runFrom(source, '--match', 'c:*'));
+    expect(reads).toBeGreaterThan(1);
+    for (const [type, read] of Object.entries(CONTENTS)) {
+      if (await to.exists(`c:${type}`)) expect(await read(`c:${type}`), type).toHaveLength(1500);
+    }
+    expect(await to.keys('lockstep-import:*')).toEqual([]);
+    await to.del(changingKeys);
+  });
+
+  it('needs no more than read access, and says what that hid', async () => {
+    const as = (user) => ['--source-user', user, '--source-password', 'p', '--replace'];
+    await from.acl('SETUSER', 'reader', 'on', '>p', '~*', '+@read', '+select');
+    expect(await run(...as('reader'))).toEqual({
+      code: 0,
+      stdout: expect.stringMatching(/^imported 8 keys/),
+    });
+    await from.acl('SETUSER', 'reader', 'resetkeys', '~[tl]*');
+    const some = await run(...as('reader'), '-o', 'json');
+    expect(some.code).toBe(1);
+    expect(JSON.parse(some.stdout)).toMatchObject({
+      imported: 3,
+      leftOut: [{ keys: 5, reason: expect.stringMatching(/source user may not/) }],
+    });
+    await from.acl('SETUSER', 'reader', '-select');
+    expect((await run(...as('reader'))).stdout).toMatch(/only database 0 .*SELECT/);
+  });
+
+  it('does not take a refused HPTTL for a server without expiring fields', async () => {
+    // This Redis may be older than HPTTL, so a command that the user lacks stands in for it.
+    await from.acl('SETUSER', 'limited', 'on', '>p', '~*', '+@all', '-hmget');
+    const server = createServer((client) => {
+      const upstream = connect(reference.port, '127.0.0.1');
+      upstream.on('error', () => {}).pipe(client.on('error', () => {}));
+      client.setEncoding('latin1').on('close', () => upstream.end());
+      client.on('data', (text) => upstream.write(text.replaceAll('HPTTL', 'HMGET'), 'latin1'));
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const flags = ['--source-user', 'limited', '--source-password', 'p', '--replace'];
+    const result = await runFrom(`127.0.0.1:${server.address().port}`, ...flags, '--match', 'hash');
+    server.close();
+    expect(result.code).toBe(1);
+    expect(result.stdout).toMatch(/NOT imported: 1 key .*may not.*: hash/);
+  });
+
+  it('refuses a Sentinel, and names its masters', async () => {
+    const sentinel = await startSentinel(reference.port);
+    const { code, stdout } = await runFrom(`127.0.0.1:${sentinel.port}`);
+    await sentinel.close();
+    expect(stdout).toContain(
+      `this is a Sentinel; import from its master: main at 127.0.0.1:${reference.port}`,
+    );
+    expect(code).toBe(1);
+  });
+
+  it('sends the host name with rediss://', async () => {
+    let name: string | undefined;
+    const server = createTlsServer({
+      SNICallback(servername, done) {
+        name = servername;
+        done(new Error('seen'));
+      },
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    await runFrom(`rediss://localhost:${server.address().port}`);
+    server.close();
+    expect(name).toBe('localhost');
   });
 
   it('says what is wrong with a source that does not answer or wants a password', async () => {

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,10 +26,29 @@ export interface RedisTarget {
 export const REDIS_SERVER = which('redis-server');
 
 /** Starts a fresh Redis without persistence. */
-export async function startReference(program = REDIS_SERVER!): Promise<RedisTarget> {
+export const startReference = (program = REDIS_SERVER!): Promise<RedisTarget> =>
+  startServer(program, () => ['--save', '']);
+
+/** Starts a real Sentinel that watches the master `main`. */
+export const startSentinel = (masterPort: number): Promise<RedisTarget> =>
+  startServer(REDIS_SERVER!, (directory) => {
+    const file = join(directory, 'sentinel.conf');
+    writeFileSync(file, `sentinel monitor main 127.0.0.1 ${masterPort} 1\n`);
+    return [file, '--sentinel'];
+  });
+
+async function startServer(program: string, first: (directory: string) => string[]) {
   const port = await freePort();
   const directory = mkdtempSync(join(tmpdir(), 'redis-reference-'));
-  const args = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--dir', directory];
+  const args = [
+    ...first(directory),
+    '--port',
+    String(port),
+    '--bind',
+    '127.0.0.1',
+    '--dir',
+    directory,
+  ];
   const child = spawnTied(program, args, { stdio: 'ignore' });
   await accepting(child, port);
   return {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
-import { passwordOption, redisOption } from './shared-flags.ts';
+import { type OutputFlags, outputOption, passwordOption, redisOption } from './shared-flags.ts';
 import { redisOf, wholeNumber } from './values.ts';
 
 export function declareImport(program: Command): void {
@@ -19,6 +19,7 @@ export function declareImport(program: Command): void {
     .option('--db <n>', 'Copy only this database. Defaults to all.', wholeNumber(0, 15))
     .option('--match <pattern>', "Copy only keys that match a pattern such as 'lock:*'.")
     .option('--replace', 'Overwrite existing keys.')
+    .addOption(outputOption())
     .action(async (source: string, flags: ImportFlags) => {
       const { importRedis } = await import('../commands/import-redis.ts');
       const { redis, password, sourceUser, sourcePassword, db, match, replace } = flags;
@@ -31,11 +32,12 @@ export function declareImport(program: Command): void {
         database: db,
         match,
         replace: replace === true,
+        json: flags.json,
       });
     });
 }
 
-interface ImportFlags {
+interface ImportFlags extends OutputFlags {
   readonly redis: RedisAddress[];
   readonly password?: string;
   readonly sourceUser?: string;

@@ -1,17 +1,13 @@
-import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
-import { memberSecurity } from '../client/admin-client.ts';
+import type { ByteString } from '@lockstep/model';
 import { openAny, type RedisAddress } from '../client/redis-member.ts';
-import { RespClient } from '../client/resp-client.ts';
-import { formatAddress } from '../settings/option-value.ts';
+import { ErrorReply, type RespClient } from '../client/resp-client.ts';
 import { ImportReport } from './import-report.ts';
-import { copyKey, LeftOut } from './redis-key-copy.ts';
+import { KeyCopier } from './redis-key-copy.ts';
+import { LeftOut } from './redis-key-read.ts';
+import { bytesOf, RedisSource, type SourceOptions } from './redis-source.ts';
 
-export interface ImportOptions {
-  /** The Redis that is read. */
-  readonly source: RedisAddress;
-  readonly sourceUser: string;
-  readonly sourcePassword: string;
-  /** Redis doors of the cluster; the first that answers is used. */
+export interface ImportOptions extends SourceOptions {
+  /** Redis ports of the cluster; the first that answers is used. */
   readonly addresses: readonly RedisAddress[];
   readonly password: string;
   /** Left out: every database that has keys. */
@@ -20,6 +16,7 @@ export interface ImportOptions {
   readonly match?: string | undefined;
   /** Overwrites keys that are here already. */
   readonly replace: boolean;
+  readonly json?: boolean | undefined;
 }
 
 const EXIT_LEFT_OUT = 1;
@@ -34,7 +31,7 @@ const KEYS_PER_PAGE = '500';
  * code: 1 when keys were left out.
  */
 export async function importRedis(options: ImportOptions): Promise<number> {
-  const source = await openSource(options);
+  const source = await RedisSource.open(options);
   const target = await openAny(options.addresses, 'latin1').catch((error: Error) => {
     source.close();
     throw error;
@@ -42,13 +39,12 @@ export async function importRedis(options: ImportOptions): Promise<number> {
   const report = new ImportReport();
   try {
     if (options.password !== '') await target.call('AUTH', bytesOf(options.password));
-    const counts = await countKeys(source);
-    const wanted = [...counts].filter(([db]) => (options.database ?? db) === db);
+    const wanted = [...(await source.countKeys(options.database))];
     report.expect(wanted.reduce((sum, [, keys]) => sum + keys, 0));
     for (const [db, keys] of wanted) {
       if (db >= DATABASES)
         report.leaveOut(`of database ${db}; Lockstep has 0 to 15`, undefined, keys);
-      else await importDatabase(source, target, db, options, report);
+      else await importDatabase(source, target, [db, keys], options, report);
     }
   } catch (error) {
     report.stop();
@@ -58,46 +54,24 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     source.close();
     target.close();
   }
-  return report.print() ? 0 : EXIT_LEFT_OUT;
-}
-
-async function openSource(options: ImportOptions): Promise<RespClient> {
-  const { source: address, sourceUser, sourcePassword } = options;
-  const place = formatAddress(address);
-  const security = address.secure ? memberSecurity() : undefined;
-  const source = await RespClient.open(address, security, 'latin1').catch((error: Error) => {
-    throw new Error(`no Redis answers at ${place}: ${error.message}`);
-  });
-  try {
-    const user = sourceUser === '' ? [] : [bytesOf(sourceUser)];
-    if (sourcePassword !== '') await source.call('AUTH', ...user, bytesOf(sourcePassword));
-    await source.call('PING');
-    return source;
-  } catch (error) {
-    source.close();
-    const { message } = error as Error;
-    const hint = message.startsWith('NOAUTH') ? '; give one with --source-password' : '';
-    throw new Error(`${place}: ${message}${hint}`);
-  }
-}
-
-const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text));
-
-/** Keys by database, as `INFO keyspace` has them: `db0:keys=5,expires=1,…`. */
-async function countKeys(source: RespClient): Promise<Map<number, number>> {
-  const text = String(await source.call('INFO', 'keyspace'));
-  const rows = [...text.matchAll(/^db(\d+):keys=(\d+)/gm)];
-  return new Map(rows.map(([, db, keys]) => [Number(db), Number(keys)]));
+  return report.print(source.warnings, options.json) ? 0 : EXIT_LEFT_OUT;
 }
 
 async function importDatabase(
-  source: RespClient,
+  source: RedisSource,
   target: RespClient,
-  db: number,
+  [db, keys]: readonly [number, number],
   options: ImportOptions,
   report: ImportReport,
 ): Promise<void> {
-  for (const client of [source, target]) await client.call('SELECT', String(db));
+  try {
+    await source.select(db);
+  } catch (error) {
+    if (!(error instanceof ErrorReply)) throw error;
+    return report.leaveOut(`of database ${db}: ${error.message}`, undefined, keys);
+  }
+  await target.call('SELECT', String(db));
+  const copier = new KeyCopier(source, target, options.replace);
   const match = options.match === undefined ? [] : ['MATCH', bytesOf(options.match)];
   let cursor = '0';
   do {
@@ -107,7 +81,7 @@ async function importDatabase(
     // SCAN may name a key twice.
     const copying = [...new Set(found)].map(async (key) => {
       try {
-        report.count(await copyKey(source, target, key, options.replace));
+        report.count(await copier.copy(key));
       } catch (error) {
         if (!(error instanceof LeftOut)) throw error;
         report.leaveOut(error.message, key);

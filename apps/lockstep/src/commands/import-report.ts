@@ -1,8 +1,8 @@
 import { type ByteString, printable } from '@lockstep/model';
+import { printJson } from '../client/output.ts';
+import { Progress } from '../client/progress.ts';
 import type { Outcome } from './redis-key-copy.ts';
 
-/** How often progress is told. */
-const PROGRESS_MS = 1000;
 /** Keys named for each reason why some were left out. */
 const NAMED = 5;
 
@@ -16,38 +16,43 @@ export class ImportReport {
   readonly #counts: Record<Outcome, number> = { imported: 0, there: 0, gone: 0 };
   readonly #leftOut = new Map<string, Reason>();
   readonly #startedAt = performance.now();
-  readonly #progress: NodeJS.Timeout;
-  #total = 0;
-
-  constructor() {
-    this.#progress = setInterval(() => this.#tell(), PROGRESS_MS);
-  }
+  readonly #progress = new Progress('importing', { unit: 'keys' });
 
   /** About how many keys there are. */
   expect(keys: number): void {
-    this.#total = keys;
+    this.#progress.set(0, keys);
   }
 
   count(outcome: Outcome): void {
     this.#counts[outcome]++;
+    this.#progress.add();
   }
 
   /** `why` follows "keys"; without a name, `keys` of them. */
   leaveOut(why: string, key: ByteString | undefined, keys = 1): void {
     const reason = this.#leftOut.get(why) ?? { keys: 0, names: [] };
     reason.keys += keys;
+    this.#progress.add(keys);
     if (key !== undefined && reason.names.length < NAMED) reason.names.push(shown(key));
     this.#leftOut.set(why, reason);
   }
 
   /** No more progress. */
   stop(): void {
-    clearInterval(this.#progress);
+    this.#progress.finish();
   }
 
   /** Prints the result; false when keys were left out. */
-  print(): boolean {
+  print(warnings: readonly string[], json = false): boolean {
     this.stop();
+    const { imported, there } = this.#counts;
+    const leftOut = [...this.#leftOut].map(([reason, rest]) => ({ reason, ...rest }));
+    if (json) printJson({ imported, existing: there, leftOut, warnings });
+    else this.#printLines(warnings);
+    return leftOut.length === 0;
+  }
+
+  #printLines(warnings: readonly string[]): void {
     const { imported, there } = this.#counts;
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1);
     console.log(`imported ${keysOf(imported)} in ${seconds} s`);
@@ -59,14 +64,7 @@ export class ImportReport {
       const named = names.length === 0 ? '' : `: ${names.join(', ')}${more}`;
       console.log(printable(`NOT imported: ${keysOf(keys)} ${why}${named}`));
     }
-    return this.#leftOut.size === 0;
-  }
-
-  #tell(): void {
-    const left = [...this.#leftOut.values()].reduce((sum, { keys }) => sum + keys, 0);
-    const { imported, there, gone } = this.#counts;
-    const seen = imported + there + gone + left;
-    console.error(`${seen.toLocaleString('en')} of about ${this.#total.toLocaleString('en')} keys`);
+    for (const warning of warnings) console.log(`warning: ${warning}`);
   }
 }
 

@@ -1,0 +1,154 @@
+import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
+import { memberSecurity } from '../client/credentials.ts';
+import { withDeadline } from '../client/deadline.ts';
+import { describeFailure, type RedisAddress } from '../client/redis-member.ts';
+import { ErrorReply, RespClient, type RespValue } from '../client/resp-client.ts';
+import { formatAddress } from '../settings/option-value.ts';
+
+export interface SourceOptions {
+  /** The Redis that is read. */
+  readonly source: RedisAddress;
+  readonly sourceUser: string;
+  readonly sourcePassword: string;
+}
+
+export type Words = readonly ByteString[];
+
+const CONNECT_MS_MAX = 10_000;
+/** Without INFO, databases are counted by trying them, up to this number. */
+const DATABASES_TRIED_MAX = 1024;
+
+export const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text));
+
+/** The server's refusal as a value; a lost connection still throws. */
+function refusalOf(error: unknown): ErrorReply {
+  if (error instanceof ErrorReply) return error;
+  throw error;
+}
+
+/** The Redis that an import reads. It gets by with a user who has only `+@read`. */
+export class RedisSource {
+  /** What the import cannot see or vouch for. */
+  readonly warnings: string[] = [];
+  readonly #client: RespClient;
+  #hasTransactions = false;
+  #database = 0;
+
+  private constructor(client: RespClient) {
+    this.#client = client;
+  }
+
+  static async open(options: SourceOptions): Promise<RedisSource> {
+    const { source: address } = options;
+    const security = address.secure ? memberSecurity() : undefined;
+    const client = await withDeadline(CONNECT_MS_MAX, (signal) =>
+      RespClient.open(address, security, 'latin1', signal),
+    ).catch((error: Error) => {
+      throw new Error(`no Redis answers at ${describeFailure(address, error)}`);
+    });
+    const source = new RedisSource(client);
+    try {
+      await source.#logIn(options);
+      return source;
+    } catch (error) {
+      client.close();
+      const { message } = error as Error;
+      const hint = message.startsWith('NOAUTH') ? '; give one with --source-password' : '';
+      throw new Error(`${formatAddress(address)}: ${message}${hint}`);
+    }
+  }
+
+  call(...words: Words): Promise<RespValue> {
+    return this.#client.call(...words);
+  }
+
+  /** As `call`, but an error reply is returned. */
+  attempt(...words: Words): Promise<RespValue> {
+    return this.#client.call(...words).catch(refusalOf);
+  }
+
+  /** Replies to reads in one transaction, or in one pipeline if the user may not use MULTI. */
+  async together(reads: readonly Words[]): Promise<RespValue[]> {
+    const all = this.#hasTransactions ? [['MULTI'], ...reads, ['EXEC']] : reads;
+    const replies = await Promise.all(all.map((words) => this.attempt(...words)));
+    if (!this.#hasTransactions) return replies;
+    const executed = replies.at(-1);
+    if (Array.isArray(executed)) return executed;
+    throw replies.find((reply) => reply instanceof Error) ?? new Error('EXEC gave no replies');
+  }
+
+  async select(database: number): Promise<void> {
+    if (database !== this.#database) await this.call('SELECT', String(database));
+    this.#database = database;
+  }
+
+  /** The number of keys in each database that has any, or in the one given. */
+  async countKeys(only: number | undefined): Promise<Map<number, number>> {
+    const info = await this.attempt('INFO');
+    if (typeof info === 'string') this.#checkInfo(info);
+    const counts = new Map<number, number>();
+    if (only !== undefined) {
+      await this.select(only);
+      return counts.set(only, Number(await this.attempt('DBSIZE')) || 0);
+    }
+    if (typeof info !== 'string' || !/^# Keyspace/m.test(info)) return this.#tryDatabases();
+    for (const [, database, keys] of info.matchAll(/^db(\d+):keys=(\d+)/gm)) {
+      counts.set(Number(database), Number(keys));
+    }
+    return counts;
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  async #logIn({ sourceUser, sourcePassword }: SourceOptions): Promise<void> {
+    const user = sourceUser === '' ? [] : [bytesOf(sourceUser)];
+    // A user with `nopass` logs in with any password.
+    if (user.length > 0 || sourcePassword !== '') {
+      await this.call('AUTH', ...user, bytesOf(sourcePassword));
+    }
+    const scanned = await this.attempt('SCAN', '0', 'COUNT', '1');
+    if (scanned instanceof Error) throw (await this.#sentinelError()) ?? scanned;
+    if ((await this.attempt('MULTI')) instanceof Error) return;
+    await this.call('EXEC');
+    this.#hasTransactions = true;
+  }
+
+  async #sentinelError(): Promise<Error | undefined> {
+    const masters = await this.attempt('SENTINEL', 'MASTERS');
+    if (!Array.isArray(masters)) return undefined;
+    const named = (masters as string[][]).map((fields) => {
+      const field = (name: string) => fields[fields.indexOf(name) + 1];
+      return `${field('name')} at ${field('ip')}:${field('port')}`;
+    });
+    return new Error(`this is a Sentinel; import from its master: ${named.join(', ') || 'none'}`);
+  }
+
+  #checkInfo(info: string): void {
+    if (/^master_sync_in_progress:1/m.test(info)) {
+      throw new Error('the source is a replica that is still receiving its data; wait for that');
+    }
+    if (/^master_link_status:down/m.test(info)) {
+      this.warnings.push('the source is a replica without a link to its master, and may be behind');
+    }
+    if (/^cluster_enabled:1/m.test(info)) {
+      this.warnings.push('the source is one node of a Redis Cluster; import from each master');
+    }
+  }
+
+  async #tryDatabases(): Promise<Map<number, number>> {
+    const counts = new Map<number, number>();
+    for (let database = 0; database < DATABASES_TRIED_MAX; database++) {
+      const refusal = await this.select(database).catch(refusalOf);
+      if (refusal?.message.startsWith('NOPERM')) {
+        const seen = database === 1 ? 'database 0 was' : `databases below ${database} were`;
+        this.warnings.push(`only ${seen} read, since the source user may not SELECT the next`);
+      }
+      if (refusal !== undefined) break;
+      const keys = await this.attempt('DBSIZE');
+      if (keys !== 0) counts.set(database, Number(keys) || 0);
+    }
+    return counts;
+  }
+}
