@@ -78,3 +78,21 @@ it('refuses more rules than every command could be held against', async () => {
   expect(await setUser(...rules)).toBe('+OK\r\n');
   expect(await setUser(`(${rules.join(' ')})`)).toContain('may have 1000 rules');
 });
+
+it('keeps rules that name what only Redis has, and lets them match nothing', async () => {
+  const rules =
+    '+@all -@geo -@bitmap -save -xgroup|create -cluster|meet -json.set -@search +SETBIT';
+  expect(await setUser('on', 'nopass', '~*', ...rules.split(' '))).toBe('+OK\r\n');
+  expect(await client.call('ACL', 'LIST')).toContain(rules.toLowerCase());
+  expect(await client.call('ACL', 'DRYRUN', 'ann', 'SET', 'k', 'v')).toBe('+OK\r\n');
+  expect(await client.call('ACL', 'CAT', 'geo')).toBe('*0\r\n');
+  expect(await setUser('-@all', '+@geo', '(~a alldbs +pfadd)', 'alldbs')).toBe('+OK\r\n');
+  expect(await client.call('ACL', 'DRYRUN', 'ann', 'GET', 'a')).toContain('no permissions');
+});
+
+it.each(['-flushal', '-@dangrous', '-config|sett'])(
+  'refuses the misspelled rule %s',
+  async (rule) => {
+    expect(await setUser(rule)).toContain('Unknown command or category name');
+  },
+);

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { ABSENT_NAMES_LEVEL, isAbsentCategory, isAbsentName } from '../acl/absent-names.ts';
 import { Access } from '../acl/access.ts';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import { sealPasswords } from '../acl/password.ts';
@@ -70,6 +71,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
 
   function checkRule(word: ByteString, rule: ByteString, featureLevel: number): void {
     const name = rule.slice(1).toLowerCase();
+    if (featureLevel >= ABSENT_NAMES_LEVEL && isAbsentName(name)) return;
     if (name.startsWith('@')) {
       if (name === '@all' || CATEGORIES.includes(name.slice(1))) return;
     } else if ((known.get(name) ?? Number.POSITIVE_INFINITY) <= featureLevel) return;
@@ -91,7 +93,9 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     if (name.length > NAME_BYTES_MAX)
       return error(`ERR name is longer than ${NAME_BYTES_MAX} bytes`);
     spendOnRules(execution, argv.slice(3));
-    const words = joinSelectors(argv.slice(3));
+    const given = joinSelectors(argv.slice(3));
+    const words =
+      execution.reader.featureLevel >= ABSENT_NAMES_LEVEL ? withoutAllDbs(given) : given;
     for (const word of words) {
       const rules = word.startsWith('(') ? word.replace(/^\(|\)$/g, '').split(' ') : [word];
       for (const rule of rules)
@@ -172,6 +176,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     if (argv.length > 3) return error("ERR wrong number of arguments for 'acl|cat' command");
     const category = argv[2]?.toLowerCase();
     if (category === undefined) return CATEGORIES;
+    if (isAbsentCategory(category)) return [];
     if (!CATEGORIES.includes(category)) return error(`ERR Unknown category '${argv[2]}'`);
     return specs()
       .filter((spec) => isInCategory(spec, category))
@@ -239,6 +244,13 @@ function spendOnRules(execution: Execution, words: readonly ByteString[]): void 
   if (count > RULES_MAX)
     throw new CommandError(`ERR a user may have ${RULES_MAX} rules, not ${count}`);
   execution.spend((3 * count * (count + (bytes >> 8))) >> 3);
+}
+
+/** Valkey lists every selector with `alldbs`, which is how all of them are here. */
+function withoutAllDbs(words: readonly ByteString[]): ByteString[] {
+  return words
+    .filter((word) => word.toLowerCase() !== 'alldbs')
+    .map((word) => (word.startsWith('(') ? word.replace(/(?<=^\(| )alldbs(?= |\)$)/gi, '') : word));
 }
 
 /** A selector that came as several arguments is one modifier. */

@@ -1,0 +1,49 @@
+import type { ByteString } from '@lockstep/model';
+
+/** From this feature level on, ACL rules may name what only Redis or Valkey has. */
+export const ABSENT_NAMES_LEVEL = 3;
+
+const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
+
+// Apply depends on these lists: a new name needs a new feature level.
+const CATEGORIES = wordsOf(
+  'array bitmap geo hyperloglog bloom cms cuckoo json search tdigest timeseries topk',
+);
+
+const COMMANDS = wordsOf(`arcount ardel ardelrange arget argetrange argrep arinfo arinsert
+  arlastitems arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave
+  bitcount bitfield bitfield_ro bitop bitpos clusterscan commandlog failover geoadd geodist geohash
+  geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore
+  getbit hexpire hexpireat hexpiretime hgetdel hgetex host: hotkeys hpersist hpexpire hpexpireat
+  hpexpiretime hpttl hsetex httl lastsave lolwut migrate module pfadd pfcount pfdebug pfmerge
+  pfselftest post psync replconf replicaof restore-asking save setbit shutdown slaveof stralgo sync
+  trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr
+  vsim xack xackdel xautoclaim xcfgset xclaim xdelex xgroup xidmprecord xnack xpending xreadgroup`);
+
+/** Of commands that Lockstep has. */
+const SUBCOMMANDS = wordsOf(`acl|help client|help client|import-source cluster|addslots
+  cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations cluster|count-failure-reports
+  cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslot
+  cluster|flushslots cluster|forget cluster|getkeysinslot cluster|getslotmigrations cluster|help
+  cluster|links cluster|meet cluster|migrateslots cluster|migration cluster|myshardid
+  cluster|replicas cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot
+  cluster|slaves cluster|slot-stats cluster|syncslots command|help config|help function|help
+  latency|graph latency|help memory|doctor memory|help memory|malloc-stats memory|purge memory|stats
+  object|help pubsub|help script|debug script|help script|show slowlog|help xinfo|consumers
+  xinfo|help`);
+
+/** Modules name their commands like `json.set`. */
+const MODULE_COMMAND = /^\w+\.[\w.-]+$/;
+
+export const isAbsentCategory = (name: ByteString): boolean => CATEGORIES.has(name);
+
+/**
+ * Whether a rule's name, in lower case and without its sign, means something in Redis or Valkey
+ * that Lockstep lacks. Such a rule is kept and matches no command. A misspelled name is not among
+ * them, since a mistyped `-flushall` would leave the command allowed.
+ */
+export function isAbsentName(name: ByteString): boolean {
+  if (name.startsWith('@')) return isAbsentCategory(name.slice(1));
+  const command = name.split('|', 1)[0]!;
+  return COMMANDS.has(command) || SUBCOMMANDS.has(name) || MODULE_COMMAND.test(command);
+}
