@@ -117,7 +117,7 @@ describe.each(['builtin', 'grpc-js'])('with only a Redis password, over %s gRPC'
 
   it('a remote ZooKeeper client cannot reconfigure, even with skipACL', async () => {
     const zookeeper = await ZooKeeper.attach(member.ports.zookeeper);
-    const joining = Buffer.from('server.9=127.0.0.1:1:2:observer');
+    const joining = Buffer.from('server.9=127.0.0.1:1:2:observer;3');
     const body = Buffer.concat([
       Buffer.from([0, 0, 0, joining.length]),
       joining,

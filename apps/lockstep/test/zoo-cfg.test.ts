@@ -51,7 +51,8 @@ describe('zoo.cfg', () => {
     expect(options).toEqual({
       name: 'n2',
       'data-dir': join(data, 'lockstep'),
-      'initial-cluster': 'n1=zoo1:2888,n2=zoo2:2888,n3=zoo3:2888',
+      'initial-cluster':
+        'n1=zoo1:2888:participant,n2=zoo2:2888:participant,n3=zoo3:2888:participant',
       'listen-peer': 'zoo2:2888',
       'listen-zookeeper': '0.0.0.0:2181',
       'advertise-zookeeper': 'zoo2:2181',
@@ -71,10 +72,10 @@ describe('zoo.cfg', () => {
     writeFileSync(dynamic, lines.join('\n'));
     const { options, notes } = read(`dataDir=${data}`, `dynamicConfigFile=${dynamic}`);
     expect(options).toMatchObject({
-      'initial-cluster': 'n1=zoo1:2888,n2=zoo2:2888',
+      'initial-cluster': 'n1=zoo1:2888:participant,n2=zoo2:2888:observer',
       'listen-zookeeper': '0.0.0.0:2181',
     });
-    expect(notes).toEqual([expect.stringContaining('server.2: votes here')]);
+    expect(notes).toEqual([]);
   });
 
   it('with a secure port has its certificates from PEM files', () => {
@@ -84,6 +85,8 @@ describe('zoo.cfg', () => {
     );
     expect(options).toEqual({
       'listen-zookeeper-tls': '127.0.0.1:2281',
+      'listen-zookeeper': 'none',
+      'zookeeper-client-auth': 'need',
       'cert-file': '/etc/own.pem',
       'key-file': '/etc/own.pem',
       'trusted-ca-file': '/etc/ca.pem',
@@ -130,5 +133,79 @@ describe('zoo.cfg', () => {
     ['server.1=nowhere', "server.1: 'nowhere' is not accepted; accepts host:port:port"],
   ])('that makes no sense is refused with its place: %j', (text, message) => {
     expect(() => read(text)).toThrow(message);
+  });
+});
+
+describe('zoo.cfg, as ZooKeeper reads it', () => {
+  const ensemble = (...lines: string[]) => {
+    writeFileSync(join(directory, 'myid'), '1');
+    return read(`dataDir=${directory}`, 'server.1=a:2888:3888', 'server.2=b:2888:3888', ...lines);
+  };
+
+  it.each(['true', 'YES'])('skips ACLs for skipACL=yes only, not for %s', (value) => {
+    expect(read('skipACL=yes').door.authentication?.everybodyIsSuper).toBe(true);
+    const { door, notes } = read(`skipACL=${value}`);
+    expect(door.authentication?.everybodyIsSuper).toBe(false);
+    expect(notes).toEqual([expect.stringMatching(/:2: skipACL: .*'yes'/)]);
+  });
+
+  it('takes numbers in system properties as Integer.getInteger does', () => {
+    const connectionsMax = (value: string) => read(`maxCnxns=${value}`).door.connectionsMax;
+    expect(['0x10', '#10', '020', '+16'].map(connectionsMax)).toEqual([16, 16, 16, 16]);
+    expect(connectionsMax('16k')).toBeUndefined();
+    expect(read('maxCnxns=16k').notes).toEqual([expect.stringContaining('maxCnxns: ')]);
+  });
+
+  it('listens for peers on every interface with quorumListenOnAllIPs', () => {
+    const { options } = ensemble('quorumListenOnAllIPs=true');
+    expect(options['listen-peer']).toBe('0.0.0.0:2888');
+    expect(options['initial-cluster']).toContain('n1=a:2888');
+  });
+
+  it('opens no plain port beside a lone secure one', () => {
+    expect(read('secureClientPort=2281').options['listen-zookeeper']).toBe('none');
+  });
+
+  it('takes the type of a store from its key before its extension', () => {
+    const store = ['secureClientPort=2281', 'ssl.keyStore.location=/etc/own.crt'];
+    expect(read(...store, 'ssl.keyStore.type=pem').options['cert-file']).toBe('/etc/own.crt');
+    expect(() => read(...store, 'ssl.keyStore.type=PKCS12')).toThrow('ssl.keyStore.type');
+  });
+
+  it('names a key that needs a password', () => {
+    const key = join(directory, 'own.pem');
+    writeFileSync(key, '-----BEGIN ENCRYPTED PRIVATE KEY-----');
+    const store = ['secureClientPort=2281', `ssl.keyStore.location=${key}`];
+    expect(() => read(...store)).toThrow('encrypted');
+  });
+
+  it.each([
+    ['NONE', 'none'],
+    ['Want', 'want'],
+    ['', 'need'],
+  ])('reads ssl.clientAuth=%s', (value, meant) => {
+    const { options } = read('secureClientPort=2281', `ssl.clientAuth=${value}`);
+    expect(options['zookeeper-client-auth']).toBe(meant);
+  });
+
+  it('limits TLS to the enabled protocols', () => {
+    const { options } = read('secureClientPort=2281', 'ssl.enabledProtocols=TLSv1.3');
+    expect(options).toMatchObject({ 'tls-min-version': 'TLS1.3', 'tls-max-version': 'TLS1.3' });
+  });
+
+  it.each([
+    ['group.1=1:2', 'hierarchical quorums'],
+    ['oraclePath=/oracle', 'oracle'],
+    ['quorum.auth.enableSasl=true', '--peer-cert-file'],
+    ['client.portUnification=true', 'secureClientPort'],
+    ['authProvider.1=com.example.Provider', 'custom authentication providers'],
+    ['server.2=b:2888:3888|c:2888:3888', 'first address'],
+    ['secureClientPort=2281', 'ssl.trustStore.location'],
+  ])('names the feature that is missing for %s', (line, feature) => {
+    expect(ensemble(line).notes).toEqual([expect.stringContaining(feature)]);
+  });
+
+  it('names a server id that is no number', () => {
+    expect(() => ensemble('server.three=c:2888:3888')).toThrow('server.three');
   });
 });

@@ -5,7 +5,12 @@ export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './liste
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
 export { ReplicationMeasures } from './local/replication-measures.ts';
-export { type HostPort, resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
+export {
+  type ClientAuth,
+  type HostPort,
+  resolveSettings,
+  type ZooKeeperDoorOptions,
+} from './local/settings.ts';
 export { changeCommand, multiCommand } from './procedures/changes.ts';
 export { zookeeperExtension } from './procedures/extension.ts';
 export {
@@ -16,6 +21,7 @@ export {
   type SessionResult,
 } from './procedures/sessions.ts';
 export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
+export type { Ensemble } from './state/cluster-config.ts';
 export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
 export { listZookeeperLocks, type RecipeRow } from './state/locks.ts';
 export type { OperationResult, TreeOperation } from './state/operations.ts';
@@ -25,3 +31,4 @@ export { ErrorCode } from './wire/errors.ts';
 export { FrameAssembler } from './wire/frame-assembler.ts';
 export { FrameWriter, JuteReader } from './wire/jute.ts';
 export { AddWatchMode, EventType, OpCode, Xid } from './wire/opcodes.ts';
+export { isWildcard, parseServer, parseServerId, type ServerLine } from './wire/server-line.ts';

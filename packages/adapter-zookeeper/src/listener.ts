@@ -8,11 +8,12 @@ import {
   type Listener,
   type ListenOptions,
   listenAll,
+  type SecureAddress,
 } from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
 import { ZooKeeperDoorCore } from './core.ts';
-import { resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
+import { type ClientAuth, resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
 import type { Door } from './session/door.ts';
 import type { Session } from './session/session.ts';
 import { plainAddress } from './wire/addresses.ts';
@@ -52,11 +53,13 @@ export function startZookeeperDoor(
   options: ZooKeeperDoorOptions,
   done: (error: LockstepError | undefined, door?: ZooKeeperDoor) => void,
 ): void {
-  const { address, secure } = options;
+  const { address, clientAuth = 'need' } = options;
+  const secure = options.secure && securePort(options.secure, clientAuth);
   let door: Door | undefined;
   const onSocket = (socket: Socket): void => {
-    if (door === undefined) socket.destroy();
-    else attach(door, socket);
+    if (door === undefined || (clientAuth === 'want' && hasUntrustedCertificate(socket)))
+      socket.destroy();
+    else attach(door, socket, clientAuth);
   };
   const onHandshake: ListenOptions['onHandshake'] = (step) => {
     if (door !== undefined) door.statistics.tlsHandshakes[step]++;
@@ -77,6 +80,15 @@ export function startZookeeperDoor(
     });
   });
 }
+
+function securePort(secure: SecureAddress, clientAuth: ClientAuth): SecureAddress {
+  const { address, credentials } = secure;
+  if (clientAuth === 'need' || !credentials.asksClients) return secure;
+  return { address, credentials: credentials.withOptionalCertificate() };
+}
+
+const hasUntrustedCertificate = (socket: Socket): boolean =>
+  socket instanceof TLSSocket && !socket.authorized && distinguishedNameOf(socket) !== undefined;
 
 function openDoor(listener: Listener, door: Door, admin: readonly Server[]): ZooKeeperDoor {
   const closePorts = (done: () => void): void => {
@@ -104,8 +116,8 @@ function openDoor(listener: Listener, door: Door, admin: readonly Server[]): Zoo
   };
 }
 
-function attach(door: Door, socket: Socket): void {
-  const session: Session | undefined = door.accept(wireOf(socket));
+function attach(door: Door, socket: Socket, clientAuth: ClientAuth): void {
+  const session: Session | undefined = door.accept(wireOf(socket, clientAuth));
   if (session === undefined) {
     socket.destroy();
     return;
@@ -117,13 +129,14 @@ function attach(door: Door, socket: Socket): void {
   socket.on('close', () => session.close());
 }
 
-function wireOf(socket: Socket): Wire {
+function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
+  const isVerified = socket instanceof TLSSocket && socket.authorized && clientAuth !== 'none';
   return {
     address: plainAddress(socket.remoteAddress ?? ''),
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
     trusted: isTrustedSocket(socket),
-    certificateName: socket instanceof TLSSocket ? distinguishedNameOf(socket) : undefined,
+    certificateName: isVerified ? distinguishedNameOf(socket) : undefined,
     write(chunks) {
       if (chunks.length === 1) {
         socket.write(chunks[0]!);

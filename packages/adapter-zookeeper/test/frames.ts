@@ -167,9 +167,13 @@ export const body = {
       frames.int(0).string(scheme).buffer(Buffer.from(credentials));
     },
   reconfig:
-    ({ joining = '', leaving = '', version = -1 }): Body =>
+    ({ joining = '', leaving = '', members = '', version = -1 }): Body =>
     (frames) => {
-      frames.string(joining).string(leaving).string(null).long(version);
+      frames
+        .string(joining)
+        .string(leaving)
+        .string(members || null)
+        .long(version);
     },
   multi:
     (...operations: readonly MultiOperation[]): Body =>

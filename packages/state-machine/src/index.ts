@@ -27,6 +27,7 @@ export { IMAGE_FORMAT } from './store.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from './system/feature-level.ts';
 export { encodeHello, type Hello, type HelloOutcome } from './system/hello.ts';
 export { encodeImport, type ImportedRecord } from './system/import.ts';
+export { ENSEMBLE_LEVEL } from './system/member-table.ts';
 export {
   type AddMember,
   encodeAddMember,
@@ -41,6 +42,7 @@ export {
   hasStarted,
   LEARNERS_MAX,
   type MembershipRefusal,
+  OBSERVERS_MAX,
   promoteRefusal,
   removeRefusal,
   updateRefusal,
@@ -54,6 +56,7 @@ export {
   QUOTA_OPTION,
   TRANSACTION_STEPS_OPTION,
 } from './system/option-table.ts';
+export { encodePeerAddressHint } from './system/peer-address-hint.ts';
 export {
   encodeAdvanceRevision,
   encodeCheckHash,

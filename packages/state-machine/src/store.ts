@@ -24,7 +24,7 @@ import type { LockNoteRow } from './lock/lock-note.ts';
 import { type WaiterRow, WaitQueues } from './lock/wait-queue.ts';
 import { MEMORY_COST } from './memory-cost.ts';
 import { FEATURE_LEVEL } from './system/feature-level.ts';
-import { MemberRow, newMember } from './system/member-table.ts';
+import { initialMember, MemberRow } from './system/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION, OptionRow, QUOTA_OPTION } from './system/option-table.ts';
 import type { RemovedRow } from './system/removed-table.ts';
 
@@ -131,9 +131,9 @@ export class Store {
 
   #bootstrap({ bootstrap }: StateMachineOptions): void {
     this.meta.clusterId = bootstrap.clusterId;
-    for (const { id, name, etcdId, peerAddress } of bootstrap.members) {
-      this.members.set(id, new MemberRow(newMember(id, name, etcdId, peerAddress, false)));
-      this.meta.lastMember = Math.max(this.meta.lastMember, id);
+    for (const member of bootstrap.members) {
+      this.members.set(member.id, new MemberRow(initialMember(member)));
+      this.meta.lastMember = Math.max(this.meta.lastMember, member.id);
     }
     const seeds = new Map(Object.entries(bootstrap.options));
     const { electionTimeoutMs } = bootstrap;

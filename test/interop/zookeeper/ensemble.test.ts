@@ -65,7 +65,11 @@ describe.runIf(isLong && isThere)('beside three of ZooKeeper 3.9', () => {
       await client.ask(OpCode.CloseSession);
       const text = Buffer.from(reply.body.buffer() ?? []).toString();
       expect(readStat(reply.body).dataLength).toBe(text.length);
-      return text.replaceAll(/:\d+/g, ':PORT').replace(/version=[0-9a-f]+$/, 'version=HEX');
+      // Only the real ensemble has client addresses in its server lines.
+      return text
+        .replaceAll(/;.*/g, '')
+        .replaceAll(/:\d+/g, ':PORT')
+        .replace(/version=[0-9a-f]+$/, 'version=HEX');
     });
     expect(ours).toBe(theirs);
   });

@@ -79,8 +79,7 @@ describe('a cluster that a zoo.cfg has set up', () => {
     const added = await client.ask(OpCode.Reconfig, body.reconfig({ joining }));
     expect(added.reply.error).toBe(0);
     expect(added.events).toMatchObject([{ type: 3, path: CONFIG }]);
-    const port = peer.split(':')[1];
-    expect(await members(client)).toEqual([...before, `server.4=${peer}:${port}:observer`]);
+    expect(await members(client)).toEqual([...before, `server.4=${peer}:3888:observer`]);
     const stale = await client.ask(OpCode.Reconfig, body.reconfig({ leaving: '4', version: 1 }));
     expect(stale.reply.error).toBe(ErrorCode.BadVersion);
     const removed = await client.ask(OpCode.Reconfig, body.reconfig({ leaving: '4' }));

@@ -1,17 +1,29 @@
-import { Distribution, ReplicationMeasures, zookeeperAdapter } from '@lockstep/adapter-zookeeper';
+import {
+  type ClientAuth,
+  Distribution,
+  ReplicationMeasures,
+  zookeeperAdapter,
+} from '@lockstep/adapter-zookeeper';
 import { parseDuration } from '../settings/option-value.ts';
 import { secureAddress } from '../settings/security.ts';
-import { plainAddress, portOf, publishedPortOf } from './port.ts';
+import type { Settings } from '../settings/settings.ts';
+import { type Port, plainAddress, portOf, publishedPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 
 export const zookeeper: Registration = {
   adapter: zookeeperAdapter,
-  ports: (settings) => [publishedPortOf(settings, 'zookeeper'), portOf(settings, 'zookeeper-tls')],
+  ports: (settings) => [publishedPortOf(settings, 'zookeeper'), securePort(settings)],
   requiresAuthentication: (_settings, _state, zoo) =>
     zoo?.door.authentication?.requiredSchemes !== undefined,
   prepare,
 };
+
+function securePort(settings: Settings): Port {
+  const port = portOf(settings, 'zookeeper-tls');
+  const isNeeded = settings['zookeeper-client-auth'] === 'need';
+  return isNeeded ? port : { ...port, requiresCertificate: false };
+}
 
 /** ZooKeeper's monitoring commands report on the member, so measuring starts before it does. */
 function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
@@ -35,6 +47,7 @@ function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
         isProtected,
         address,
         secure,
+        clientAuth: settings['zookeeper-client-auth'] as ClientAuth,
         electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,
         dataDirectory: settings['data-dir'],
         logSyncs,

@@ -13,7 +13,14 @@ import {
   openWal,
 } from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
-import { formationFrom, hex64, RECOVERED_TOKEN } from '../member/formation.ts';
+import {
+  configurationOf,
+  formationFrom,
+  hex64,
+  isEnsemble,
+  isUnspecified,
+  RECOVERED_TOKEN,
+} from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { describeFloor } from '../member/revision-floor.ts';
@@ -64,7 +71,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     return;
   }
   const address = flags.advertisePeer ?? others.own;
-  if (address === undefined) {
+  if (address === undefined || isUnspecified(address)) {
     const what = 'name the address at which later members will reach this one';
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', "''", what);
   }
@@ -75,6 +82,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   rmSync(join(dataDir, log), { recursive: true, force: true });
   const { members: first, token: firstToken, ids: firstIds } = identity.formation ?? UNKNOWN;
   const bootstrap = formationFrom(first, firstToken, identity.name, firstIds);
+  const keepsAddress = flags.advertisePeer === undefined && !isEnsemble(first);
   const ports = { scheduler: nodeScheduler, clock: nodeClock };
   const made = await refound({
     member: identity.member,
@@ -96,17 +104,11 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
           options: {},
         },
       }),
-    bootstrap: {
-      voters: bootstrap.members.map(({ id }) => id),
-      votersOutgoing: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    },
+    bootstrap: configurationOf(bootstrap.members),
     command: encodeRefound({
       member: identity.member,
       clusterId: formation.clusterId,
-      peerAddress: flags.advertisePeer === undefined ? '' : (formation.self?.peerAddress ?? ''),
+      peerAddress: keepsAddress ? '' : (formation.self?.peerAddress ?? ''),
       bump: flags.bumpRevision ?? 0,
       floorFollows: true,
     }),
@@ -147,7 +149,7 @@ const UNKNOWN: NonNullable<DataIdentity['formation']> = { members: '', token: ''
 function firstMembers(formation: DataIdentity['formation'], name: string): FirstMembers {
   const { members, self } = formationFrom(formation?.members ?? '', formation?.token ?? '', name);
   const names = members.filter((member) => member !== self).map((member) => member.name);
-  return { own: self?.peerAddress, names };
+  return { own: self?.dialAddress, names };
 }
 
 function introduction(

@@ -10,7 +10,13 @@ import { EXTENSIONS } from '../adapters/registry.ts';
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
-import { type Formation, formationFrom, formationOf, hex64 } from '../member/formation.ts';
+import {
+  configurationOf,
+  type Formation,
+  formationFrom,
+  formationOf,
+  hex64,
+} from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { describeFloor } from '../member/revision-floor.ts';
@@ -109,7 +115,7 @@ async function restoreLocked(
       const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
       const command = encodeRestored({ clusterId, members: founders, bump, floorFollows: true });
       const own = founders.find((member) => member.name === name)!;
-      return { member: own.id, voters: ids, command };
+      return { member: own.id, ...configurationOf(founders), command };
     },
   });
   const identity = {
@@ -163,6 +169,6 @@ function conclusion(
     ...describeFloor(made, nodeClock.wallMs()),
     `Next: ${others.length === 0 ? '' : repeat}start this member,`,
     'adding your other --listen-* and TLS flags:',
-    `  ${start} --listen-peer ${self.peerAddress}`,
+    `  ${start} --listen-peer ${self.dialAddress}`,
   ].join('\n');
 }

@@ -30,8 +30,9 @@ import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
+import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
-import { type Formation, hex64, overruledFlags } from '../member/formation.ts';
+import { configurationOf, type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
@@ -128,6 +129,7 @@ export async function serve(
     if (opened !== undefined) open.push(opened);
   }
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
+  background.push(hintPeerAddresses(replica, formation));
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
   const { uuid } = data.directory.identity;
   const standing = watchStanding(
@@ -205,16 +207,10 @@ function openMember(
       {
         identity: { cluster: hex64(clusterId), member: self.id },
         incarnation: data.incarnation,
-        bootstrap: {
-          // Whoever joins has no vote before the leader gives it one.
-          voters: (joins ? others : members).map((member) => member.id),
-          votersOutgoing: [],
-          learners: [],
-          learnersNext: [],
-          autoLeave: false,
-        },
+        // Whoever joins has no vote before the leader gives it one.
+        bootstrap: configurationOf(joins ? others : members),
         joins,
-        peers: others.map(({ id, peerAddress }) => ({ id, address: peerAddress })),
+        peers: others.map(({ id, dialAddress }) => ({ id, address: dialAddress })),
         clock: nodeClock,
         random: nodeRandom,
         scheduler: nodeScheduler,
@@ -266,7 +262,10 @@ function announceWhenReady(
   log: Logger,
 ): void {
   if (members.length > 1) {
-    const names = members.map(({ name }) => name).join(', ');
+    const names = members
+      .filter(({ observer }) => !observer)
+      .map(({ name }) => name)
+      .join(', ');
     log.info(`${settings.name} started; it serves once a majority of ${names} is up`);
   }
   const ask = (): void =>
@@ -277,6 +276,7 @@ function announceWhenReady(
           .map(({ name, listen }) => `${name} ${listen}`);
         log.info(`${settings.name} is ready: ${open.join(', ')}, pid ${process.pid}`);
         reportMismatch(settings, replica, log);
+        warnOfEditedList(settings, replica, log);
       },
       failed: (error) => {
         if (error.code === 'STOPPING') return;

@@ -12,7 +12,15 @@ import {
   type NodeFileSystem,
 } from '@lockstep/storage';
 import type { Settings } from '../settings/settings.ts';
-import { type Formation, formationFrom, formationOf, hex64 } from './formation.ts';
+import {
+  type Formation,
+  formationFrom,
+  formationOf,
+  hex64,
+  isEnsemble,
+  withOwnAddresses,
+  withoutRoles,
+} from './formation.ts';
 import { formOrJoin, joinedFormation } from './joining.ts';
 import { MeasuredFileSystem, MeasuredImages } from './measured-files.ts';
 import { refuseRejected } from './rejection.ts';
@@ -112,7 +120,8 @@ async function openOrCreate(
     DataDirectory.open(fileSystem, (error, directory) => resolve(error ?? directory)),
   );
   if (found instanceof DataDirectory) {
-    return { directory: found, formation: knownFormation(path, found.identity, settings) };
+    const known = knownFormation(path, found.identity, settings);
+    return { directory: found, formation: withOwnAddresses(known, settings) };
   }
   if (found.code !== 'ENOENT') throw new DataError(`${path}: ${found.message}`);
   const formation = await begin(settings);
@@ -140,7 +149,9 @@ function knownFormation(path: string, identity: DataIdentity, settings: Settings
   const own = `member ${member} (${name}) of cluster ${cluster}`;
   // Flags of a member that joined, or was recovered, do not list the initial members.
   const joins = settings['initial-cluster-state'] === 'existing' || formation?.ids !== undefined;
-  if (formation !== undefined && (joins || settings['initial-cluster'] === '')) {
+  // A zoo.cfg is edited as servers come and go, so it need not list the initial members either.
+  const ensemble = isEnsemble(settings['initial-cluster']);
+  if (formation !== undefined && (joins || ensemble || settings['initial-cluster'] === '')) {
     const { members, token, ids } = formation;
     if (settings.name === name) {
       if (ids !== undefined) return joinedFormation(members, token, name, ids, cluster);
@@ -149,7 +160,7 @@ function knownFormation(path: string, identity: DataIdentity, settings: Settings
     }
     throw new LockstepError('DATA_DIRECTORY_MISMATCH', path, own, `a member '${settings.name}'`);
   }
-  const expected = formationOf(settings);
+  const expected = ensemble ? withoutRoles(formationOf(settings)) : formationOf(settings);
   const [id, expectedCluster] = [expected.self.id, hex64(expected.clusterId)];
   if (member === id && cluster === expectedCluster) return expected;
   const other = `member ${id} (${expected.self.name}) of cluster ${expectedCluster}`;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { LockstepError, type MemberId } from '@lockstep/model';
+import type { Configuration } from '@lockstep/raft';
 import { formatAddress, parseAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -8,7 +9,11 @@ export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;
   readonly etcdId: bigint;
+  /** The address in the member's record. It is '' in an ensemble; see `isEnsemble`. */
   readonly peerAddress: string;
+  /** The address by this member's own list. */
+  readonly dialAddress: string;
+  readonly observer: boolean;
 }
 
 export interface Formation {
@@ -25,6 +30,15 @@ export interface Formation {
 
 /** How the token of a cluster that `lockstep recover` made begins. */
 export const RECOVERED_TOKEN = 'recovered-';
+
+/**
+ * A list that gives roles, as one made from zoo.cfg does, is that of a ZooKeeper ensemble. Each
+ * server there has its own list and may spell any address differently, so the identity and the
+ * bootstrap state of the cluster come from the names and roles alone.
+ */
+export function isEnsemble(text: string): boolean {
+  return [...(parseCluster(text)?.values() ?? [])].some(({ role }) => role !== undefined);
+}
 
 /** First 64 bits of a digest; never 0, which clients take for "none". */
 function hash64(...parts: readonly string[]): bigint {
@@ -51,6 +65,10 @@ export function formationOf(settings: Settings): Formation {
     const given = `'${nowhere.name}=${nowhere.peerAddress}'`;
     throw new LockstepError('INVALID_OPTION', '--initial-cluster', given, REACHABLE);
   }
+  if (members.every(({ observer }) => observer)) {
+    const why = 'at least one member must be a participant';
+    throw new LockstepError('INVALID_OPTION', '--initial-cluster', `'${text}'`, why);
+  }
   return { ...formation, self };
 }
 
@@ -62,17 +80,53 @@ export function formationFrom(
   ids?: readonly MemberId[],
 ): Omit<Formation, 'self'> & { readonly self: FoundingMember | undefined } {
   const addresses = [...(parseCluster(text) ?? [])].sort(([a], [b]) => (a < b ? -1 : 1));
-  const listed = addresses.map(([member, address]) => `${member}=${formatAddress(address)}`);
-  const clusterId = hash64(token, ...listed);
+  const ensemble = isEnsemble(text);
+  const listed = addresses.map(([member, address]) => {
+    const role = ensemble ? `:${address.role ?? 'participant'}` : '';
+    return `${member}=${formatAddress(address)}${role}`;
+  });
+  const identities = ensemble
+    ? addresses.map(([member, { role = 'participant' }]) => `${member}=${role}`)
+    : listed;
+  const clusterId = hash64(token, ...identities);
   const members = addresses.map(([member, address], i) => ({
     id: ids?.[i] ?? i + 1,
     name: member,
-    etcdId: hash64(token, `${member}=${formatAddress(address)}`),
-    peerAddress: formatAddress(address),
+    etcdId: hash64(token, identities[i]!),
+    peerAddress: ensemble ? '' : formatAddress(address),
+    dialAddress: formatAddress(address),
+    observer: address.role === 'observer',
   }));
   const self = members.find((member) => member.name === name);
   const joined = ids === undefined ? {} : { ids };
   return { clusterId, members, self, text: listed.join(','), token, ...joined };
+}
+
+/** The formation that release 0.2.0 makes of an ensemble: by addresses, and every server votes. */
+export function withoutRoles({ members, token, self }: Formation): Formation {
+  const text = members.map(({ name, dialAddress }) => `${name}=${dialAddress}`).join(',');
+  const formation = formationFrom(text, token, self.name);
+  return { ...formation, self: formation.self! };
+}
+
+/** As in ZooKeeper, a member of an ensemble connects to the addresses that it was started with. */
+export function withOwnAddresses(formation: Formation, settings: Settings): Formation {
+  const text = settings['initial-cluster'];
+  if (!isEnsemble(text)) return formation;
+  const listed = parseCluster(text)!;
+  const moved = (member: FoundingMember): FoundingMember => {
+    const address = listed.get(member.name);
+    return address === undefined ? member : { ...member, dialAddress: formatAddress(address) };
+  };
+  return { ...formation, members: formation.members.map(moved), self: moved(formation.self) };
+}
+
+/** The Raft configuration that these members begin with. */
+export function configurationOf(members: readonly FoundingMember[]): Configuration {
+  const ids = (observers: boolean): MemberId[] =>
+    members.filter(({ observer }) => observer === observers).map(({ id }) => id);
+  const [voters, learners] = [ids(false), ids(true)];
+  return { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
 }
 
 /** `0.0.0.0` is never published, also not by a member that is alone for now. */
@@ -105,7 +159,7 @@ export function overruledFlags(
   const address = settings['advertise-peer'] || settings['listen-peer'];
   const parsed = parseAddress(address);
   const given = parsed === undefined ? address : formatAddress(parsed);
-  if (!isUnspecified(given) && given !== known) {
+  if (!isUnspecified(given) && given !== known && !isEnsemble(settings['initial-cluster'])) {
     const flag = settings['advertise-peer'] === '' ? '--listen-peer' : '--advertise-peer';
     lines.push(`${flag} is ${given}, but the cluster knows this member at ${known}`);
   }

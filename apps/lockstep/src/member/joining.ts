@@ -2,8 +2,17 @@ import type { Credentials } from '@lockstep/listener';
 import { LockstepError, type MemberId } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import { type Formation, formationFrom, formationOf, hex64 } from './formation.ts';
-import { askPeers, type ClusterDescription } from './introduction.ts';
+import {
+  type Formation,
+  type FoundingMember,
+  formationFrom,
+  formationOf,
+  hex64,
+  isEnsemble,
+  withOwnAddresses,
+  withoutRoles,
+} from './formation.ts';
+import { askPeers, type ClusterDescription, type DescribedMember } from './introduction.ts';
 
 /** A member that joins asks so often, once a second, before it gives up. */
 const ASKS_MAX = 30;
@@ -20,7 +29,10 @@ export async function formOrJoin(
 ): Promise<Formation> {
   const formation = formationOf(settings);
   const { members, self } = formation;
-  const others = members.filter(({ id }) => id !== self.id).map((member) => member.peerAddress);
+  const others = members.filter(({ id }) => id !== self.id).map((member) => member.dialAddress);
+  if (isEnsemble(formation.text)) {
+    return enterEnsemble(settings, formation, say, () => askPeers(others, credentials));
+  }
   if (settings['initial-cluster-state'] === 'new') {
     const refusal = formingRefusal(formation, await askPeers(others, credentials));
     if (refusal !== undefined) throw refusal;
@@ -33,6 +45,62 @@ export async function formOrJoin(
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
   throw new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
+}
+
+/**
+ * As in ZooKeeper, a new server starts with a list of the present servers and itself, and waits
+ * until `reconfig` adds it. A server whom nobody answers is an initial member.
+ */
+async function enterEnsemble(
+  settings: Settings,
+  formation: Formation,
+  say: (text: string) => void,
+  ask: () => Promise<ClusterDescription[]>,
+): Promise<Formation> {
+  let exists = settings['initial-cluster-state'] === 'existing';
+  for (let asked = 0; ; asked++) {
+    const descriptions = newestFirst(await ask());
+    const [newest] = descriptions;
+    if (newest === undefined && !exists) return formation;
+    exists = true;
+    const entered = newest && placeInEnsemble(settings, formation, newest, descriptions);
+    if (entered !== undefined) return entered;
+    if (asked % ASKS_MAX === 0) {
+      const cluster = newest?.members.map(({ name }) => name).join(', ') ?? othersOf(settings);
+      const waits = `${formation.self.name} waits until reconfig adds it to the cluster of ${cluster}`;
+      say(`${waits}. Initial members must all list the same server ids and roles.`);
+    }
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+  }
+}
+
+/** Undefined while the cluster has no place for this member. */
+export function placeInEnsemble(
+  settings: Settings,
+  formation: Formation,
+  newest: ClusterDescription,
+  descriptions: readonly ClusterDescription[] = [newest],
+): Formation | undefined {
+  const place = placeOf(formation.self, newest);
+  if (place === undefined) return undefined;
+  const isBound = ({ cluster, members }: ClusterDescription): boolean =>
+    cluster === newest.cluster &&
+    members.some(({ id, dataDirectory }) => id === place.id && dataDirectory !== '');
+  if (descriptions.some(isBound)) throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
+  const initial = [formation, withoutRoles(formation)].find(
+    ({ clusterId, self }) => hex64(clusterId) === newest.cluster && self.id === place.id,
+  );
+  return initial ?? withOwnAddresses(joiningFrom(settings, formation, newest), settings);
+}
+
+/** `reconfig` adds a member under its name, and `member add` by its address only. */
+function placeOf(
+  self: FoundingMember,
+  { members }: ClusterDescription,
+): DescribedMember | undefined {
+  const named =
+    self.peerAddress === '' ? members.find(({ name }) => name === self.name) : undefined;
+  return named ?? members.find(({ peerAddress }) => peerAddress === self.dialAddress);
 }
 
 /** Members are only added and removed, and ids only grow: the larger counts know more. */
@@ -78,20 +146,24 @@ export function standingRefusal(
 /** The place that `member add` has made for this member, found by its peer address. */
 export function joiningFrom(
   settings: Settings,
-  { self }: Formation,
-  { cluster, token, members }: ClusterDescription,
+  { self, members: listed }: Formation,
+  description: ClusterDescription,
 ): Formation {
-  const place = members.find(({ peerAddress }) => peerAddress === self.peerAddress);
+  const { cluster, token, members } = description;
+  const place = placeOf(self, description);
   if (place === undefined) {
-    const [name, address] = [self.name, self.peerAddress];
+    const [name, address] = [self.name, self.dialAddress];
     throw new LockstepError('NOT_ADDED', othersOf(settings), address, name, address);
   }
   if (place.dataDirectory !== '') throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
+  const listedAt = (name: string): string =>
+    listed.find((member) => member.name === name)?.dialAddress ?? '';
   // Members that have not started yet have no name, and nothing to tell either.
   const named = members
     .map(({ id, name, peerAddress }) => ({ id, peerAddress, name: id === place.id ? '' : name }))
     .map((member) => (member.id === place.id ? { ...member, name: self.name } : member))
-    .filter(({ name }) => name !== '')
+    .map((member) => ({ ...member, peerAddress: member.peerAddress || listedAt(member.name) }))
+    .filter(({ name, peerAddress }) => name !== '' && peerAddress !== '')
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const text = named.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(',');
   const ids = named.map(({ id }) => id);

@@ -21,7 +21,11 @@ export function watchStanding(
   const { member } = replica;
   const look = async (): Promise<void> => {
     const known = replica.state.members().map(({ id, peerAddress }) => ({ id, peerAddress }));
-    const others = [...formation.members, ...known].filter(({ id }) => id !== member);
+    const listed = formation.members.map(({ id, dialAddress }) => ({
+      id,
+      peerAddress: dialAddress,
+    }));
+    const others = [...listed, ...known].filter(({ id }) => id !== member);
     const addresses = new Set(others.map(({ peerAddress }) => peerAddress).filter(Boolean));
     for (const description of await askPeers([...addresses], credentials)) {
       const { cluster } = description;

@@ -24,11 +24,14 @@ export class JavaProperties {
   readonly path: string;
   readonly #properties = new Map<string, Property>();
   readonly #asked = new Set<string>();
+  /** Values that Java reads as something else than they seem to say, by key. */
+  readonly #misread = new Map<string, string>();
 
-  /** `text` has `\n` line ends. A key means the same with and without `prefix`. */
+  /** `text` has `\n` line ends. A key may have `prefix`, but the plain key takes precedence. */
   constructor(path: string, text: string, prefix: string) {
     this.path = path;
     const lines = text.split('\n').map((line) => line.trimStart());
+    const plain = new Set<string>();
     for (let at = 0; at < lines.length; at++) {
       const line = at + 1;
       let whole = lines[at]!;
@@ -36,6 +39,8 @@ export class JavaProperties {
       while (CONTINUED.test(whole)) whole = whole.slice(0, -1) + (lines[++at] ?? '');
       const [key = '', value = ''] = PROPERTY.exec(whole)!.slice(1).map(unescaped);
       const name = key.startsWith(prefix) ? key.slice(prefix.length) : key;
+      if (name === key) plain.add(name);
+      else if (plain.has(name)) continue;
       this.#properties.set(name, { value: value.trim(), line });
     }
   }
@@ -62,13 +67,13 @@ export class JavaProperties {
     const text = this.text(key);
     if (text === undefined || text === '-1') return undefined;
     const value = Number(text);
-    if (/^\+?\w+$/.test(text) && Number.isInteger(value)) return value;
+    if (/^[+-]?\w+$/.test(text) && Number.isInteger(value)) return value;
     throw this.refusal(key, 'accepts a whole number');
   }
 
   port(key: string): number | undefined {
     const port = this.number(key);
-    if (port === undefined || port <= 65_535) return port;
+    if (port === undefined || (port >= 0 && port <= 65_535)) return port;
     throw this.refusal(key, 'accepts a port from 0 to 65535');
   }
 
@@ -76,6 +81,28 @@ export class JavaProperties {
   flag(key: string): boolean | undefined {
     const text = this.text(key);
     return text === undefined ? undefined : /^(true|yes)$/i.test(text);
+  }
+
+  /** A number as `Integer.getInteger` reads a system property: a bad one means the default. */
+  systemNumber(key: string, max = Number.MAX_SAFE_INTEGER): number | undefined {
+    const text = this.text(key);
+    if (text === undefined || text === '' || /^-\d+$/.test(text)) return undefined;
+    const [, hex, octal, decimal] =
+      /^\+?(?:(?:0x|#)([\da-f]+)|0([0-7]+)|(0|[1-9]\d*))$/i.exec(text) ?? [];
+    const value = Number(decimal ?? (hex === undefined ? `0o${octal}` : `0x${hex}`));
+    if (value <= max) return value;
+    this.#misread.set(key, `'${text}' is not a valid number, so the default applies`);
+    return undefined;
+  }
+
+  /** A switch that only `on` turns on, with a warning for other words that mean yes. */
+  systemFlag(key: string, on: RegExp, word: string): boolean | undefined {
+    const text = this.text(key);
+    if (text === undefined) return undefined;
+    if (!on.test(text) && /^(true|yes|on|1)$/i.test(text)) {
+      this.#misread.set(key, `'${text}' leaves it off, and only '${word}' turns it on`);
+    }
+    return on.test(text);
   }
 
   keys(): string[] {
@@ -97,6 +124,8 @@ export class JavaProperties {
       .filter(([key]) => this.#asked.has(key))
       .flatMap(([key, { value }]) => {
         const place = this.placeOf(key);
+        if (this.#misread.has(key))
+          return [`${place}: ${this.#misread.get(key)}, as in ZooKeeper.`];
         if (value === '') return [`${place} has no value.`];
         if (/^["'“].*["'”]$/.test(value))
           return [`${place}: the quotes are part of the value, as in ZooKeeper.`];

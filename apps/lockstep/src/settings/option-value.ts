@@ -216,15 +216,24 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** `n1=127.0.0.1:2380,n2=…`; undefined when malformed or a name comes twice. */
-export function parseCluster(text: string): ReadonlyMap<string, Address> | undefined {
-  const members = new Map<string, Address>();
+export interface ListedMember extends Address {
+  readonly role?: 'participant' | 'observer';
+}
+
+/** `n1=127.0.0.1:2380,n2=…:observer`; undefined when malformed or a name comes twice. */
+export function parseCluster(text: string): ReadonlyMap<string, ListedMember> | undefined {
+  const members = new Map<string, ListedMember>();
   for (const pair of text.split(',')) {
     const at = pair.indexOf('=');
     const name = pair.slice(0, at).trim();
-    const address = parseAddress(pair.slice(at + 1).trim());
+    const [place = '', role] = pair
+      .slice(at + 1)
+      .trim()
+      .split(/:(participant|observer)$/);
+    const address = parseAddress(place);
     if (at <= 0 || address === undefined || members.has(name)) return undefined;
-    members.set(name, address);
+    const hasRole = role === 'participant' || role === 'observer';
+    members.set(name, hasRole ? { ...address, role } : address);
   }
   return members;
 }

@@ -141,6 +141,13 @@ export const OPTIONS = [
     doc: 'Address for ZooKeeper clients over TLS. Requires --cert-file.',
   },
   {
+    name: 'zookeeper-client-auth',
+    type: { kind: 'choice', choices: ['need', 'want', 'none'] },
+    default: 'need',
+    scope: 'member',
+    doc: 'With --trusted-ca-file: whether ZooKeeper clients over TLS must present a certificate.',
+  },
+  {
     name: 'listen-redis-tls',
     type: closable,
     default: 'none',

@@ -11,15 +11,17 @@ import {
   type Sliced,
   utf8Text,
 } from '@lockstep/model';
-import { listLeaseKeys, listLeases, type MemberRecord } from '@lockstep/state-machine';
+import { listLeaseKeys, listLeases } from '@lockstep/state-machine';
 import type { Sizes } from '../local/statistics.ts';
 import type { Door } from '../session/door.ts';
 import { Session } from '../session/session.ts';
+import { type Server, serversOf } from '../state/cluster-config.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
 import { operationName } from '../wire/opcodes.ts';
+import { electionPortOf, formatHostPort } from '../wire/server-line.ts';
 import { environmentOf, systemProperties } from './environment.ts';
 import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
-import { serverMode } from './server-mode.ts';
+import { serverMode, serverOf } from './server-mode.ts';
 
 type Answer = Readonly<Record<string, unknown>>;
 type Command = (door: Door, query: URLSearchParams) => Answer | Sliced<Answer>;
@@ -83,7 +85,8 @@ const ALIASES: Readonly<Record<string, string>> = {
   wchs: 'watch_summary',
 };
 
-function configuration({ settings }: Door): Answer {
+function configuration(door: Door): Answer {
+  const { settings } = door;
   return {
     client_port: settings.clientPort,
     data_dir: settings.dataDirectory,
@@ -92,7 +95,7 @@ function configuration({ settings }: Door): Answer {
     max_client_cnxns: settings.connectionsPerAddressMax,
     min_session_timeout: settings.sessionTimeoutMinMs,
     max_session_timeout: settings.sessionTimeoutMaxMs,
-    server_id: settings.replica.member,
+    server_id: serverIdOf(door, settings.replica.member),
     client_port_listen_backlog: -1,
   };
 }
@@ -195,22 +198,27 @@ function serverStats(door: Door): Answer {
   };
 }
 
-function leader({ settings, state }: Door): Answer {
-  const { leader: id } = settings.replica.status();
-  const address = state.members().find((member) => member.id === id)?.peerAddress ?? '';
-  const host = address.slice(0, address.lastIndexOf(':'));
-  return { is_leader: id === settings.replica.member, leader_id: id, leader_ip: host };
+/** Server ids are numbers in JSON. */
+const serverIdOf = (door: Door, member: MemberId): number =>
+  Number(serverOf(door, member)?.id ?? member);
+
+function leader(door: Door): Answer {
+  const { leader: id, member } = door.settings.replica.status();
+  const host = serverOf(door, id)?.peer.host ?? '';
+  return { is_leader: id === member, leader_id: serverIdOf(door, id), leader_ip: host };
 }
 
-function observers({ settings, statistics, state }: Door): Answer {
+function observers(door: Door): Answer {
+  const { settings, statistics } = door;
   const { peers, configuration: now } = settings.replica.status();
   const learners = peers.filter(({ id, connected }) => connected && now.learners.includes(id));
   const rows = learners.map(({ id }) => {
     const frames = settings.framesOf?.(id);
     const reset = statistics.observerResets.get(id);
+    const server = serverOf(door, id);
     return {
-      sid: id,
-      remote_socket_address: state.members().find((member) => member.id === id)?.peerAddress,
+      sid: serverIdOf(door, id),
+      remote_socket_address: server && formatHostPort(server.peer),
       packets_sent: frames && frames.sent - (reset?.sent ?? 0),
       packets_received: frames && frames.received - (reset?.received ?? 0),
     };
@@ -256,23 +264,24 @@ function* watchSummary(door: Door): Sliced<Answer> {
   return { num_connections: connections, num_paths: paths, num_total_watches: total };
 }
 
-/** Each peer address serves for both of what ZooKeeper has two for. */
-function votingRow({ peerAddress, addresses, learner }: MemberRecord): Answer {
+const electionAddress = (server: Server): string =>
+  formatHostPort({ ...server.peer, port: electionPortOf(server) });
+
+function votingRow(server: Server): Answer {
   return {
-    server_addresses: [peerAddress],
-    election_addresses: [peerAddress],
-    client_address: addresses.zookeeper ?? '',
-    learner_type: learner ? 'observer' : 'participant',
+    server_addresses: [formatHostPort(server.peer)],
+    election_addresses: [electionAddress(server)],
+    client_address: server.member.addresses.zookeeper ?? '',
+    learner_type: server.observer ? 'observer' : 'participant',
   };
 }
 
-function addressesOf({ state }: Door, member: MemberId): Answer {
-  const own = state.members().find(({ id }) => id === member);
-  const addresses = { all_addresses: own === undefined ? [] : [own.peerAddress] };
+function addressesOf(door: Door, member: MemberId): Answer {
+  const own = serverOf(door, member);
   return {
-    quorum_address: addresses,
-    election_address: addresses,
-    client_address: own?.addresses.zookeeper ?? '',
+    quorum_address: { all_addresses: own === undefined ? [] : [formatHostPort(own.peer)] },
+    election_address: { all_addresses: own === undefined ? [] : [electionAddress(own)] },
+    client_address: own?.member.addresses.zookeeper ?? '',
   };
 }
 
@@ -290,7 +299,7 @@ function zabState(door: Door): Answer {
   const { replica } = door.settings;
   const { role, term, configuration: now } = replica.status();
   return {
-    myid: replica.member,
+    myid: serverIdOf(door, replica.member),
     is_leader: role === 'leader',
     ...addressesOf(door, replica.member),
     voting: now.voters.includes(replica.member),
@@ -349,7 +358,7 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
     'voting_view',
     (door) => ({
       current_config: Object.fromEntries(
-        door.state.members().map((member) => [member.id, votingRow(member)]),
+        serversOf(door.state, door.settings.ensemble).map((one) => [one.id, votingRow(one)]),
       ),
     }),
   ],

@@ -6,9 +6,10 @@ import { Session } from '../session/session.ts';
 import { configVersion, memberLines } from '../state/cluster-config.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
 import { operationName } from '../wire/opcodes.ts';
+import { electionPortOf } from '../wire/server-line.ts';
 import { environmentOf } from './environment.ts';
 import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
-import { serverMode } from './server-mode.ts';
+import { serverMode, serverOf } from './server-mode.ts';
 
 type Word = (door: Door, argument: Buffer) => WordAnswer;
 
@@ -142,25 +143,22 @@ function conf(door: Door): string {
     `minSessionTimeout=${settings.sessionTimeoutMinMs}`,
     `maxSessionTimeout=${settings.sessionTimeoutMaxMs}`,
     'clientPortListenBacklog=-1',
-    `serverId=${replica.member}`,
+    `serverId=${serverOf(door)?.id ?? replica.member}`,
   ];
-  const members = memberLines(state);
+  const members = memberLines(state, settings.ensemble);
   if (members.length === 0) return lines(pairs);
   const version = `version=${configVersion(state).toString(16)}`;
   // What follows is the text of a node, which no line end closes.
   return lines([...pairs, ...peerPairs(door), 'membership: ', ...members]) + version;
 }
 
-/** One port serves what ZooKeeper spreads over two; there is one kind of election. */
 function peerPairs(door: Door): string[] {
-  const { state, settings } = door;
-  const { replica, electionTimeoutMs, tickMs } = settings;
-  const own = state.members().find(({ id }) => id === replica.member)?.peerAddress ?? '';
-  const port = own.slice(own.lastIndexOf(':') + 1);
+  const { electionTimeoutMs, tickMs } = door.settings;
+  const own = serverOf(door);
   const patience = Math.ceil(electionTimeoutMs / tickMs);
   return [
     ...[`initLimit=${patience}`, `syncLimit=${patience}`, 'electionAlg=3'],
-    ...[`electionPort=${port}`, `quorumPort=${port}`],
+    ...[`electionPort=${own ? electionPortOf(own) : -1}`, `quorumPort=${own?.peer.port ?? -1}`],
     `peerType=${serverMode(door) === 'observer' ? 1 : 0}`,
   ];
 }

@@ -1,4 +1,6 @@
+import type { MemberId } from '@lockstep/model';
 import type { Door } from '../session/door.ts';
+import { type Server, serversOf } from '../state/cluster-config.ts';
 
 /** What a tool for ZooKeeper calls the member's role. */
 export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 'read-only';
@@ -11,10 +13,18 @@ export function peerState(mode: ServerMode): string | undefined {
 }
 
 export function serverMode(door: Door): ServerMode {
-  const { replica } = door.settings;
+  const { replica, ensemble } = door.settings;
   const { role, peers, configuration } = replica.status();
   if (door.isReadOnly) return 'read-only';
-  if (peers.length === 0) return 'standalone';
+  if (peers.length === 0 && ensemble?.standaloneEnabled !== false) return 'standalone';
   if (role === 'leader') return 'leader';
   return configuration.voters.includes(replica.member) ? 'follower' : 'observer';
+}
+
+/** A member as a ZooKeeper server; this member by default. */
+export function serverOf(
+  door: Door,
+  id: MemberId = door.settings.replica.member,
+): Server | undefined {
+  return serversOf(door.state, door.settings.ensemble).find(({ member }) => member.id === id);
 }

@@ -1,16 +1,18 @@
 import type { IsProtected, SecureAddress } from '@lockstep/listener';
 import { type Clock, LIMITS, type Random, type Scheduler } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { type Ensemble, NO_ENSEMBLE } from '../state/cluster-config.ts';
+import type { HostPort } from '../wire/server-line.ts';
 import type { AuthenticationOptions } from './authentication.ts';
 import type { ConnectionThrottle } from './connection-tokens.ts';
 import type { Distribution } from './distribution.ts';
 import type { ReplicationMeasures } from './replication-measures.ts';
 import type { PeerFrames } from './statistics.ts';
 
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
+export type { HostPort };
+
+/** `ssl.clientAuth`: a client certificate is required, checked if presented, or ignored. */
+export type ClientAuth = 'need' | 'want' | 'none';
 
 /** What the door is given; times in milliseconds. */
 export interface ZooKeeperDoorOptions {
@@ -18,6 +20,8 @@ export interface ZooKeeperDoorOptions {
   /** `host:port`; port 0 takes a free one. Left out: over TLS only. */
   readonly address?: string | undefined;
   readonly secure?: SecureAddress | undefined;
+  /** Applies when the credentials name a CA. Left out: `need`. */
+  readonly clientAuth?: ClientAuth;
   /** Where HTTP answers AdminServer's commands and Prometheus; left out: nowhere. */
   readonly adminAddresses?: readonly HostPort[];
   readonly clock: Clock;
@@ -57,6 +61,8 @@ export interface ZooKeeperDoorOptions {
   readonly readOnlyMode?: boolean;
   /** `reconfig` may change the cluster's members. */
   readonly reconfigEnabled?: boolean;
+  /** The servers in this member's zoo.cfg. */
+  readonly ensemble?: Ensemble;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
   /** Four-letter words that are answered; left out: all that are cheap. */
@@ -104,6 +110,7 @@ export interface DoorSettings {
   readonly linearizableReads: boolean;
   readonly readOnlyMode: boolean;
   readonly reconfigEnabled: boolean;
+  readonly ensemble?: Ensemble;
   readonly isProtected?: IsProtected | undefined;
   readonly words: ReadonlySet<string>;
   readonly version: string;
@@ -128,6 +135,12 @@ const CHEAP_WORDS: ReadonlySet<string> = new Set([
 const NO_THROTTLE: ConnectionThrottle = { tokens: 0, refillMs: 1, refillTokens: 1 };
 /** Well before the log takes no more from this member, which would end connections. */
 const OUTSTANDING_MAX = LIMITS.memberCommandsPendingMax / 4;
+
+/** `zkServer.sh status` needs `srvr`, and read-only clients need `isro`. */
+function allowedWords({ words, readOnlyMode }: ZooKeeperDoorOptions): ReadonlySet<string> {
+  if (words === undefined) return CHEAP_WORDS;
+  return new Set([...words, 'srvr', ...(readOnlyMode === true ? ['isro'] : [])]);
+}
 
 function aclSchemes({ authentication, secure }: ZooKeeperDoorOptions): ReadonlySet<string> {
   const schemes = ['world', 'digest', 'ip'];
@@ -166,8 +179,9 @@ export function resolveSettings(
     linearizableReads: options.linearizableReads ?? false,
     readOnlyMode: options.readOnlyMode ?? false,
     reconfigEnabled: options.reconfigEnabled ?? false,
+    ensemble: options.ensemble ?? NO_ENSEMBLE,
     isProtected: options.isProtected,
-    words: options.words ?? CHEAP_WORDS,
+    words: allowedWords(options),
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',
     logSyncs: options.logSyncs,

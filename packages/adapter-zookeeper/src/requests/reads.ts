@@ -2,7 +2,7 @@ import type { ByteString, LeaseHandle } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { WatchKind } from '../local/watches.ts';
 import { type Identity, maskDigests, permits } from '../state/acl.ts';
-import { CONFIG_PATH, configText } from '../state/cluster-config.ts';
+import { CONFIG_PATH, configText, type Ensemble } from '../state/cluster-config.ts';
 import { withFields } from '../state/node-changes.ts';
 import {
   childrenIndex,
@@ -22,6 +22,7 @@ import { writeAclVector, writeMultiHeader, writeStat } from './records.ts';
 export interface Reader {
   readonly identities: readonly Identity[];
   readonly lease: LeaseHandle;
+  readonly ensemble?: Ensemble | undefined;
 }
 
 /** What a read came to; `writeBody` appends the reply's body when there is no error. */
@@ -36,7 +37,7 @@ export interface ReadResult {
 export function evaluateRead(state: StateView, request: ReadRequest, reader: Reader): ReadResult {
   const path = request.path === '' ? '/' : request.path;
   if (request.type === OpCode.GetEphemerals) return readEphemerals(state, request.path, reader);
-  const node = path === CONFIG_PATH ? configNode(state) : findNode(state, path);
+  const node = path === CONFIG_PATH ? configNode(state, reader) : findNode(state, path);
   const allowed = (permission: number, target: NodeValue) =>
     permits(target.acl, permission, () => reader.identities);
   if (request.type === OpCode.Exists && path.includes('\0')) {
@@ -51,12 +52,11 @@ export function evaluateRead(state: StateView, request: ReadRequest, reader: Rea
   return readNode(state, request.type, path, node);
 }
 
-const configData = (state: StateView): Uint8Array => Buffer.from(configText(state));
-
 /** What clients find in it follows from the members on record, not from what was written to it. */
-function configNode(state: StateView): NodeValue | undefined {
+function configNode(state: StateView, { ensemble }: Reader): NodeValue | undefined {
   const node = findNode(state, CONFIG_PATH);
-  return node && withFields(node, { dataBytes: configData(state).length });
+  const data = Buffer.from(configText(state, ensemble)).toString('latin1');
+  return node && withFields(node, { data, dataBytes: data.length });
 }
 
 function readNode(state: StateView, type: number, path: ByteString, node: NodeValue): ReadResult {
@@ -66,9 +66,8 @@ function readNode(state: StateView, type: number, path: ByteString, node: NodeVa
       return { error, watch: 'data', writeBody: (frames) => writeStat(frames, statOf(node)) };
     case OpCode.GetData: {
       const writeBody = (frames: FrameWriter) => {
-        if (path === CONFIG_PATH) frames.buffer(configData(state));
         // A byte string is written as the same bytes would be.
-        else if (node.data !== undefined) frames.string(node.data);
+        if (node.data !== undefined) frames.string(node.data);
         else frames.buffer(readData(state, path, node));
         writeStat(frames, statOf(node));
       };

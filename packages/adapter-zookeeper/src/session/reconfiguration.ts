@@ -1,21 +1,14 @@
 import { mayAdminister } from '@lockstep/listener';
-import { utf8Text } from '@lockstep/model';
 import {
   type ChangeRefusal,
   changeMembership,
-  isPeerAddress,
   type MembershipChange,
   newEtcdId,
 } from '@lockstep/replica';
-import type { MemberRecord } from '@lockstep/state-machine';
 import type { ReconfigRequest } from '../requests/codec.ts';
+import { planReconfig } from '../requests/reconfig-plan.ts';
 import { type Acl, permits } from '../state/acl.ts';
-import {
-  CONFIG_PATH,
-  configVersion,
-  parseServerLines,
-  type ServerLine,
-} from '../state/cluster-config.ts';
+import { CONFIG_PATH, configVersion, NO_ENSEMBLE, serversOf } from '../state/cluster-config.ts';
 import { findNode } from '../state/tree.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { Permission } from '../wire/opcodes.ts';
@@ -33,10 +26,13 @@ const CODES: Readonly<Record<ChangeRefusal, number>> = {
   unhealthy: ErrorCode.NewConfigNoQuorum,
 };
 
+/** A server that was just added needs a moment to start, and the next change may need it. */
+const NOT_YET: ReadonlySet<ChangeRefusal> = new Set(['too-few-started', 'unhealthy']);
+const RETRY_MS = 250;
+
 /**
- * ZooKeeper's `reconfig` as changes of the cluster's members, one after the other: who leaves goes
- * last. A member that joins gets the cluster's next id, whatever number the request gives it; it
- * votes by itself once it is started and has caught up.
+ * ZooKeeper's `reconfig` as changes of the cluster's members, one after the other. A participant
+ * that joins votes once it has started and caught up.
  */
 export function reconfigure(session: Session, request: ReconfigRequest, pending: Pending): void {
   const { replica, reconfigEnabled } = session.door.settings;
@@ -55,34 +51,19 @@ export function reconfigure(session: Session, request: ReconfigRequest, pending:
   });
 }
 
-/** What has to be done, or the error that forbids it. */
+/** What has to be done, or the error that forbids it. The checks are in ZooKeeper's order. */
 function changesOf(session: Session, request: ReconfigRequest): MembershipChange[] | number {
-  const { state } = session.door;
+  const { state, settings } = session.door;
+  const { ensemble = NO_ENSEMBLE, random, isProtected } = settings;
+  const { version } = request;
+  if (version !== -1 && version !== configVersion(state)) return ErrorCode.BadVersion;
+  const present = serversOf(state, ensemble);
+  const changes = planReconfig(request, present, ensemble, () => newEtcdId(random));
+  if (changes === undefined) return ErrorCode.BadArguments;
   const acl = findNode(state, CONFIG_PATH)?.acl ?? [];
   if (!permits(acl, Permission.Write, () => session.identities)) return ErrorCode.NoAuth;
   const client = { trusted: session.wire.trusted, authenticated: provedSecret(session, acl) };
-  if (!mayAdminister(client, session.door.settings.isProtected)) return ErrorCode.NoAuth;
-  const { version } = request;
-  if (version !== -1 && version !== configVersion(state)) return ErrorCode.BadVersion;
-  const present = state.members();
-  const whole = utf8Text(Buffer.from(request.members, 'latin1'));
-  const joining = parseServerLines(whole || utf8Text(Buffer.from(request.joining, 'latin1')));
-  const leaving = request.leaving.split(',').filter((id) => id.trim() !== '');
-  if (joining === undefined || !leaving.every((id) => /^\s*\d+\s*$/.test(id))) {
-    return ErrorCode.BadArguments;
-  }
-  if (!joining.every(({ peerAddress }) => isPeerAddress(peerAddress))) {
-    return ErrorCode.BadArguments;
-  }
-  const goes = ({ id, peerAddress }: MemberRecord): boolean =>
-    whole === ''
-      ? leaving.some((text) => Number(text) === id)
-      : !joining.some((line) => line.id === id || line.peerAddress === peerAddress);
-  const { random } = session.door.settings;
-  return [
-    ...joining.flatMap((line) => joiningChange(line, present, () => newEtcdId(random))),
-    ...present.filter(goes).map(({ id }) => ({ kind: 'remove' as const, member: id })),
-  ];
+  return mayAdminister(client, isProtected) ? changes : ErrorCode.NoAuth;
 }
 
 /** Any client can claim a digest identity: only one that the operator named proves something. */
@@ -97,19 +78,13 @@ function provedSecret({ identities, door }: Session, acl: Acl): boolean {
   );
 }
 
-/** Nothing for a member that is there as it shall be. */
-function joiningChange(
-  { id, peerAddress, learner }: ServerLine,
-  present: readonly MemberRecord[],
-  newId: () => bigint,
-): MembershipChange[] {
-  const known = present.find((member) => member.id === id || member.peerAddress === peerAddress);
-  if (known === undefined) return [{ kind: 'add', etcdId: newId(), peerAddress, learner }];
-  if (known.peerAddress !== peerAddress) return [{ kind: 'update', member: known.id, peerAddress }];
-  return known.learner && !learner ? [{ kind: 'promote', member: known.id }] : [];
-}
-
-function inTurn(session: Session, changes: readonly MembershipChange[], pending: Pending): void {
+/** A change that needs a server which is still starting is tried again until `retryUntilMs`. */
+function inTurn(
+  session: Session,
+  changes: readonly MembershipChange[],
+  pending: Pending,
+  retryUntilMs = 0,
+): void {
   const [next, ...later] = changes;
   if (next === undefined) {
     session.settle(pending, { error: ErrorCode.Ok });
@@ -117,8 +92,14 @@ function inTurn(session: Session, changes: readonly MembershipChange[], pending:
   }
   const { replica, clock } = session.door.settings;
   changeMembership(replica, clock, next, (result) => {
-    if (result.kind === 'changed') inTurn(session, later, pending);
-    else if (result.kind === 'failed') pending.failed(result.error);
-    else session.settle(pending, { error: CODES[result.reason] });
+    const nowMs = clock.monotonicMs();
+    if (result.kind === 'changed') {
+      // Pings wait behind this request, and clients give up after two thirds of the timeout.
+      const untilMs = pending.head.arrivedMs + session.timeoutMs / 2;
+      inTurn(session, later, pending, next.kind === 'add' ? untilMs : retryUntilMs);
+    } else if (result.kind === 'failed') pending.failed(result.error);
+    else if (NOT_YET.has(result.reason) && nowMs < retryUntilMs) {
+      clock.setTimer(RETRY_MS, () => inTurn(session, changes, pending, retryUntilMs));
+    } else session.settle(pending, { error: CODES[result.reason] });
   });
 }

@@ -14,6 +14,7 @@ import { commandOf } from '../requests/commands.ts';
 import { ConnectionIdentities } from '../requests/connection-identities.ts';
 import { writeWatchEvent } from '../requests/records.ts';
 import { type Acl, type AclAuthor, type Identity, permits } from '../state/acl.ts';
+import type { Ensemble } from '../state/cluster-config.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
@@ -90,6 +91,10 @@ export class Session implements Watcher, AclAuthor {
   /** Schemes that ACLs may name here. */
   get schemes(): ReadonlySet<string> {
     return this.door.settings.aclSchemes;
+  }
+
+  get ensemble(): Ensemble | undefined {
+    return this.door.settings.ensemble;
   }
 
   get isOpen(): boolean {

@@ -1,62 +1,117 @@
-import type { MemberId } from '@lockstep/model';
+// The cluster's members as ZooKeeper servers. The member records say who is a member and who
+// votes. Ids, election ports and client addresses come from the line that `reconfig` stored in
+// the record, or else from this member's zoo.cfg.
 import type { MemberRecord, StateReader } from '@lockstep/state-machine';
+import {
+  formatServerLine,
+  isWildcard,
+  parseServer,
+  parseServerLine,
+  type ServerLine,
+  serverIdOfName,
+} from '../wire/server-line.ts';
 
 /** The node under which clients find the members. */
 export const CONFIG_PATH = '/zookeeper/config';
 
-/** A member as ZooKeeper writes it: `server.3=host:2380:2380:participant;host:2181`. */
-function lineOf({ id, peerAddress, addresses, learner }: MemberRecord): string {
-  // One port serves what ZooKeeper spreads over two.
-  const port = peerAddress.slice(peerAddress.lastIndexOf(':') + 1);
-  const client = addresses.zookeeper === undefined ? '' : `;${addresses.zookeeper}`;
-  const role = learner ? 'observer' : 'participant';
-  return `server.${id}=${peerAddress}:${port}:${role}${client}`;
+/** What this member's zoo.cfg says about the servers. */
+export interface Ensemble {
+  readonly servers: readonly ServerLine[];
+  /** Whether a single server is standalone, and not an ensemble of one. */
+  readonly standaloneEnabled: boolean;
 }
 
-/** Lines of all members; none while there is only one, as in a standalone ZooKeeper. */
-export function memberLines(reader: StateReader): string[] {
+export const NO_ENSEMBLE: Ensemble = { servers: [], standaloneEnabled: true };
+
+export interface Server extends ServerLine {
+  readonly member: MemberRecord;
+}
+
+/** All members, in ascending order of server id. */
+export function serversOf(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE): Server[] {
   const members = reader.members();
-  return members.length <= 1 ? [] : members.map(lineOf);
+  const ids = serverIds(members);
+  const lines = members.map(
+    (member) => storedLine(member) ?? ensemble.servers.find(({ id }) => id === ids.get(member)),
+  );
+  // Curator would drop the members that have no line from its connect string.
+  const showsClients = !lines.includes(undefined);
+  const servers = members.map((member, i): Server => {
+    const line = lines[i];
+    return {
+      member,
+      id: ids.get(member)!,
+      peer: peerOf(member, line),
+      electionPort: line?.electionPort,
+      observer: member.learner,
+      client: showsClients ? line?.client : undefined,
+    };
+  });
+  return servers.sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+const storedLine = ({ zookeeperServer }: MemberRecord): ServerLine | undefined =>
+  zookeeperServer === undefined ? undefined : parseServerLine(zookeeperServer);
+
+/** The id that `reconfig` gave, or the one in the name, or else a free one from the member id. */
+function serverIds(members: readonly MemberRecord[]): Map<MemberRecord, bigint> {
+  const ids = new Map<MemberRecord, bigint>();
+  const taken = new Set<bigint>();
+  const assign = (idOf: (member: MemberRecord) => bigint | undefined): void => {
+    for (const member of members) {
+      const id = ids.has(member) ? undefined : idOf(member);
+      if (id === undefined || taken.has(id)) continue;
+      ids.set(member, id);
+      taken.add(id);
+    }
+  };
+  assign((member) => storedLine(member)?.id);
+  assign(({ name }) => serverIdOfName(name));
+  assign(({ id }) => BigInt(id));
+  assign((member) => {
+    let id = BigInt(member.id);
+    while (taken.has(id)) id++;
+    return id;
+  });
+  return ids;
+}
+
+/** The address that this member connects to: its own zoo.cfg takes precedence over a hint. */
+function peerOf(member: MemberRecord, line: ServerLine | undefined): ServerLine['peer'] {
+  const recorded = parseServer(0n, member.peerAddress)?.peer;
+  if (member.peerAddressIsHint && line !== undefined && !isWildcard(line.peer)) return line.peer;
+  return recorded ?? line?.peer ?? { host: '0.0.0.0', port: 0 };
+}
+
+/** Lines of all members; none in a standalone server. */
+export function memberLines(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE): string[] {
+  if (reader.members().length <= 1 && ensemble.standaloneEnabled) return [];
+  return serversOf(reader, ensemble).map(formatServerLine);
 }
 
 /**
- * Names a configuration, so that a change can be made on condition that it is still that one. A
- * hash of the lines (FNV-1a): the members have no counter of their own.
+ * Names a configuration, so that a change can be made on condition that it is still that one. The
+ * upper half counts the members added and removed, because clients ignore a version that is not
+ * higher than their last. The lower half is a hash (FNV-1a) of the replicated facts only, so
+ * members whose files differ agree on it.
  */
 export function configVersion(reader: StateReader): number {
+  const members = reader.members();
+  const facts = [...serverIds(members)].map(([member, id]) => {
+    const { learner, peerAddress, peerAddressIsHint, zookeeperServer } = member;
+    return [id, learner, peerAddressIsHint ? '' : peerAddress, zookeeperServer].join(' ');
+  });
   let hash = 0x811c9dc5;
-  for (const char of memberLines(reader).join('\n')) {
+  for (const char of facts.join('\n')) {
     hash = Math.imul(hash ^ char.charCodeAt(0), 0x01000193) >>> 0;
   }
-  return hash;
+  const removed = reader.lastMember - members.length;
+  return (reader.lastMember + removed) * 2 ** 32 + hash;
 }
 
-/** Data of `/zookeeper/config`. Curator takes the client addresses in it for its connect string. */
-export function configText(reader: StateReader): string {
-  const lines = memberLines(reader);
+/** Data of `/zookeeper/config`. */
+export function configText(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE): string {
+  const lines = memberLines(reader, ensemble);
   if (lines.length === 0) return '';
   return [...lines, `version=${configVersion(reader).toString(16)}`].join('\n');
-}
-
-/** A member to be, as an operator writes it to `reconfig`. */
-export interface ServerLine {
-  readonly id: MemberId;
-  readonly peerAddress: string;
-  readonly learner: boolean;
-}
-
-/** `server.3=host:2888:3888:participant;2181`; what is behind the first port may be missing. */
-const SERVER = /^server\.(\d{1,9})=(\[[^\]]+\]|[^:;\s]+):(\d{1,5})(?::\d+)?(?::(\w+))?(?:;.*)?$/;
-
-/** Lines separated by commas or line ends; undefined when one is none. */
-export function parseServerLines(text: string): readonly ServerLine[] | undefined {
-  const servers: ServerLine[] = [];
-  for (const line of text.split(/[,\n]/).map((part) => part.trim())) {
-    if (line === '' || line.startsWith('version=')) continue;
-    const [, id, host, port, role] = SERVER.exec(line) ?? [];
-    if (id === undefined) return undefined;
-    const learner = role === 'observer';
-    servers.push({ id: Number(id), peerAddress: `${host}:${port}`, learner });
-  }
-  return servers;
 }

@@ -8,6 +8,7 @@ import { Founding, type FoundingOptions, onlyVoters } from './founding.ts';
 export interface Founders {
   readonly member: MemberId;
   readonly voters: readonly MemberId[];
+  readonly learners?: readonly MemberId[];
   /** Encoded command that makes the state that of the new cluster. */
   readonly command: Uint8Array;
 }
@@ -43,8 +44,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const { machine } = founding;
   await options.fill(founding);
   const revisionBefore = machine.revision;
-  const { member, voters, command } = options.founders(machine);
-  const configuration = onlyVoters(voters);
+  const { member, voters, learners = [], command } = options.founders(machine);
+  const configuration = { ...onlyVoters(voters), learners };
   const term = machine.appliedTerm + TERMS_AHEAD;
   founding.command(command, term, configuration);
   const index = await founding.end();

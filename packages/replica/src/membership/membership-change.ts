@@ -1,6 +1,7 @@
 import { type Clock, LockstepError, type MemberId, type Random } from '@lockstep/model';
 import {
   addRefusal,
+  ENSEMBLE_LEVEL,
   encodeAddMember,
   encodeRemoveMember,
   encodeUpdateMember,
@@ -26,15 +27,22 @@ export function isPeerAddress(text: string): boolean {
   return port >= 1 && port <= 65_535 && URL.canParse(`ws://${text}`);
 }
 
-/** What an operator may change of the cluster's members. */
+/**
+ * What an operator may change of the cluster's members. `zookeeperServer` is stored in the record
+ * once the feature level allows it, and makes a learner an observer.
+ */
 export type MembershipChange =
   | {
       readonly kind: 'add';
       readonly etcdId: bigint;
       readonly peerAddress: string;
       readonly learner: boolean;
+      readonly name?: string;
+      readonly zookeeperServer?: string;
     }
-  | { readonly kind: 'promote'; readonly member: MemberId }
+  | { readonly kind: 'promote'; readonly member: MemberId; readonly zookeeperServer?: string }
+  | { readonly kind: 'demote'; readonly member: MemberId; readonly zookeeperServer?: string }
+  | { readonly kind: 'describe'; readonly member: MemberId; readonly zookeeperServer?: string }
   | { readonly kind: 'remove'; readonly member: MemberId }
   | { readonly kind: 'update'; readonly member: MemberId; readonly peerAddress: string };
 
@@ -58,12 +66,13 @@ const SETTLE_MS_MAX = 10_000;
 export function changeMembership(
   replica: Replica,
   clock: Clock,
-  change: MembershipChange,
+  asked: MembershipChange,
   done: (result: MembershipResult) => void,
 ): void {
   const failed = (error: LockstepError): void => done({ kind: 'failed', error });
   replica.barrier({
     reached: () => {
+      const change = atLevel(asked, replica.state.featureLevel);
       const reason = refusalOf(replica, change);
       if (reason !== undefined) {
         done({ kind: 'refused', reason });
@@ -86,14 +95,23 @@ export function changeMembership(
   });
 }
 
+function atLevel(change: MembershipChange, level: number): MembershipChange {
+  if (level >= ENSEMBLE_LEVEL || !('zookeeperServer' in change)) return change;
+  const { zookeeperServer: _, ...older } = change;
+  return older;
+}
+
 function encode(change: MembershipChange, level: number): Uint8Array {
   switch (change.kind) {
     case 'add':
-      return encodeAddMember({ ...change, name: '' });
+      return encodeAddMember({ name: '', ...change });
     case 'promote':
-      return encodeUpdateMember({ member: change.member, learner: false });
+      return encodeUpdateMember({ ...change, learner: false });
+    case 'demote':
+      return encodeUpdateMember({ ...change, learner: true });
     case 'remove':
       return encodeRemoveMember(change.member, level);
+    case 'describe':
     case 'update':
       return encodeUpdateMember(change);
   }
@@ -120,6 +138,7 @@ function refusalOf(replica: Replica, change: MembershipChange): ChangeRefusal | 
       const peer = status.peers.find(({ id }) => id === change.member);
       return peer?.caughtUp === true ? refusal : 'not-in-sync';
     }
+    case 'demote':
     case 'remove': {
       const { member } = change;
       const refusal = removeRefusal(records, member);
@@ -131,6 +150,7 @@ function refusalOf(replica: Replica, change: MembershipChange): ChangeRefusal | 
         ? undefined
         : 'unhealthy';
     }
+    case 'describe':
     case 'update':
       return updateRefusal(records, change);
   }
@@ -179,6 +199,9 @@ function inForce(
     case 'remove':
       // The one that goes may not hear of the last step, which needs nobody's vote any more.
       return member === self ? !isVoter(configuration, member) : !isMember(configuration, member);
+    case 'demote':
+      return !isVoter(configuration, member);
+    case 'describe':
     case 'update':
       return true;
   }

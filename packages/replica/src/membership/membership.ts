@@ -238,7 +238,8 @@ export class MembershipKeeper {
     const { options, machine, settings } = this.#loop;
     const addresses = this.#addresses;
     for (const peer of options.peers) if (!addresses.has(peer.id)) addresses.set(peer.id, peer);
-    for (const { id, peerAddress } of machine.members()) {
+    for (const { id, peerAddress, peerAddressIsHint } of machine.members()) {
+      if (peerAddressIsHint && options.peers.some((peer) => peer.id === id)) continue;
       if (peerAddress !== '') addresses.set(id, { id, address: peerAddress });
     }
     const { voters, votersOutgoing, learners } = configuration;

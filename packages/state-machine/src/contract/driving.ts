@@ -71,7 +71,13 @@ export interface StateMachineOptions {
 /** What a fresh store starts from; the same on every member of a new cluster. */
 export interface Bootstrap {
   readonly clusterId: bigint;
-  readonly members: readonly { id: MemberId; name: string; etcdId: bigint; peerAddress: string }[];
+  readonly members: readonly {
+    id: MemberId;
+    name: string;
+    etcdId: bigint;
+    peerAddress: string;
+    observer?: boolean;
+  }[];
   readonly options: Readonly<Record<string, number | string | boolean>>;
   /** Left out: the option's default until the first entry sets it. */
   readonly electionTimeoutMs?: number;

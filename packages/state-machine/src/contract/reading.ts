@@ -159,10 +159,17 @@ export interface MemberRecord {
   readonly name: string;
   /** 64-bit id shown by the etcd door. */
   readonly etcdId: bigint;
+  /** '' in a member of an ensemble until another member has given a hint. */
   readonly peerAddress: string;
+  /** `peerAddress` is only a hint: an address that a member was configured with overrides it. */
+  readonly peerAddressIsHint?: boolean;
   /** Published client addresses by door: `etcd`, `zookeeper`, `redis`, `admin`; from `hello`. */
   readonly addresses: Readonly<Record<string, string>>;
   readonly learner: boolean;
+  /** A learner that is meant to stay one, so the limit on learners does not count it. */
+  readonly observer?: boolean;
+  /** The `server.N=…` line that ZooKeeper's `reconfig` last gave for this member. */
+  readonly zookeeperServer?: string;
   /** Software version and highest feature level, from `hello`; '' and 0 before the first. */
   readonly version: string;
   readonly featureLevel: number;

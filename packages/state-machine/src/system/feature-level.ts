@@ -9,7 +9,8 @@
  * 3. Not released yet. Lifetimes and wake times in lock notes, shared places in lock queues, LOCK
  *    FENCES, KEEP and FORCE TOKEN, the option redis-future-tokens; members' memory limits and the
  *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
- *    subscriber counts; free scans in etcd transactions. docs/internals/formats.md has the list.
+ *    subscriber counts; free scans in etcd transactions; observers, peer address hints and
+ *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, image rows) asks

@@ -6,8 +6,16 @@ import {
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
-import type { MemberRecord } from '../contract.ts';
+import type { Bootstrap, MemberRecord } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../image.ts';
+
+/** Feature level of observers, peer address hints and ZooKeeper's server lines. */
+export const ENSEMBLE_LEVEL = 3;
+
+/** Bits of the flags that follow the memory limit. */
+const HAS_MEMORY_LIMIT = 1;
+const OBSERVER = 2;
+const ADDRESS_IS_HINT = 4;
 
 export class MemberRow extends SystemRow {
   readonly id: MemberId;
@@ -37,9 +45,28 @@ export class MemberRow extends SystemRow {
     writer.varint(this.record.incarnation).bytes(utf8Bytes(this.record.dataDirectory));
     encodeAddresses(writer, this.record.addresses);
     // Feature level 3.
-    const { memoryLimitBytes } = this.record;
-    if (memoryLimitBytes !== undefined) writer.varint(memoryLimitBytes);
+    const { memoryLimitBytes, observer, peerAddressIsHint, zookeeperServer = '' } = this.record;
+    const flags = (observer ? OBSERVER : 0) | (peerAddressIsHint ? ADDRESS_IS_HINT : 0);
+    if (flags !== 0 || zookeeperServer !== '') {
+      writer.varint(memoryLimitBytes ?? 0);
+      writer.u8(flags | (memoryLimitBytes === undefined ? 0 : HAS_MEMORY_LIMIT));
+      writer.bytes(utf8Bytes(zookeeperServer));
+    } else if (memoryLimitBytes !== undefined) writer.varint(memoryLimitBytes);
   }
+}
+
+function decodeLevel3(reader: BinaryReader): Partial<MemberRecord> {
+  if (reader.remaining === 0) return {};
+  const memoryLimitBytes = reader.varint();
+  if (reader.remaining === 0) return { memoryLimitBytes };
+  const flags = reader.u8();
+  const zookeeperServer = utf8Text(reader.bytes());
+  return {
+    ...((flags & HAS_MEMORY_LIMIT) !== 0 && { memoryLimitBytes }),
+    ...((flags & OBSERVER) !== 0 && { observer: true }),
+    ...((flags & ADDRESS_IS_HINT) !== 0 && { peerAddressIsHint: true }),
+    ...(zookeeperServer !== '' && { zookeeperServer }),
+  };
 }
 
 export function decodeMember(id: MemberId, reader: BinaryReader): MemberRow {
@@ -55,7 +82,7 @@ export function decodeMember(id: MemberId, reader: BinaryReader): MemberRow {
     incarnation: reader.varint(),
     dataDirectory: text(),
     addresses: decodeAddresses(reader),
-    ...(reader.remaining > 0 && { memoryLimitBytes: reader.varint() }),
+    ...decodeLevel3(reader),
   });
 }
 
@@ -76,6 +103,26 @@ export function decodeAddresses(reader: BinaryReader): Record<string, string> {
     addresses[door] = utf8Text(reader.bytes());
   }
   return addresses;
+}
+
+/** An initial member of a new or restored cluster. */
+export function initialMember(member: Bootstrap['members'][number]): MemberRecord {
+  const { id, name, etcdId, peerAddress, observer = false } = member;
+  return { ...newMember(id, name, etcdId, peerAddress, observer), ...(observer && { observer }) };
+}
+
+/** The record with a new peer address or role; what is left out stays. */
+export function updatedMember(
+  record: MemberRecord,
+  changes: Partial<Pick<MemberRecord, 'peerAddress' | 'learner' | 'zookeeperServer'>>,
+): MemberRecord {
+  const { observer, peerAddressIsHint, ...updated } = { ...record, ...changes };
+  const isObserver = updated.learner && (observer || changes.zookeeperServer !== undefined);
+  return {
+    ...updated,
+    ...(isObserver && { observer: true }),
+    ...(peerAddressIsHint && changes.peerAddress === undefined && { peerAddressIsHint }),
+  };
 }
 
 /** A member as it is before its first hello. */

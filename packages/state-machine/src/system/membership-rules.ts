@@ -4,6 +4,8 @@ import type { UpdateMember } from './membership.ts';
 
 /** Learners there may be at once: each costs the leader a whole log (etcd's default as well). */
 export const LEARNERS_MAX = 1;
+/** Observers that may be added. Each costs the leader as much as a learner does. */
+export const OBSERVERS_MAX = 64;
 
 /** Why a change of membership is refused; nothing has changed then. */
 export type MembershipRefusal =
@@ -31,13 +33,18 @@ function enoughStarted(voters: readonly MemberRecord[]): boolean {
  */
 export function addRefusal(
   records: readonly MemberRecord[],
-  added: Pick<MemberRecord, 'etcdId' | 'peerAddress' | 'learner'>,
+  added: Pick<MemberRecord, 'etcdId' | 'peerAddress' | 'learner' | 'zookeeperServer'>,
 ): MembershipRefusal | undefined {
   if (records.some(({ etcdId }) => etcdId === added.etcdId)) return 'id-taken';
   if (isTaken(records, added.peerAddress, 0)) return 'address-taken';
   const voters = votersOf(records);
   if (added.learner) {
-    return records.length - voters.length >= LEARNERS_MAX ? 'too-many-learners' : undefined;
+    const isObserver = added.zookeeperServer !== undefined;
+    const alike = records.filter(
+      ({ learner, observer = false }) => learner && observer === isObserver,
+    );
+    const limit = isObserver ? OBSERVERS_MAX : LEARNERS_MAX;
+    return alike.length >= limit ? 'too-many-learners' : undefined;
   }
   const started = voters.filter(hasStarted).length;
   if (voters.length === 1 && started === 1) return undefined;

@@ -12,7 +12,7 @@ import type { AnyProcedure, Procedure, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import { setMember } from './hello.ts';
 import { endIncarnation } from './incarnation.ts';
-import { MemberRow, newMember } from './member-table.ts';
+import { ENSEMBLE_LEVEL, MemberRow, newMember, updatedMember } from './member-table.ts';
 import {
   addRefusal,
   type MembershipRefusal,
@@ -28,6 +28,8 @@ const REMOVE_MEMBER = ProcedureFamily.System + 8;
 /** Version 1 changed the records unconditionally. Nobody could write it but a removal, which must
  * still be possible while an older member holds an upgrade back. */
 const VERSION = 2;
+/** Version 3 of adding and updating appends ZooKeeper's server line. */
+const WITH_SERVER = 3;
 /** Feature level of version 2, tombstones and joint configurations. */
 export const MEMBERSHIP_LEVEL = 2;
 
@@ -46,15 +48,37 @@ export interface AddMember {
   readonly etcdId: bigint;
   readonly peerAddress: string;
   readonly learner: boolean;
+  /** Needs ENSEMBLE_LEVEL. A learner that has one is an observer. */
+  readonly zookeeperServer?: string;
+}
+
+function begin(procedure: number, zookeeperServer: string | undefined): BinaryWriter {
+  const version = zookeeperServer === undefined ? VERSION : WITH_SERVER;
+  return writeCommandHead(new BinaryWriter(128), procedure, version);
+}
+
+const end = (writer: BinaryWriter, zookeeperServer: string | undefined): Uint8Array =>
+  (zookeeperServer === undefined ? writer : writer.bytes(utf8Bytes(zookeeperServer))).take();
+
+function withServer<Args>(
+  procedure: Procedure<Args, MembershipOutcome>,
+): Procedure<Args, MembershipOutcome> {
+  return {
+    ...procedure,
+    version: WITH_SERVER,
+    since: ENSEMBLE_LEVEL,
+    decode: (reader) => ({
+      ...procedure.decode(reader),
+      zookeeperServer: utf8Text(reader.bytes()),
+    }),
+  };
 }
 
 export function encodeAddMember(member: AddMember): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(128), ADD_MEMBER, VERSION);
+  const writer = begin(ADD_MEMBER, member.zookeeperServer);
   writer.bytes(utf8Bytes(member.name)).i64(member.etcdId);
-  return writer
-    .bytes(utf8Bytes(member.peerAddress))
-    .u8(member.learner ? 1 : 0)
-    .take();
+  writer.bytes(utf8Bytes(member.peerAddress)).u8(member.learner ? 1 : 0);
+  return end(writer, member.zookeeperServer);
 }
 
 const addMember: Procedure<AddMember, MembershipOutcome> = {
@@ -77,8 +101,9 @@ const addMember: Procedure<AddMember, MembershipOutcome> = {
     const refusal = addRefusal(tx.members(), add);
     if (refusal !== undefined) return refused(refusal);
     const id = ++meta.lastMember;
-    const { name, etcdId, peerAddress, learner } = add;
-    const row = new MemberRow(newMember(id, name, etcdId, peerAddress, learner));
+    const { name, etcdId, peerAddress, learner, ...server } = add;
+    const record = newMember(id, name, etcdId, peerAddress, learner);
+    const row = new MemberRow(updatedMember(record, server));
     members.set(id, row);
     tx.touchRow(row);
     tx.undoWith(() => {
@@ -95,15 +120,17 @@ export interface UpdateMember {
   readonly peerAddress?: string;
   /** False promotes a learner: the proposer has seen that it is caught up, which no log tells. */
   readonly learner?: boolean;
+  /** As in `AddMember`. */
+  readonly zookeeperServer?: string;
 }
 
 const KEEP = 2;
 
 export function encodeUpdateMember(update: UpdateMember): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(128), UPDATE_MEMBER, VERSION);
+  const writer = begin(UPDATE_MEMBER, update.zookeeperServer);
   const { member, peerAddress, learner } = update;
   writer.varint(member).u8(learner === undefined ? KEEP : learner ? 1 : 0);
-  return writer.bytes(utf8Bytes(peerAddress ?? '')).take();
+  return end(writer.bytes(utf8Bytes(peerAddress ?? '')), update.zookeeperServer);
 }
 
 const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
@@ -128,7 +155,7 @@ const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
     if (refusal !== undefined) return refused(refusal);
     const { member, ...changes } = update;
     const row = tx.store.members.get(member)!;
-    setMember(tx, row, { ...row.record, ...changes });
+    setMember(tx, row, updatedMember(row.record, changes));
     return changed(member);
   },
 };
@@ -210,7 +237,9 @@ function bury(tx: MachineTransaction, { record }: MemberRow): void {
 
 export const MEMBERSHIP_PROCEDURES: readonly AnyProcedure[] = [
   addMember,
+  withServer(addMember),
   updateMember,
+  withServer(updateMember),
   removeMember1,
   removeMember,
 ];

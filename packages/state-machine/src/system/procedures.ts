@@ -19,6 +19,7 @@ import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
 import { acceptsOption } from './option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from './option-table.ts';
+import { hintPeerAddress } from './peer-address-hint.ts';
 import { refoundProcedure } from './refound.ts';
 import { restoredProcedure } from './restored.ts';
 
@@ -200,5 +201,6 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     restoredProcedure,
     importProcedure,
     setMemoryLimit,
+    hintPeerAddress,
   ];
 }

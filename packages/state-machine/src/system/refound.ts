@@ -13,6 +13,7 @@ import type { Procedure, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import { setMember } from './hello.ts';
 import { endIncarnation } from './incarnation.ts';
+import { updatedMember } from './member-table.ts';
 import {
   type RevisionStep,
   readRevisionStep,
@@ -59,9 +60,8 @@ export const refoundProcedure: Procedure<Refound, Revision> = {
     if (own === undefined) return 0;
     const others = [...members.keys()].filter((id) => id !== member).sort((a, b) => a - b);
     for (const id of others) forgetMember(tx, id);
-    const { record } = own;
-    const moved = peerAddress === '' ? record : { ...record, peerAddress };
-    setMember(tx, own, { ...moved, learner: false });
+    const changes = { learner: false, ...(peerAddress !== '' && { peerAddress }) };
+    setMember(tx, own, updatedMember(own.record, changes));
     setCluster(tx, clusterId);
     const revision = steppedRevision(meta.revision, step);
     tx.jumpRevision(revision);

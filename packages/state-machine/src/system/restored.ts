@@ -10,7 +10,7 @@ import {
 } from '@lockstep/model';
 import type { Bootstrap, Procedure, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
-import { MemberRow, newMember } from './member-table.ts';
+import { initialMember, MemberRow } from './member-table.ts';
 import { forgetMember, setCluster } from './refound.ts';
 import {
   type RevisionStep,
@@ -31,8 +31,9 @@ export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> & Revisio
 export function encodeRestored({ clusterId, members, ...step }: RestoredCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), RESTORED, 1);
   writer.i64(clusterId).varint(members.length);
-  for (const { id, name, etcdId, peerAddress } of members) {
+  for (const { id, name, etcdId, peerAddress, observer } of members) {
     writer.varint(id).bytes(utf8Bytes(name)).i64(etcdId).bytes(utf8Bytes(peerAddress));
+    writer.u8(observer ? 1 : 0);
   }
   return writeRevisionStep(writer, step).take();
 }
@@ -55,6 +56,7 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       name: utf8Text(reader.bytes()),
       etcdId: BigInt.asUintN(64, reader.i64()),
       peerAddress: utf8Text(reader.bytes()),
+      observer: reader.u8() === 1,
     }));
     return { clusterId, members, ...readRevisionStep(reader) };
   },
@@ -63,10 +65,10 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
     const { store } = tx;
     const former = [...store.members.keys()].sort((a, b) => a - b);
     for (const id of former) forgetMember(tx, id);
-    for (const { id, name, etcdId, peerAddress } of members) {
-      const row = new MemberRow(newMember(id, name, etcdId, peerAddress, false));
-      store.members.set(id, row);
-      store.meta.lastMember = Math.max(store.meta.lastMember, id);
+    for (const member of members) {
+      const row = new MemberRow(initialMember(member));
+      store.members.set(row.id, row);
+      store.meta.lastMember = Math.max(store.meta.lastMember, row.id);
       tx.touchRow(row);
     }
     setCluster(tx, clusterId);

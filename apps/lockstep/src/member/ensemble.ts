@@ -1,0 +1,66 @@
+// What a running member of an ensemble does with its own list of servers.
+import type { Replica } from '@lockstep/replica';
+import { ENSEMBLE_LEVEL, encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
+import type { Logger } from 'pino';
+import { type ListedMember, parseCluster } from '../settings/option-value.ts';
+import type { Settings } from '../settings/settings.ts';
+import { type Formation, isEnsemble, isUnspecified } from './formation.ts';
+import type { Closable } from './shutdown.ts';
+
+const INTERVAL_MS = 250;
+
+/**
+ * An ensemble is bootstrapped without peer addresses. Tools and members that join need them, so
+ * each member records where it reaches the others. Its own address is left to the others, who may
+ * know it by another name.
+ */
+export function hintPeerAddresses(replica: Replica, { members }: Formation): Closable {
+  let pending = 0;
+  const done = (): void => {
+    pending--;
+  };
+  const timer = setInterval(() => {
+    const { state, inContact, serving } = replica;
+    if (!inContact || !serving || pending > 0 || state.featureLevel < ENSEMBLE_LEVEL) return;
+    const records = state.members();
+    const unknown = records.filter(({ peerAddress }) => peerAddress === '');
+    if (unknown.length === 0) clearInterval(timer);
+    for (const { id } of unknown) {
+      const address = members.find((member) => member.id === id)?.dialAddress;
+      if (address === undefined || isUnspecified(address)) continue;
+      if (id === replica.member && records.length > 1) continue;
+      pending++;
+      replica.submit(encodePeerAddressHint(id, address), { applied: done, failed: done });
+    }
+  }, INTERVAL_MS);
+  return {
+    close(closed) {
+      clearInterval(timer);
+      closed();
+    },
+  };
+}
+
+/** In ZooKeeper an edited list changes the ensemble at a restart. Here it does not. */
+export function warnOfEditedList(settings: Settings, replica: Replica, log: Logger): void {
+  const text = settings['initial-cluster'];
+  if (!isEnsemble(text)) return;
+  const differences = differencesOf(parseCluster(text)!, replica.state.members());
+  if (differences.length === 0) return;
+  const next = 'Only reconfig and `lockstep member` change the members of a running cluster.';
+  log.warn(`The configured servers differ from the cluster's: ${differences.join('; ')}. ${next}`);
+}
+
+function differencesOf(
+  listed: ReadonlyMap<string, ListedMember>,
+  records: readonly MemberRecord[],
+): string[] {
+  return [...listed].flatMap(([name, { role }]) => {
+    const record = records.find((member) => member.name === name);
+    if (record === undefined) return [`${name} is not a member`];
+    if (record.learner === (role === 'observer')) return [];
+    return record.learner
+      ? [`${name} is configured as a participant but does not vote`]
+      : [`${name} is configured as an observer but votes`];
+  });
+}

@@ -1,0 +1,41 @@
+import {
+  BinaryWriter,
+  type MemberId,
+  ProcedureFamily,
+  utf8Bytes,
+  utf8Text,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { Procedure } from '../contract.ts';
+import type { MachineTransaction } from '../transaction.ts';
+import { setMember } from './hello.ts';
+import { ENSEMBLE_LEVEL } from './member-table.ts';
+
+const HINT_PEER_ADDRESS = ProcedureFamily.System + 16;
+
+interface PeerAddressHint {
+  readonly member: MemberId;
+  readonly peerAddress: string;
+}
+
+/** Records where the submitter reaches a member that was bootstrapped without an address. */
+export function encodePeerAddressHint(member: MemberId, peerAddress: string): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(64), HINT_PEER_ADDRESS, 1);
+  return writer.varint(member).bytes(utf8Bytes(peerAddress)).take();
+}
+
+/** The first hint stays, and a hint never replaces an address. */
+export const hintPeerAddress: Procedure<PeerAddressHint, undefined> = {
+  id: HINT_PEER_ADDRESS,
+  version: 1,
+  name: 'system.hint-peer-address',
+  readOnly: false,
+  since: ENSEMBLE_LEVEL,
+  decode: (reader) => ({ member: reader.varint(), peerAddress: utf8Text(reader.bytes()) }),
+  run(transaction, { member, peerAddress }): undefined {
+    const tx = transaction as MachineTransaction;
+    const row = tx.store.members.get(member);
+    if (row?.record.peerAddress !== '') return;
+    setMember(tx, row, { ...row.record, peerAddress, peerAddressIsHint: true });
+  },
+};
