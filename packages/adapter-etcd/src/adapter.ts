@@ -2,6 +2,7 @@ import type { Adapter } from '@lockstep/replica';
 import type { EtcdDoorOptions } from './listener.ts';
 import { startEtcdDoor } from './listener.ts';
 import { etcdKeyStore, nameEtcdLease } from './local/key-store.ts';
+import { inspectEtcdLocks } from './local/lock-inspector.ts';
 import { etcdExtension } from './procedures/procedures.ts';
 import { etcdLocks } from './state/locks.ts';
 
@@ -12,4 +13,5 @@ export const etcdAdapter: Adapter<EtcdDoorOptions> = {
   nameLease: nameEtcdLease,
   open: startEtcdDoor,
   listLocks: etcdLocks,
+  inspectLocks: inspectEtcdLocks,
 };

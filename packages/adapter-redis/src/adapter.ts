@@ -3,6 +3,7 @@ import { redisLocks } from './commands/lock-list.ts';
 import type { RedisDoorOptions } from './listener.ts';
 import { startRedisDoor } from './listener.ts';
 import { nameRedisLease, redisKeyStores } from './procedures/key-store.ts';
+import { RedisLockInspector } from './procedures/lock-inspector.ts';
 import { redisExtension } from './procedures/procedures.ts';
 
 export const redisAdapter: Adapter<RedisDoorOptions> = {
@@ -12,4 +13,5 @@ export const redisAdapter: Adapter<RedisDoorOptions> = {
   nameLease: nameRedisLease,
   open: startRedisDoor,
   listLocks: redisLocks,
+  inspectLocks: (state, observer) => new RedisLockInspector(state, observer),
 };

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type OpenDoor, openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -15,7 +15,7 @@ describe('LOCK HISTORY when its room is used up', () => {
   });
 
   const history = async (name: string): Promise<string> =>
-    (await client.call('LOCK', 'HISTORY', name)).match(/acquire|release|by-\d+/g)?.join(' ') ?? '';
+    (await client.call('LOCK', 'HISTORY', name)).match(/acquire|delete|by-\d+/g)?.join(' ') ?? '';
 
   it('forgets the oldest locks, and nothing of theirs shows in newer ones', async () => {
     const script = `for i = ARGV[1] + 0, ARGV[1] + 49 do
@@ -29,7 +29,7 @@ describe('LOCK HISTORY when its room is used up', () => {
     expect(await history(`${long}0`)).toBe('');
     for (let i = 3900; i < 4000; i += 2) {
       expect(await history(`${long}${i}`)).toBe(`acquire by-${i}`);
-      expect(await history(`${long}${i + 1}`)).toBe(`release by-${i + 1} acquire by-${i + 1}`);
+      expect(await history(`${long}${i + 1}`)).toBe(`delete by-${i + 1} acquire by-${i + 1}`);
     }
   });
 
@@ -37,5 +37,77 @@ describe('LOCK HISTORY when its room is used up', () => {
     for (let i = 1; i <= 40; i++) await client.call('SET', 'lock', `by-${i}`, 'PX', '600000');
     const last = Array.from({ length: 32 }, (_, back) => `acquire by-${40 - back}`);
     expect(await history('lock')).toBe(last.join(' '));
+  });
+});
+
+describe('how LOCK HISTORY says that a lock was lost', () => {
+  let door: OpenDoor;
+  let client: RawClient;
+  beforeAll(async () => {
+    door = await openDoor({});
+    client = await RawClient.open(door.port);
+  });
+  afterAll(async () => {
+    client.close();
+    await door.close();
+  });
+
+  const script = (name: string) => `redis.call('${name}',KEYS[1])`;
+  let count = 0;
+
+  describe.each(['SET KEY me NX PX 600000', 'LOCK ACQUIRE KEY me PX 600000'])('%s', (take) => {
+    it.each([
+      ['LOCK RELEASE KEY me', 'release'],
+      ['delifeq KEY me', 'release'],
+      ['DELEX KEY ifeq me', 'release'],
+      ['SET KEY data IFEQ me', 'release'],
+      [`EVAL ${script('del')} 1 KEY me`, 'release'],
+      [`EvalSha SHA 1 KEY ${'x '.repeat(40)}me`, 'release'],
+      ['GUARD KEY TOKEN DEL KEY', 'release'],
+      ['WATCH KEY; MULTI; DEL KEY; EXEC', 'release'],
+      ['LOCK WATCH KEY TOKEN; MULTI; DEL KEY; EXEC', 'release'],
+      ['MULTI; DELIFEQ KEY me; EXEC', 'release'],
+      ['LOCK FORCE KEY', 'force'],
+      ['LOCK FORCE KEY DELAY 600000', 'force'],
+      ['DEL KEY', 'delete'],
+      ['DEL KEY me', 'delete'],
+      ['UNLINK KEY', 'delete'],
+      ['GETDEL KEY', 'delete'],
+      ['DELEX KEY IFNE you', 'delete'],
+      ['EXPIRE KEY 0', 'delete'],
+      ['GETEX KEY PXAT 1', 'delete'],
+      [`EVAL ${script('del')} 1 KEY you`, 'delete'],
+      ['MULTI; DEL KEY; EXEC', 'delete'],
+      ['MULTI; DEL KEY; LOCK FORCE other; EXEC', 'delete'],
+      ['SET KEY you', 'overwrite'],
+      ['SET KEY you PX 600000', 'overwrite acquire'],
+      ['APPEND KEY 2', 'overwrite acquire'],
+      ['SET KEY-2 you; RENAME KEY-2 KEY', 'overwrite'],
+      ['SET KEY-2 you; COPY KEY-2 KEY REPLACE', 'overwrite'],
+      ['RENAME KEY KEY-2', 'rename'],
+      ['MOVE KEY 1', 'rename'],
+      ['SWAPDB 0 2', 'rename'],
+      ['FLUSHDB', 'flush'],
+      ['PEXPIRE KEY 300000', 'shorten'],
+      ['PEXPIRE KEY 900000', 'extend'],
+      ['PERSIST KEY', 'extend'],
+      ['LOCK EXTEND KEY me PX 300000', 'extend'],
+    ])('%s: %s', async (commands, events) => {
+      const key = `lock-${count++}`;
+      const sha = (await client.call('SCRIPT', 'LOAD', script('unlink'))).split('\r\n')[1]!;
+      await client.call('SET', 'other', 'x');
+      await client.call(...take.replace('KEY', key).split(' '));
+      const token = (await client.call('FENCE', key)).slice(1, -2);
+      for (const command of commands.split('; ')) {
+        const words = command
+          .replace(/\bKEY\b/g, key)
+          .replace('TOKEN', token)
+          .replace('SHA', sha);
+        expect(await client.call(...words.split(' '))).not.toMatch(/^-/);
+      }
+      const history = await client.call('LOCK', 'HISTORY', key);
+      const names = [...history.matchAll(/event\r\n\$\d+\r\n(\w+)/g)].map(([, name]) => name);
+      expect(names.reverse().join(' ')).toBe(`acquire ${events}`);
+    });
   });
 });

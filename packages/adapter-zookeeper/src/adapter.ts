@@ -1,6 +1,7 @@
 import type { Adapter } from '@lockstep/replica';
 import { startZookeeperDoor } from './listener.ts';
 import { nameSession, zookeeperKeyStore } from './local/key-store.ts';
+import { inspectZookeeperLocks } from './local/lock-inspector.ts';
 import type { ZooKeeperDoorOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
 import { zookeeperLocks } from './state/locks.ts';
@@ -12,4 +13,5 @@ export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
   nameLease: nameSession,
   open: startZookeeperDoor,
   listLocks: zookeeperLocks,
+  inspectLocks: inspectZookeeperLocks,
 };

@@ -77,6 +77,11 @@ export interface LockEvent extends LockId {
   readonly token?: number;
   readonly waitedMs?: number;
   readonly heldMs?: number;
+  /**
+   * For `forced`: `unlock` (an administrator), or `delete`, `overwrite`, `rename` or `flush` by a
+   * client that did not show that it was the holder. For `expired`: `disconnect`.
+   */
+  readonly cause?: string;
   /** For `forced`: who did it and why, if known. */
   readonly by?: string;
   readonly reason?: string;

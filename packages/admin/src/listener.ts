@@ -17,6 +17,7 @@ import { type ApiRoute, callRoute } from './route.ts';
 import { send } from './send.ts';
 import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
+import { AdminRequest, acceptUpgrades } from './upgrade.ts';
 
 /** What `/locks` answers. */
 export interface LockTable {
@@ -59,12 +60,13 @@ export function startAdmin(
   let stopping = false;
   const listing = new LockListing(options.replica, options.locks);
   const server = createHttpServer(
-    { requestTimeout: 10_000 },
+    { requestTimeout: 10_000, IncomingMessage: AdminRequest },
     options.credentials,
     (request, response) => answer(options, listing, () => stopping, request, response),
   );
   const { host, port, token, ports } = options;
   if (token !== undefined) requireToken(server, new AdminToken(token, () => ports.clock.wallMs()));
+  const closeUpgraded = acceptUpgrades(server);
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   bind(server, { address, flag: '--listen-admin' }, (error, listener) => {
     if (listener === undefined) return done(error);
@@ -76,6 +78,7 @@ export function startAdmin(
       close(closed) {
         listener.close(closed);
         server.closeAllConnections();
+        closeUpgraded();
       },
     });
   });

@@ -1,7 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { openFiles } from '@lockstep/listener';
 import type { Replica } from '@lockstep/replica';
-import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { Instruments } from './instruments.ts';
 
 /** Each look at the event loop wakes an idle member: more often costs more than it tells. */
@@ -93,6 +93,11 @@ export class Metrics {
         return Math.max(0, betweenMs - LOOK_MS) / 1000;
       },
     );
+  }
+
+  /** Adds metrics that another part of the member keeps. */
+  include(metrics: readonly Metric[]): void {
+    for (const metric of metrics) this.#registry.registerMetric(metric);
   }
 
   /** Rendering takes milliseconds: whoever asks meanwhile, a thousand times even, shares it. */

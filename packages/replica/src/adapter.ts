@@ -1,6 +1,7 @@
 import type { Sliced } from '@lockstep/model';
 import type { Extension, Lease, LockRow, StateView } from '@lockstep/state-machine';
 import type { KeyStore, LeaseName } from './key-store.ts';
+import type { InspectLocks } from './locks/inspector.ts';
 
 /** A protocol in front of a replica. Each adapter package exports one such value. */
 export interface Adapter<Options> {
@@ -18,6 +19,8 @@ export interface Adapter<Options> {
    * adapter that can have many locks is a generator and yields after each record.
    */
   listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
+  /** Shows its locks in the console, the lock routes and the metrics. Left out: they are not. */
+  readonly inspectLocks?: InspectLocks;
 }
 
 export interface OpenAdapter {

@@ -7,6 +7,8 @@ export * from './contract.ts';
 export { readConfiguration } from './image/configuration-format.ts';
 export { ImageChanges } from './image/image-changes.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
+export * from './locks/inspector.ts';
+export * from './locks/lock-queues.ts';
 export { auditMembership, memberName } from './membership/member-names.ts';
 export {
   type ChangeRefusal,

@@ -2,6 +2,7 @@ export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';
 export { closeLock, isClosed } from './lock/closed-lock.ts';
+export * from './lock/forced-release.ts';
 export { LATE_REQUESTS_LEVEL, outliveLease, type Sender } from './lock/lock-lifetimes.ts';
 export {
   type AcquireOutcome,
@@ -22,6 +23,7 @@ export {
 export { LOCK_WAITER_KIND, type LockClaim, type LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
 export { MEMORY_LIMIT_LEVEL } from './memory-cost.ts';
+export { PartedMap } from './parted-map.ts';
 export { RECORD_OVERHEAD_BYTES, withValue } from './record.ts';
 export { IMAGE_FORMAT } from './store.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from './system/feature-level.ts';

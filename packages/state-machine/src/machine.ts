@@ -360,7 +360,7 @@ class Machine extends StoreReader implements StateMachine {
       tx.undo();
       return voided('no-space');
     }
-    const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence);
+    const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument);
     return { kind: 'done', result, revision };
   }
 
@@ -379,13 +379,13 @@ class Machine extends StoreReader implements StateMachine {
     return lease.epoch === epoch ? undefined : 'session-moved';
   }
 
-  #commit(origin: MemberId, sequence: Sequence): number {
+  #commit(origin: MemberId, sequence: Sequence, args?: unknown): number {
     const tx = this.#tx;
     const revision = tx.commit();
-    const { events } = tx;
+    const { events, session } = tx;
     if (revision !== 0 || events.length > 0) {
       const { time, wall } = this.store.meta;
-      this.#sink!.transaction({ revision, time, wall, origin, sequence, events });
+      this.#sink!.transaction({ revision, time, wall, origin, sequence, events, args, session });
     }
     return revision;
   }

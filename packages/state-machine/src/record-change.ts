@@ -1,5 +1,5 @@
 import type { ByteString, Revision } from '@lockstep/model';
-import type { AnyKeyspace, ChangeEvent, LiveRecord } from './contract.ts';
+import type { AnyKeyspace, ChangeEvent, LiveRecord, LockNote } from './contract.ts';
 import type { HistoryTable } from './history.ts';
 import type { Slot, VersionedSlot } from './keyspace.ts';
 import { recordMemory } from './memory-cost.ts';
@@ -15,6 +15,7 @@ export class RecordChange implements ChangeEvent {
   readonly sub: number;
   readonly record: LiveRecord | undefined;
   readonly previous: LiveRecord | undefined;
+  previousNote: LockNote | undefined = undefined;
   readonly slot: Slot;
 
   constructor(

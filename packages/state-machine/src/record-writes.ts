@@ -101,8 +101,9 @@ export class RecordWrites {
     const tx = this.#tx;
     slot.record = after;
     this.#follow(table, slot, before, after);
-    tx.changed(new RecordChange(slot, revision, tx.sub++, after, before));
-    if (table.notes.size !== 0) dropStaleNote(tx, table, slot.key, after);
+    const change = new RecordChange(slot, revision, tx.sub++, after, before);
+    tx.changed(change);
+    if (table.notes.size !== 0) change.previousNote = dropStaleNote(tx, table, slot.key, after);
     if (table.queues.size !== 0) tx.touchKey(table, slot.key);
   }
 

@@ -181,6 +181,13 @@ export class StoreReader implements StateReader {
     return this.store.table(keyspace).notes.get(key)?.note;
   }
 
+  lockCounts(keyspace: AnyKeyspace): { notes: number; waiters: number } {
+    const { notes, queues } = this.store.table(keyspace);
+    let waiters = 0;
+    for (const queue of queues.values()) waiters += queue.claimants;
+    return { notes: notes.size, waiters };
+  }
+
   option<T extends number | string | boolean>(option: ClusterOption<T>): T {
     return (this.store.options.get(option.name)?.value as T | undefined) ?? option.default;
   }

@@ -8,7 +8,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-zookeeper': 'wire state procedures local requests session admin',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
-    'contract.ts options.ts key-store.ts adapter.ts image log requests membership leader ' +
+    'contract.ts options.ts key-store.ts locks adapter.ts image log requests membership leader ' +
     'recovery snapshot backup loop replica.ts node testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',

@@ -1,4 +1,12 @@
-import { clusterRoute, keyRoutes, leaseRoute, startAdmin } from '@lockstep/admin';
+import {
+  clusterRoute,
+  keyRoutes,
+  LockMonitor,
+  LockStream,
+  leaseRoute,
+  lockRoutes,
+  startAdmin,
+} from '@lockstep/admin';
 import { RefusalLog } from '@lockstep/listener';
 import { ascending, type Sliced, sortSliced } from '@lockstep/model';
 import type { LockRow, StateView } from '@lockstep/state-machine';
@@ -36,6 +44,8 @@ export async function openAdmin(
     (text) => member.log.warn(text),
     () => performance.now(),
   );
+  const monitor = new LockMonitor(replica, protocols);
+  metrics.include(monitor.metrics());
   const options = {
     replica,
     version: VERSION,
@@ -50,6 +60,8 @@ export async function openAdmin(
       clusterRoute(member.monitor),
       ...keyRoutes(replica, protocols),
       leaseRoute(replica, protocols),
+      ...lockRoutes(monitor),
+      new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),
     ],
     ports: ADAPTER_PORTS,

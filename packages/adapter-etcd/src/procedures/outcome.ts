@@ -9,6 +9,7 @@ export const ProcedureId = {
   Compact: ProcedureFamily.Etcd + 4,
   LeaseGrant: ProcedureFamily.Etcd + 5,
   LeaseRevoke: ProcedureFamily.Etcd + 6,
+  ForcedRelease: ProcedureFamily.Etcd + 7,
   AuthEnable: ProcedureFamily.Etcd + 32,
   AuthDisable: ProcedureFamily.Etcd + 33,
   TokenIssue: ProcedureFamily.Etcd + 34,

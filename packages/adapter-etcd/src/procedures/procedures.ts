@@ -16,6 +16,7 @@ import { tokenIssueProcedure, tokenRenewProcedure } from './auth-tokens.ts';
 import { userProcedures } from './auth-users.ts';
 import { compactProcedure } from './compact.ts';
 import { deleteRangeProcedure } from './delete-range.ts';
+import { forcedRelease } from './forced-release.ts';
 import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
 import { putProcedure } from './put.ts';
 import { txnProcedure } from './txn.ts';
@@ -35,6 +36,7 @@ const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(compactProcedure, () => false),
   heedingAlarms(leaseGrantProcedure, () => true),
   heedingAlarms(leaseRevokeProcedure, () => false),
+  forcedRelease,
   alarmProcedure,
   tokenIssueProcedure,
   tokenRenewProcedure,

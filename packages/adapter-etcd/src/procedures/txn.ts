@@ -1,6 +1,7 @@
 import { type ByteString, invariant } from '@lockstep/model';
 import {
   BudgetExceeded,
+  FENCED_WRITE,
   type Procedure,
   type StateReader,
   TRANSACTION_STEPS_OPTION,
@@ -10,7 +11,10 @@ import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseTxn } from '../state/auth/operation-access.ts';
 import { ETCD, valueBytes } from '../state/keyspace.ts';
+import { mayBeLockKey } from '../state/locks.ts';
 import {
+  CompareResult,
+  CompareTarget,
   type DeleteOperation,
   type Operation,
   type RangeOperation,
@@ -202,6 +206,22 @@ export function readTransaction(
   }
 }
 
+/** Whether a write depended on a lock that its client has lost, as with `Mutex.IsOwner()`. */
+function isFenced(reader: StateReader, { comparisons, success }: TxnOperation): boolean {
+  const lost = comparisons.find(
+    ({ key, target, result, operand }) =>
+      target === CompareTarget.Create &&
+      result === CompareResult.Equal &&
+      operand !== 0 &&
+      mayBeLockKey(key) &&
+      reader.get(ETCD, key)?.createRevision !== operand,
+  );
+  // Resigning an election only deletes the lock's own key.
+  const writes = (step: Operation): boolean =>
+    step.kind !== 'range' && (step.kind !== 'delete' || step.key !== lost?.key);
+  return lost !== undefined && success.some(writes);
+}
+
 export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
   id: ProcedureId.Txn,
   version: 1,
@@ -214,6 +234,7 @@ export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
     const work = tx.featureLevel >= FREE_SCANS_LEVEL ? new FreeScans(tx) : tx;
     const plan = choose(tx, txn, work);
     const error = check(tx, plan, work);
+    if (!plan.succeeded && isFenced(tx, txn)) tx.emit(FENCED_WRITE, 'etcd');
     return error === undefined ? new Execution(tx, tx, work).run(plan) : failure(error);
   },
 };

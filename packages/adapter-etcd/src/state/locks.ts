@@ -14,6 +14,20 @@ export function leaseHex(id: bigint): string {
   return id.toString(16);
 }
 
+/** Whether a key ends in a slash and what may be a lease id. */
+export function mayBeLockKey(key: ByteString): boolean {
+  const last = key.length - 1;
+  for (let at = last; at >= 0 && at >= last - 17; at--) {
+    const code = key.charCodeAt(at);
+    if (code === SLASH) return at < last;
+    if (!(code >= 48 && code <= 57) && !(code >= 97 && code <= 102) && code !== MINUS) break;
+  }
+  return false;
+}
+
+const SLASH = 47;
+const MINUS = 45;
+
 interface Contender {
   readonly name: ByteString;
   readonly record: EtcdRecord;

@@ -27,7 +27,7 @@ import type { Reply } from '../wire/reply.ts';
  * Owner of a lock; undefined: not one. A string that ends by itself, or that LOCK took, and a hash
  * of one counter that ends by itself (Redisson); anything else is data.
  */
-function lockOwner(
+export function lockOwner(
   reader: StateReader,
   db: number,
   key: ByteString,
@@ -107,7 +107,7 @@ export function* redisLocks(state: StateReader, clusterMs: number): Sliced<LockR
   });
 }
 
-function millisecondsLeft(
+export function millisecondsLeft(
   state: StateReader,
   record: RedisRecord,
   clusterMs: number,

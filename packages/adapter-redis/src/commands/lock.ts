@@ -25,7 +25,7 @@ import {
   encodeLockDetails,
   openConnectionLease,
 } from '../state/lock-session.ts';
-import { DOOR, type ForcedEvent } from '../state/notification.ts';
+import { DOOR, type ForcedEvent, type QueuedEvent } from '../state/notification.ts';
 import type { RedisKeyspace, RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { getText, spendOnQueue, writing } from '../values/access.ts';
@@ -126,6 +126,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     case 'held':
       return null;
     case 'queued':
+      tx.emit(DOOR, { kind: 'queued', db: execution.db, key, owner } satisfies QueuedEvent);
       return { kind: 'queued', waiter: outcome.waiter.id };
     case 'granted': {
       execution.notify('$', 'set', key);
@@ -299,7 +300,7 @@ function force(execution: Execution, argv: readonly ByteString[]): Reply {
   if (token !== undefined && parseToken(token) !== execution.get(argv[2]!)?.token) return null;
   const freed = forceLock(writing(execution), keyspaceOf(execution.db), argv[2]!, delayMs);
   if (freed === 0) return null;
-  const forced: ForcedEvent = { kind: 'forced' };
+  const forced: ForcedEvent = { kind: 'forced', key: argv[2]!, token: freed };
   writing(execution).emit(DOOR, forced);
   execution.notify('g', 'del', argv[2]!);
   return freed;

@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
+import { CLAIMS_LEVEL } from '../state/lock-signs.ts';
 import { tellRefusedOwner } from '../state/redlock.ts';
 import type { RedisRecord } from '../state/value.ts';
 import {
@@ -112,9 +113,31 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
   if (options.token !== undefined) {
     admitToken(writing(execution), keyFence(execution.db, key), key, options.token);
   }
-  const token = applySet(execution, key, argv[2]!, options.keepTtl ? keptExpiry(record) : expiry);
+  const kept = options.keepTtl ? keptExpiry(record) : expiry;
+  const isClaimed = claims(execution, record, argv[2]!, options.condition?.kind === 'NX', kept);
+  const token = applySet(execution, key, argv[2]!, kept, isClaimed);
   if (options.get) return old;
   return options.fence ? token : OK;
+}
+
+/** A longer value is data, not the name of an owner. */
+const OWNER_BYTES_MAX = 1024;
+
+/**
+ * Whether a write takes or renews a lock. A script that creates an expiring key counts like NX:
+ * Redlock's scripts test with EXISTS first.
+ */
+function claims(
+  execution: Execution,
+  former: RedisRecord | undefined,
+  text: ByteString,
+  isNx: boolean,
+  expiry: Expiry | undefined,
+): boolean {
+  if (text.length > OWNER_BYTES_MAX || execution.reader.featureLevel < CLAIMS_LEVEL) return false;
+  if (former === undefined) return isNx || (execution.inScript === true && expiry !== undefined);
+  const { value } = former;
+  return value.kind === 'string' && value.claimed === true && value.text === text;
 }
 
 function keptExpiry(record: RedisRecord | undefined): Expiry | undefined {
@@ -130,8 +153,9 @@ function applySet(
   key: ByteString,
   text: ByteString,
   expiry: Expiry | undefined,
+  isClaimed = false,
 ): number | null {
-  const record = replaceText(execution, key, text, expiry?.past ? undefined : expiry);
+  const record = replaceText(execution, key, text, expiry?.past ? undefined : expiry, isClaimed);
   execution.notify('$', 'set', key);
   if (expiry === undefined) return record.token;
   execution.notify('g', 'expire', key);
@@ -168,21 +192,24 @@ function msetex(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!pairs.every(([key]) => holds(execution, key, condition, execution.get(key)))) return 0;
   for (const [key, text] of pairs) {
     const kept = options.keepTtl ? keptExpiry(execution.get(key)) : expiry;
-    applySet(execution, key, text, kept);
+    const isClaimed = claims(execution, execution.get(key), text, condition?.kind === 'NX', kept);
+    applySet(execution, key, text, kept, isClaimed);
   }
   return 1;
 }
 
 function setnx(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!isFree(execution, argv[1]!)) return 0;
-  applySet(execution, argv[1]!, argv[2]!, undefined);
+  const isClaimed = claims(execution, undefined, argv[2]!, true, undefined);
+  applySet(execution, argv[1]!, argv[2]!, undefined, isClaimed);
   return 1;
 }
 
 function setWithTtl(unit: 'EX' | 'PX', name: string) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const expiry = positiveExpiry(execution, unit, argv[2]!, name);
-    applySet(execution, argv[1]!, argv[3]!, expiry);
+    const isClaimed = claims(execution, execution.get(argv[1]!), argv[3]!, false, expiry);
+    applySet(execution, argv[1]!, argv[3]!, expiry, isClaimed);
     return OK;
   };
 }

@@ -1,17 +1,34 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
-import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
+import {
+  type AppliedTransaction,
+  type ChangeEvent,
+  ForcedRelease,
+  type StateReader,
+} from '@lockstep/state-machine';
 import { decodeLockDetails } from '../state/lock-session.ts';
-import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+import { isClientLock, lockKey } from '../state/lock-signs.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { ownerOf } from '../state/value.ts';
+import { endsConnection, type Removal, removalOf } from './lock-removal.ts';
 import { Recent, RecentTable } from './recent-table.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
-export type LockEventName = CountedEvent | 'flush';
+export type LockEventName = ChangeName | 'flush';
+type ChangeName = CountedEvent | Removal | 'shorten';
 
 /** What INFO counts: not a flush, which is one event for thousands of locks. */
 const COUNTED = ['acquire', 'extend', 'release', 'expire', 'disconnect', 'force'] as const;
 type CountedEvent = (typeof COUNTED)[number];
+const COUNTED_AS: Readonly<Record<ChangeName, CountedEvent>> = {
+  ...(Object.fromEntries(COUNTED.map((name) => [name, name])) as Record<
+    CountedEvent,
+    CountedEvent
+  >),
+  shorten: 'extend',
+  delete: 'release',
+  overwrite: 'release',
+  rename: 'release',
+};
 
 export interface LockEvent {
   readonly name: LockEventName;
@@ -98,8 +115,6 @@ export class LockHistory {
   /** By database. A lock gets its own event of it when it is asked for or changes again: a flush
    * costs the same however many there are. */
   readonly #flushes = new Map<number, Flush>();
-  /** Why the last transaction removed locks: there may be thousands, and as many events. */
-  #loss: { readonly transaction: AppliedTransaction; readonly name: CountedEvent } | undefined;
   #bytes = 0;
   #count = 0;
   /** How often each happened, to any lock. */
@@ -112,32 +127,51 @@ export class LockHistory {
 
   changed(
     db: number,
-    { keyspace, key, record, previous }: ChangeEvent,
+    event: ChangeEvent,
     transaction: AppliedTransaction,
     state: StateReader,
   ): void {
+    const { keyspace, key, record, previous } = event;
     const after = ownerOf(record as RedisRecord | undefined);
     const before = ownerOf(previous as RedisRecord | undefined);
     if (after === undefined && before === undefined) return;
     if (key.length > NAME_BYTES_MAX || (after ?? before)!.length > NAME_BYTES_MAX) return;
-    const lock = this.#placed(lockName(db, key));
+    const lock = this.#placed(lockKey(db, key));
     const { bytes } = lock;
     const flush = this.#flushOf(db, lock);
     if (flush !== undefined) lock.add(flush);
-    const { token } = (after === undefined ? previous : record)!;
-    let name: CountedEvent = after === undefined ? this.#lossOf(transaction) : 'extend';
-    let client: ByteString | null | undefined;
-    if (after !== undefined && token !== previous?.token) {
-      name = 'acquire';
-      const note = state.lockNote(keyspace, key);
-      client = note && decodeLockDetails(note.meta).client?.address;
-    } else client = lock.last?.client;
-    const owner = (after ?? before)!;
-    lock.add({ name, token, owner, wallMs: transaction.wall, client: client ?? null });
-    lock.at = ++this.#count;
-    this.counts.get(name)!.times++;
+    const { wall: wallMs } = transaction;
+    const client = lock.last?.client ?? null;
+    if (previous !== undefined && record?.token === previous.token) {
+      const owner = (after ?? before)!;
+      const name = isShortened(event, owner, transaction) ? 'shorten' : 'extend';
+      this.#add(lock, { name, token: previous.token, owner, wallMs, client });
+    } else {
+      // A cache key is overwritten all the time, and nobody has lost anything.
+      if (before !== undefined && (after === undefined || wasLock(event))) {
+        const name = lossOf(event, before, transaction);
+        this.#add(lock, { name, token: previous!.token, owner: before, wallMs, client });
+      }
+      if (after !== undefined) {
+        const note = state.lockNote(keyspace, key);
+        const taker = (note && decodeLockDetails(note.meta).client?.address) ?? null;
+        this.#add(lock, {
+          name: 'acquire',
+          token: record!.token,
+          owner: after,
+          wallMs,
+          client: taker,
+        });
+      }
+    }
     this.#bytes += lock.bytes - bytes;
     while (this.#bytes > BYTES_MAX) this.#forget(this.#locks.oldest!);
+  }
+
+  #add(lock: Remembered, event: LockEvent & { name: ChangeName }): void {
+    lock.add(event);
+    lock.at = ++this.#count;
+    this.counts.get(COUNTED_AS[event.name])!.times++;
   }
 
   /** What is remembered of a lock, among the newest. */
@@ -165,7 +199,7 @@ export class LockHistory {
     const flush = this.#flushes.get(db);
     if (flush === undefined || lock.at > flush.at) return undefined;
     const { last } = lock;
-    const isHeld = last?.name === 'acquire' || last?.name === 'extend';
+    const isHeld = last?.name === 'acquire' || last?.name === 'extend' || last?.name === 'shorten';
     return isHeld ? { ...last, name: 'flush', wallMs: flush.wallMs } : undefined;
   }
 
@@ -177,34 +211,37 @@ export class LockHistory {
 
   /** Newest first; good until the next change of any lock. */
   of(db: number, key: ByteString): readonly LockEvent[] {
-    const lock = this.#locks.get(lockName(db, key));
+    const lock = this.#locks.get(lockKey(db, key));
     if (lock === undefined) return [];
     const flush = this.#flushOf(db, lock);
     return flush === undefined ? lock.events() : [flush, ...lock.events()];
   }
-
-  #lossOf(transaction: AppliedTransaction): CountedEvent {
-    if (transaction.events.length === 1) return lossOf(transaction);
-    if (this.#loss?.transaction !== transaction) {
-      this.#loss = { transaction, name: lossOf(transaction) };
-    }
-    return this.#loss.name;
-  }
 }
 
-/** From the events of the transaction that removed a lock. */
-function lossOf({ origin, events }: AppliedTransaction): CountedEvent {
-  for (const event of events) {
-    if (event.kind === 'lease-ended') return 'disconnect';
-    const isOurs = event.kind === 'door' && event.door === DOOR;
-    if (isOurs && (event.payload as RedisDoorEvent).kind === 'forced') return 'force';
-  }
-  return origin === 0 ? 'expire' : 'release';
+const wasLock = ({ previous, previousNote }: ChangeEvent): boolean =>
+  previousNote !== undefined || isClientLock(previous as RedisRecord);
+
+function lossOf(
+  { key, record, previous }: ChangeEvent,
+  owner: ByteString,
+  transaction: AppliedTransaction,
+): ChangeName {
+  const { origin, args } = transaction;
+  if (endsConnection(transaction)) return 'disconnect';
+  if (args instanceof ForcedRelease) return 'force';
+  if (origin === 0) return 'expire';
+  return removalOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
 }
 
-/**
- * The key itself in database 0, which shares the text with its record; in others behind a character
- * that no byte string has.
- */
-const lockName = (db: number, key: ByteString): string =>
-  db === 0 ? key : String.fromCharCode(256 + db) + key;
+/** Whether a request that did not name the owner brought a lock's expiry forward. */
+function isShortened(
+  event: ChangeEvent,
+  owner: ByteString,
+  transaction: AppliedTransaction,
+): boolean {
+  const { deadline } = event.record!;
+  if (deadline === 0 || deadline >= event.previous!.deadline || !wasLock(event)) return false;
+  return (
+    event.previousNote?.sharers === undefined && lossOf(event, owner, transaction) === 'overwrite'
+  );
+}

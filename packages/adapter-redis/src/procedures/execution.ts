@@ -70,6 +70,7 @@ export class CommandExecution implements Execution {
   readonly wall: WallTimeMs;
   readonly client: ClientIdentity | undefined;
   nested: boolean;
+  inScript = false;
   db: number;
   readonly #principal: Principal;
   #allowance: Allowance | undefined;

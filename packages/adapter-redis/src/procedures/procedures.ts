@@ -12,6 +12,7 @@ import {
 } from '@lockstep/model';
 import {
   type Extension,
+  FENCED_WRITE,
   isClosed,
   type Lease,
   type Procedure,
@@ -38,7 +39,7 @@ import {
 } from '../state/keyspaces.ts';
 import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
-import { notifyKeyspaceEvents } from '../state/notification.ts';
+import { DOOR, notifyKeyspaceEvents } from '../state/notification.ts';
 import {
   announceSubscriptions,
   endSubscriptions,
@@ -52,6 +53,7 @@ import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { CommandExecution, runCommand } from './execution.ts';
+import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import {
   type QueuedCommand,
@@ -96,7 +98,7 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
-  // The next are those of `postSentries` and `announceSubscriptions`.
+  // The next are those of `postSentries`, `announceSubscriptions` and `forcedRelease`.
 } as const;
 const VERSION = 1;
 /** Of a transaction: it depends on locks or sentries as well, or has turns. */
@@ -302,6 +304,7 @@ const transactionUnderLocks: Procedure<
     if (stood.includes(false)) return NULL_ARRAY;
     const isHeld = ({ db, key, token }: HeldLock) =>
       tx.get(keyspaceOf(db), key)?.token === token && !isClosed(tx, keyspaceOf(db), key);
+    if (!locks.every(isHeld)) tx.emit(FENCED_WRITE, DOOR);
     return locks.every(isHeld) ? transaction.run(tx, args) : NULL_ARRAY;
   },
 };
@@ -347,6 +350,7 @@ export const redisExtension: Extension = {
     endConnection,
     postSentries,
     announceSubscriptions,
+    forcedRelease,
   ],
   waiters: [
     ...popWaiterKinds(blockingPops, (tx, db) => {

@@ -152,6 +152,7 @@ export function runProgram(execution: Execution, program: Program): Reply {
   const { db, nested, allowance } = execution;
   settle(host, allowance);
   execution.nested = true;
+  execution.inScript = true;
   try {
     const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
     const seed = isSeeded ? () => execution.seed() : () => 0;
@@ -173,6 +174,7 @@ export function runProgram(execution: Execution, program: Program): Reply {
   } finally {
     execution.db = db;
     execution.nested = nested;
+    execution.inScript = false;
     settle(host, allowance);
   }
 }

@@ -96,6 +96,8 @@ export interface Execution {
   readonly client: ClientIdentity | undefined;
   /** True in MULTI and scripts, where nothing blocks. */
   nested: boolean;
+  /** True while the interpreter runs a script or a function. */
+  inScript?: boolean;
   /** What scripts may still use: all of one transaction share it. From feature level 2 on its
    * steps are lent by the transaction. */
   readonly allowance: Allowance;

@@ -1,9 +1,15 @@
 import type { ByteString, Token } from '@lockstep/model';
-import { type ClusterOption, isClosed, type Transaction } from '@lockstep/state-machine';
+import {
+  type ClusterOption,
+  FENCED_WRITE,
+  isClosed,
+  type Transaction,
+} from '@lockstep/state-machine';
 import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Execution } from './command.ts';
 import { keyspaceOf } from './keyspaces.ts';
+import { DOOR } from './notification.ts';
 import type { RedisRecord } from './value.ts';
 
 /** A fencing token as an argument; throws `not an integer`. */
@@ -44,6 +50,7 @@ export function admitToken(
   token: Token,
 ): void {
   if (token > tx.revision && tx.option(futureTokens) === 'refuse') {
+    tx.emit(FENCED_WRITE, DOOR);
     throw new CommandError(
       `FENCED Token ${token} for '${shown}' is above the cluster's revision ${tx.revision}: ` +
         'use the token of a lock of this cluster',
@@ -51,6 +58,7 @@ export function admitToken(
   }
   const highest = tx.fence(resource);
   if (token < highest) {
+    tx.emit(FENCED_WRITE, DOOR);
     throw new CommandError(`FENCED Stale token ${token} for '${shown}', highest is ${highest}`);
   }
   if (token > highest) tx.raiseFence(resource, token);

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import type { ByteString, Token } from '@lockstep/model';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Reply } from '../wire/reply.ts';
 import type { Refusal } from './command.ts';
@@ -15,6 +15,7 @@ export type RedisDoorEvent =
   | CalledEvent
   | DeniedEvent
   | ForcedEvent
+  | QueuedEvent
   | ReadEvent
   | TurnEvent
   | FlushedEvent
@@ -45,6 +46,16 @@ export interface DeniedEvent {
 /** LOCK FORCE removes a lock in this transaction: LOCK HISTORY tells it from a release. */
 export interface ForcedEvent {
   readonly kind: 'forced';
+  readonly key: ByteString;
+  readonly token: Token;
+}
+
+/** LOCK ACQUIRE joined the queue of a lock. */
+export interface QueuedEvent {
+  readonly kind: 'queued';
+  readonly db: number;
+  readonly key: ByteString;
+  readonly owner: ByteString;
 }
 
 /** A script or EXEC of a connection with CLIENT TRACKING has read keys. */

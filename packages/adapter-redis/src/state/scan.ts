@@ -1,5 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import { isClientLock } from './lock-signs.ts';
+import type { RedisRecord } from './value.ts';
 
 const HASH_BITS = 48;
 const HASHES = 2 ** HASH_BITS;
@@ -57,6 +59,7 @@ export class ScanIndex implements KeyspaceIndex {
   #depth = 0;
   #size = 0;
   #expiring = 0;
+  #clientLocks = 0;
   #directory: Bucket[] = [emptyBucket(0)];
 
   changed(key: ByteString, before: LiveRecord | undefined, after: LiveRecord | undefined): void {
@@ -64,6 +67,13 @@ export class ScanIndex implements KeyspaceIndex {
     else if (before !== undefined && after === undefined) this.#remove(key);
     if (before !== undefined && before.deadline !== 0) this.#expiring--;
     if (after !== undefined && after.deadline !== 0) this.#expiring++;
+    if (isClientLock(before as RedisRecord | undefined)) this.#clientLocks--;
+    if (isClientLock(after as RedisRecord | undefined)) this.#clientLocks++;
+  }
+
+  /** How many keys are SET NX or Redisson locks. */
+  get clientLocks(): number {
+    return this.#clientLocks;
   }
 
   /** How many keys have a deadline. */

@@ -11,6 +11,8 @@ export interface StringValue {
   readonly text: ByteString;
   /** Set by EXAT and PXAT only: the wall time asked for, for EXPIRETIME. */
   readonly absolute?: AbsoluteExpiry;
+  /** It was written only because the key was free, as a lock is. Since feature level 3. */
+  readonly claimed?: true;
 }
 
 export type CollectionKind = 'set' | 'hash' | 'zset' | 'list' | 'stream';
@@ -111,6 +113,10 @@ export function stringValue(text: ByteString): StringValue {
   return { kind: 'string', text };
 }
 
+export function claimedValue(text: ByteString): StringValue {
+  return { kind: 'string', text, claimed: true };
+}
+
 /**
  * Bytes that a command pays for which writes the value once more. Part of what the log means, since
  * a budget that is used up undoes a transaction: for a string as the first release counted.
@@ -124,11 +130,13 @@ export function writtenBytes(value: RedisValue): number {
 const KINDS = [undefined, 'string', 'set', 'hash', 'zset', 'list', 'stream'] as const;
 const HAS_ABSOLUTE = 1;
 const IS_LARGE = 2;
+const IS_CLAIMED = 4;
 /** Fixed part of a record or an element beside its text, as the quota counts it. */
 const OVERHEAD_BYTES = 8;
 
 /** Memory beside the text, as the memory limit counts it. A change needs a new feature level. */
 const MEMORY = {
+  claimed: 64,
   collection: 160,
   marks: 160,
   elementIndex: 1200,
@@ -154,7 +162,8 @@ export const valueCodec: ValueCodec<RedisValue> = {
     const { kind, absolute } = value;
     const isLarge = kind !== 'string' && value.elements === undefined;
     const flags = (absolute === undefined ? 0 : HAS_ABSOLUTE) + (isLarge ? IS_LARGE : 0);
-    writer.u8(KINDS.indexOf(kind)).u8(flags);
+    const isClaimed = value.kind === 'string' && value.claimed === true;
+    writer.u8(KINDS.indexOf(kind)).u8(isClaimed ? flags + IS_CLAIMED : flags);
     if (value.kind === 'string') writer.byteString(value.text);
     else if (value.elements === undefined) {
       writer.varint(value.number).varint(value.size).varint(value.first);
@@ -177,13 +186,13 @@ export const valueCodec: ValueCodec<RedisValue> = {
     const kind = KINDS[number];
     if (kind === undefined) throw new UnknownFormatError(`redis value kind ${number} is unknown`);
     const flags = reader.u8();
-    if (flags > HAS_ABSOLUTE + IS_LARGE) {
+    if (flags > HAS_ABSOLUTE + IS_LARGE + IS_CLAIMED) {
       throw new UnknownFormatError(`redis value flags ${flags} are unknown`);
     }
     const isLarge = (flags & IS_LARGE) !== 0;
     const value: RedisValue =
       kind === 'string'
-        ? { kind, text: reader.byteString() }
+        ? ((flags & IS_CLAIMED) === 0 ? stringValue : claimedValue)(reader.byteString())
         : readCollection(reader, kind, isLarge);
     if ((flags & HAS_ABSOLUTE) === 0) return value;
     return { ...value, absolute: { wallMs: reader.f64(), deadline: reader.f64() } };
@@ -191,7 +200,9 @@ export const valueCodec: ValueCodec<RedisValue> = {
 
   plain: {
     textOf: (value) =>
-      value.kind === 'string' && value.absolute === undefined ? value.text : undefined,
+      value.kind === 'string' && value.absolute === undefined && !value.claimed
+        ? value.text
+        : undefined,
     valueOf: stringValue,
   },
 
@@ -201,7 +212,7 @@ export const valueCodec: ValueCodec<RedisValue> = {
   },
 
   memoryBytes(value: RedisValue): number {
-    if (value.kind === 'string') return value.text.length;
+    if (value.kind === 'string') return value.text.length + (value.claimed ? MEMORY.claimed : 0);
     let bytes = value.kind === 'stream' ? MEMORY.collection + MEMORY.marks : MEMORY.collection;
     if (value.elements === undefined) return bytes + MEMORY.elementIndex;
     for (const { name, value: held } of value.elements) {

@@ -8,6 +8,7 @@ import type { RedisRecord } from '../state/value.ts';
 import {
   type Collection,
   type CollectionKind,
+  claimedValue,
   type RedisValue,
   stringValue,
   writtenBytes,
@@ -78,11 +79,11 @@ export function replaceText(
   key: ByteString,
   text: ByteString,
   expiry?: Expiry,
+  isClaimed = false,
 ): RedisRecord {
+  const bare = isClaimed ? claimedValue(text) : stringValue(text);
   const value: RedisValue =
-    expiry?.absolute === undefined
-      ? stringValue(text)
-      : { ...stringValue(text), absolute: expiry.absolute };
+    expiry?.absolute === undefined ? bare : { ...bare, absolute: expiry.absolute };
   dropFormer(execution, key);
   const options: PutOptions = { deadline: expiry?.deadline ?? 0, lease: NO_LEASE };
   return putRecord(execution, execution.db, key, value, options);
@@ -92,7 +93,8 @@ export function replaceText(
 export function updateText(execution: Execution, key: ByteString, text: ByteString): RedisRecord {
   execution.spendBytes(text.length);
   const value = execution.get(key)?.value;
-  const next: RedisValue = value?.kind === 'string' ? { ...value, text } : stringValue(text);
+  const absolute = value?.kind === 'string' ? value.absolute : undefined;
+  const next: RedisValue = absolute ? { ...stringValue(text), absolute } : stringValue(text);
   return putRecord(execution, execution.db, key, next);
 }
 

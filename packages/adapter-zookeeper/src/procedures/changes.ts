@@ -8,8 +8,9 @@ import {
   ProcedureFamily,
   writeCommandHead,
 } from '@lockstep/model';
-import type { Procedure, Transaction } from '@lockstep/state-machine';
+import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
 import { decodeIdentities, type Identity } from '../state/acl.ts';
+import { isSequential } from '../state/locks.ts';
 import {
   decodeOperation,
   encodeOperation,
@@ -96,6 +97,8 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
       const result = change.apply(operation);
       if (result.error !== ErrorCode.Ok) {
         mark('multi undone');
+        const isLost = operation.kind === 'check' && result.error === ErrorCode.NoNode;
+        if (isLost && isSequential(operation.path)) tx.emit(FENCED_WRITE, 'zookeeper');
         return failedResults(operations.length, results.length, result.error);
       }
       results.push(result);

@@ -1,6 +1,7 @@
 import type { AnyProcedure } from '@lockstep/state-machine';
 import { adminWrite } from './admin-write.ts';
 import { CHANGE_PROCEDURES } from './changes.ts';
+import { forcedRelease } from './forced-release.ts';
 import { attachSession, closeSession, openSession } from './sessions.ts';
 
 /** Everything this door may put into the log. */
@@ -10,4 +11,5 @@ export const ZOOKEEPER_PROCEDURES: readonly AnyProcedure[] = [
   closeSession,
   ...CHANGE_PROCEDURES,
   adminWrite,
+  forcedRelease,
 ];

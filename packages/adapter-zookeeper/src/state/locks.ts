@@ -38,7 +38,15 @@ const CURATOR_PERMIT = /\/leases\/[^/]*lease-\d{10}$/;
 const KAZOO_PERMIT = /^[0-9a-f]{32}$/;
 /** Behind the path of a semaphore: the mutex at which those queue who want a permit. */
 const KAZOO_GATE = '-__lock__';
-const CURATOR_GATE = '/locks';
+export const CURATOR_GATE = '/locks';
+
+/** The semaphore that a mutex would guard, judged by its path alone. */
+export function semaphoreBehind(lock: ByteString): ByteString | undefined {
+  if (lock.endsWith(CURATOR_GATE)) return lock.slice(0, -CURATOR_GATE.length);
+  return lock.endsWith(KAZOO_GATE) ? lock.slice(0, -KAZOO_GATE.length) : undefined;
+}
+
+export const isSequential = (path: ByteString): boolean => SEQUENTIAL.test(path);
 
 /**
  * Locks that client-side recipes hold, told from the names of ephemeral nodes and sorted by name.
@@ -62,9 +70,8 @@ export function* zookeeperLocks(state: StateView): Sliced<RecipeRow[]> {
     yield;
   }
   const nameOf = ({ lock, wants }: Contender): ByteString => {
-    const gate = [KAZOO_GATE, CURATOR_GATE].find((end) => lock.endsWith(end));
-    if (gate === undefined || wants === 'permit') return lock;
-    const guarded = lock.slice(0, -gate.length);
+    const guarded = semaphoreBehind(lock);
+    if (guarded === undefined || wants === 'permit') return lock;
     return semaphores.has(guarded) ? guarded : lock;
   };
   const rows: RecipeRow[] = [];
@@ -101,9 +108,9 @@ function* contendersOf(state: StateView): Sliced<Contender[]> {
   return contenders;
 }
 
-type Claim = Pick<Contender, 'lock' | 'wants'>;
+export type Claim = Pick<Contender, 'lock' | 'wants'>;
 
-function claimOf(state: StateView, path: ByteString): Claim | undefined {
+export function claimOf(state: StateView, path: ByteString): Claim | undefined {
   const [lock, node] = [parentPath(path), baseName(path)];
   if (CURATOR_PERMIT.test(path)) return { lock: parentPath(lock), wants: 'permit' };
   if (KAZOO_PERMIT.test(node) && findNode(state, lock + KAZOO_GATE) !== undefined) {

@@ -1,12 +1,13 @@
 import type {
   ByteString,
   ClusterTimeMs,
+  CommandSession,
   MemberId,
   Revision,
   Sequence,
   WallTimeMs,
 } from '@lockstep/model';
-import type { Lease, Waiter } from './coordination.ts';
+import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { AnyKeyspace, LiveRecord } from './record.ts';
 
 /** A change of a door's keyspace, in order. */
@@ -20,6 +21,8 @@ export interface ChangeEvent {
   /** Undefined when deleted. */
   readonly record: LiveRecord | undefined;
   readonly previous: LiveRecord | undefined;
+  /** The lock note that `previous` had. */
+  readonly previousNote?: LockNote | undefined;
 }
 
 /** Emptied as a whole (FLUSHDB); no single change events are given. */
@@ -65,4 +68,7 @@ export interface AppliedTransaction {
   readonly origin: MemberId;
   readonly sequence: Sequence;
   readonly events: readonly StateEvent[];
+  /** The command's decoded arguments and its session; undefined for expiry. Do not keep them. */
+  readonly args?: unknown;
+  readonly session?: CommandSession | undefined;
 }

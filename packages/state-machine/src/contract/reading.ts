@@ -102,6 +102,8 @@ export interface StateReader {
   ): void;
   /** Lock table's note on a record; undefined when it was not taken through the lock table. */
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined;
+  /** How many records have a lock note, and how many places the lock queues have. */
+  lockCounts(keyspace: AnyKeyspace): { readonly notes: number; readonly waiters: number };
   /** Bytes counted against the quota: records, history, queues, notes and fences. Within a
    * transaction: as it stood before. */
   readonly liveBytes: number;

@@ -368,6 +368,7 @@ export function lockQueue(
   reader: StateReader,
   keyspace: AnyKeyspace,
   name: ByteString,
+  limit?: number,
 ): readonly {
   readonly owner: ByteString;
   readonly meta: Uint8Array;
@@ -375,7 +376,7 @@ export function lockQueue(
 }[] {
   const waiters = reader.waiters(keyspace, name).filter(({ kind }) => kind === LOCK_WAITER_KIND);
   const sharesPlaces = reader.featureLevel >= LATE_REQUESTS_LEVEL;
-  return waiters.flatMap((waiter) => {
+  return waiters.slice(0, limit).flatMap((waiter) => {
     const claim = decodeClaim(waiter.args);
     if (sharesPlaces && reader.lockWaiter(keyspace, name, claimantOf(claim)) !== waiter) return [];
     return { owner: claim.owner, meta: claim.meta, waiter };

@@ -48,16 +48,16 @@ export function wakeQueue(tx: MachineTransaction, { space, key, note }: LockNote
   tx.touchKey(space, key);
 }
 
-/** A note goes with its record, or when that gets another token. */
+/** A note goes with its record, or when that gets another token. Returns the former note. */
 export function dropStaleNote(
   tx: MachineTransaction,
   table: KeyspaceTable,
   key: ByteString,
   record: LiveRecord | undefined,
-): void {
+): LockNote | undefined {
   const row = table.notes.get(key);
-  if (row === undefined || row.note.token === record?.token) return;
-  removeNote(tx, table, key);
+  if (row !== undefined && row.note.token !== record?.token) removeNote(tx, table, key);
+  return row?.note;
 }
 
 function addNote(tx: MachineTransaction, table: KeyspaceTable, row: LockNoteRow): void {

@@ -48,6 +48,10 @@ export class KeyQueue extends Map<number, WaiterRow> {
     return this.#kinds.size === 1 ? this.#kinds.keys().next().value : undefined;
   }
 
+  get claimants(): number {
+    return this.#claimants.size;
+  }
+
   /** Lock waiters that have an older one of the same claimant. */
   get repeats(): number {
     return (this.#kinds.get(LOCK_WAITER_KIND) ?? 0) - this.#claimants.size;

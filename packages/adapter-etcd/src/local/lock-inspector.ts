@@ -1,0 +1,71 @@
+import { ascending, type ByteString, LeaseKind, type Sliced } from '@lockstep/model';
+import {
+  type Contender,
+  commonEnding,
+  type LockInspector,
+  type LockObserver,
+  LockQueues,
+  type QueueRules,
+  RELEASED,
+} from '@lockstep/replica';
+import { encodeForcedRelease, type StateView } from '@lockstep/state-machine';
+import { ProcedureId } from '../procedures/outcome.ts';
+import { ETCD, type EtcdRecord, valueLeaseId } from '../state/keyspace.ts';
+import { leaseHex, mayBeLockKey } from '../state/locks.ts';
+
+const RULES: QueueRules<Contender> = {
+  holdersOf: (contenders) => [contenders[0]!],
+  compare: (a, b) => ascending(a.key, b.key),
+  leaseText: leaseHex,
+};
+
+/** Mutexes, elections and the Lock service: keys `NAME/LEASE`, of which the oldest holds. */
+export function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
+  const queues = new LockQueues(state, observer, RULES);
+
+  function join(key: ByteString, record: EtcdRecord, askedAt: number | undefined): void {
+    const { lease, token, value } = record;
+    if (lease === 0 || !mayBeLockKey(key)) return;
+    const owner = leaseHex(valueLeaseId(value));
+    const slash = key.lastIndexOf('/');
+    if (slash !== key.length - owner.length - 1 || !key.endsWith(owner)) return;
+    const contender = { key, owner, token, lease, askedAt, grantedAt: undefined, holds: false };
+    queues.join(key.slice(0, slash), contender);
+  }
+
+  return {
+    *load(): Sliced<void> {
+      for (const { handle } of state.eachLease(LeaseKind.Etcd)) {
+        for (const { keyspace, key } of state.eachLeaseKey(handle)) {
+          const record = keyspace === ETCD ? state.get(ETCD, key) : undefined;
+          if (record !== undefined) join(key, record, undefined);
+          yield;
+        }
+        yield;
+      }
+      yield* queues.finishLoading();
+    },
+
+    applied(transaction) {
+      for (const event of transaction.events) {
+        if (event.kind !== 'change' || event.keyspace !== ETCD) continue;
+        const { key, record, previous } = event;
+        if ((record?.lease ?? 0) === (previous?.lease ?? 0)) continue;
+        if (previous !== undefined && previous.lease !== 0 && mayBeLockKey(key)) {
+          const ending = commonEnding(transaction) ?? RELEASED;
+          queues.leave(key.slice(0, key.lastIndexOf('/')), key, previous.token, ending);
+        }
+        if (record !== undefined) join(key, record as EtcdRecord, transaction.time);
+      }
+      queues.settle();
+    },
+
+    keys: () => queues.names(),
+    summary: (key, clusterMs) => queues.summary(key, clusterMs),
+    holders: (key, clusterMs) => queues.holders(key, clusterMs),
+    queue: (key, clusterMs, limit) => queues.waiters(key, clusterMs, limit),
+    counts: () => queues.counts(),
+    releaseCommand: (...args) =>
+      encodeForcedRelease(ProcedureId.ForcedRelease, queues.forcedRelease(...args)),
+  };
+}

@@ -1,0 +1,194 @@
+import type { ByteString } from '@lockstep/model';
+import {
+  commonEnding,
+  EXPIRED,
+  type LockEnding,
+  type LockObserver,
+  RELEASED,
+} from '@lockstep/replica';
+import {
+  type AppliedTransaction,
+  type ChangeEvent,
+  LOCK_WAITER_KIND,
+  type LockNote,
+  type StateEvent,
+  type StateView,
+} from '@lockstep/state-machine';
+import { databaseOf } from '../state/keyspaces.ts';
+import {
+  CLAIMS_LEVEL,
+  isClientLock,
+  lockKey,
+  redissonHolders,
+  splitLockKey,
+} from '../state/lock-signs.ts';
+import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+import type { RedisRecord } from '../state/value.ts';
+import { endsConnection, type Removal, removalOf } from './lock-removal.ts';
+import { RevisionClock } from './revision-clock.ts';
+
+const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
+
+const ENDINGS: Readonly<Record<Removal, LockEnding>> = {
+  release: RELEASED,
+  force: { kind: 'forced', cause: 'unlock', by: 'LOCK FORCE' },
+  delete: forced('delete', 'deleted by a command that did not name the owner'),
+  overwrite: forced('overwrite', 'overwritten by a command that did not name the owner'),
+  rename: forced('rename', 'the key was renamed or moved'),
+};
+const FLUSHED = forced('flush', 'the database was flushed');
+const DISCONNECTED: LockEnding = { kind: 'expired', cause: 'disconnect' };
+
+const NOBODY: readonly ByteString[] = [];
+
+/** Derives lock events from applied transactions. It keeps nothing per lock. */
+export class LockEvents {
+  readonly clock: RevisionClock;
+  readonly #state: StateView;
+  readonly #observer: LockObserver;
+  /** Whether a plain key was listed for lack of claims. Streams then restart at level 3. */
+  hasGuessed = false;
+
+  constructor(state: StateView, observer: LockObserver) {
+    this.#state = state;
+    this.#observer = observer;
+    this.clock = new RevisionClock(state.revision);
+  }
+
+  /** False while the feature level is too low to tell a SET NX lock from a cache key. */
+  get knowsClaims(): boolean {
+    return this.#state.featureLevel >= CLAIMS_LEVEL;
+  }
+
+  applied(transaction: AppliedTransaction): void {
+    const { events } = transaction;
+    if (this.hasGuessed && this.knowsClaims) {
+      this.hasGuessed = false;
+      this.#observer.reset();
+    }
+    this.clock.advance(transaction.revision, transaction.time);
+    for (let i = 0; i < events.length; i++) {
+      const event = events[i]!;
+      if (event.kind !== 'change') this.#other(event);
+      else if (event.previousNote !== undefined || ends(event.record) || ends(event.previous)) {
+        const db = databaseOf.get(event.keyspace);
+        if (db !== undefined) this.#change(lockKey(db, event.key), event, transaction, i);
+      }
+    }
+  }
+
+  #other(event: StateEvent): void {
+    if (event.kind === 'door' && event.door === DOOR) {
+      const payload = event.payload as RedisDoorEvent;
+      if (payload.kind !== 'queued') return;
+      this.#observer.queued(lockKey(payload.db, payload.key), payload.owner, undefined);
+    } else if (event.kind === 'waiter' && event.waiter.kind === LOCK_WAITER_KIND) {
+      const db = databaseOf.get(event.waiter.keyspace);
+      if (db === undefined || event.outcome === 'served') return;
+      this.#observer.changed(lockKey(db, event.waiter.keys[0]!));
+    } else if (event.kind === 'clear') {
+      const db = databaseOf.get(event.keyspace);
+      if (db !== undefined) this.#observer.reset((key) => splitLockKey(key)[0] === db, FLUSHED);
+    }
+  }
+
+  #change(key: string, event: ChangeEvent, transaction: AppliedTransaction, at: number): void {
+    const previous = event.previous as RedisRecord | undefined;
+    const record = event.record as RedisRecord | undefined;
+    const { previousNote } = event;
+    const isSameToken = record?.token === previous?.token;
+    const wasLock = previousNote !== undefined || isClientLock(previous);
+    if (wasLock && isSameToken) {
+      this.#sameLock(key, event, transaction, at);
+      return;
+    }
+    if (wasLock) this.#end(key, ownersOf(previous!, previousNote), event, transaction);
+    if (record !== undefined && isClientLock(record)) {
+      for (const owner of ownersOf(record, undefined)) {
+        this.#observer.granted(key, owner, record.token, undefined);
+      }
+      return;
+    }
+    const note = record && this.#state.lockNote(event.keyspace, event.key);
+    if (note !== undefined && note.token === record!.token) {
+      if (note.holds === 0) this.#observer.changed(key);
+      else this.#observer.granted(key, textOf(record!), note.token, waitedMs(transaction, at));
+    } else if (this.#observer.wantsPlainKeys || !this.knowsClaims) this.#observer.changed(key);
+  }
+
+  /** An extension, or a holder that joins or leaves a shared lock. */
+  #sameLock(key: string, event: ChangeEvent, transaction: AppliedTransaction, at: number): void {
+    const previous = event.previous as RedisRecord;
+    const record = event.record as RedisRecord;
+    const { previousNote: note } = event;
+    if ((record.deadline === 0) !== (previous.deadline === 0)) this.#observer.changed(key);
+    if (note === undefined && !isClientLock(record)) {
+      this.#observer.changed(key);
+      return;
+    }
+    const [before, after] = [textOf(previous), textOf(record)];
+    if (record.value.kind === 'string' && before === after) return;
+    if (note?.sharers !== undefined && after.startsWith(`${before},`)) {
+      const owner = after.slice(before.length + 1);
+      this.#observer.granted(key, owner, record.token, waitedMs(transaction, at));
+      return;
+    }
+    // The text of a shared lock is its owners with commas between them.
+    const former = ownersOf(previous, note);
+    const present = note?.sharers === undefined ? ownersOf(record, undefined) : after.split(',');
+    const staying = new Set(present);
+    const left = former.filter((owner) => !staying.has(owner.split(',', 1)[0]!));
+    this.#end(key, left, event, transaction);
+    const known = new Set(former.flatMap((owner) => owner.split(',')));
+    for (const owner of present.filter((one) => !known.has(one))) {
+      this.#observer.granted(key, owner, record.token, note && waitedMs(transaction, at));
+    }
+    if (note !== undefined) this.#observer.changed(key);
+  }
+
+  #end(
+    key: string,
+    owners: readonly ByteString[],
+    event: ChangeEvent,
+    transaction: AppliedTransaction,
+  ): void {
+    const { token, value } = event.previous as RedisRecord;
+    const { previousNote: note } = event;
+    const { time } = transaction;
+    if (note?.holds === 0) {
+      this.#observer.changed(key);
+      return;
+    }
+    // Only the first holder of a shared lock has held it since its token was issued.
+    const isShared = note?.sharers !== undefined || (value.kind !== 'string' && owners.length > 1);
+    const heldMs = note === undefined ? this.clock.ageOf(token, time) : time - note.acquiredAt;
+    const common = endsConnection(transaction) ? DISCONNECTED : commonEnding(transaction);
+    const isReplaced = event.record !== undefined;
+    const lapsed = note?.sharers?.filter(({ deadline }) => deadline <= time);
+    const expired = lapsed && new Set(lapsed.map(({ owner }) => owner));
+    for (const owner of owners) {
+      const ending = expired?.has(owner)
+        ? EXPIRED
+        : (common ?? ENDINGS[removalOf(transaction, { key: event.key, owner, token, isReplaced })]);
+      this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending);
+    }
+  }
+}
+
+/** Whether a record ends by itself, with a deadline or a lease. */
+const ends = (record: ChangeEvent['record']): boolean =>
+  record !== undefined && (record.deadline !== 0 || record.lease !== 0);
+
+const textOf = ({ value }: RedisRecord): ByteString => (value.kind === 'string' ? value.text : '');
+
+function ownersOf({ value }: RedisRecord, note: LockNote | undefined): readonly ByteString[] {
+  if (note?.sharers !== undefined) return note.sharers.map(({ owner }) => owner);
+  if (value.kind === 'string') return [value.text];
+  return note?.holds === 0 ? NOBODY : redissonHolders(value);
+}
+
+/** A grant to a waiter is followed directly by the event that serves it. */
+function waitedMs({ events, time }: AppliedTransaction, grantAt: number): number {
+  const next = events[grantAt + 1];
+  return next?.kind === 'waiter' && next.outcome === 'served' ? time - next.waiter.since : 0;
+}

@@ -1,0 +1,142 @@
+import { type ByteString, NameMap, type Token } from '@lockstep/model';
+import type { AppliedTransaction } from '@lockstep/state-machine';
+import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+
+/**
+ * How a client's request removed a lock. A connection proves nothing, since holders use pools. So
+ * only a request that names the owner or the token, or depends on the key by WATCH, is a `release`.
+ */
+export type Removal = 'release' | 'force' | 'delete' | 'overwrite' | 'rename';
+
+type Words = readonly ByteString[];
+type Keys = readonly { readonly key: ByteString }[];
+
+/** The arguments of the procedure for EXEC. Under LOCK WATCH they follow its locks and sentries. */
+interface Exec {
+  readonly watched: Keys;
+  readonly commands: readonly { readonly argv: Words }[];
+}
+
+/** A lock as it was before the request. */
+export interface RemovedLock {
+  readonly key: ByteString;
+  readonly owner: ByteString;
+  readonly token: Token;
+  /** Whether another value took its place. */
+  readonly isReplaced: boolean;
+}
+
+export function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
+  const { args, events } = transaction;
+  if (events.length > 1 && search(transaction).forced?.get(lock.key) === lock.token) return 'force';
+  const unproven = lock.isReplaced ? 'overwrite' : 'delete';
+  if (typeof args !== 'object' || args === null) return unproven;
+  if ('argv' in args) return removalBy(args.argv as Words, lock) ?? unproven;
+  const commands = commandsByKey(args).get(lock.key) ?? [];
+  for (const argv of commands) {
+    const removal = argv === WATCHED ? 'release' : removalBy(argv, lock);
+    if (removal !== undefined) return removal;
+  }
+  return unproven;
+}
+
+function removalBy(argv: Words, lock: RemovedLock): Removal | undefined {
+  switch (upper(argv[0]!)) {
+    case 'EVALSHA':
+    case 'EVAL':
+    case 'FCALL':
+      return hasArgument(argv, 3 + Number(argv[2]), lock.owner) ? 'release' : undefined;
+    case 'LOCK':
+      return argv[2] === lock.key ? 'release' : undefined;
+    case 'SETEX':
+    case 'PSETEX':
+    case 'DELIFEQ':
+    case 'HDEL':
+      return hasArgument(argv, 2, lock.owner) ? 'release' : undefined;
+    case 'DELEX':
+      return argv.length === 4 && isEquality(argv[2]!) ? 'release' : undefined;
+    case 'SET':
+      return argv[2] === lock.owner || argv.slice(3).some(isEquality) ? 'release' : undefined;
+    case 'GUARD':
+      if (upper(argv[1]!) === 'HIGH') return removalBy(argv.slice(4), lock);
+      if (argv[1] === lock.key && Number(argv[2]) === lock.token) return 'release';
+      return removalBy(argv.slice(3), lock);
+    case 'RENAME':
+    case 'RENAMENX':
+    case 'MOVE':
+      return argv[1] === lock.key ? 'rename' : undefined;
+    case 'SWAPDB':
+      return 'rename';
+    default:
+      return undefined;
+  }
+}
+
+interface Findings {
+  readonly events: AppliedTransaction['events'];
+  /** The tokens that LOCK FORCE removed, by key. */
+  forced: NameMap<Token> | undefined;
+  endsLease: boolean;
+}
+
+/** A transaction may remove thousands of locks: its events are searched once. */
+let searched: Findings | undefined;
+
+function search({ events }: AppliedTransaction): Findings {
+  if (searched?.events === events) return searched;
+  searched = { events, forced: undefined, endsLease: false };
+  for (const event of events) {
+    if (event.kind === 'lease-ended') searched.endsLease = true;
+    if (event.kind !== 'door' || event.door !== DOOR) continue;
+    const payload = event.payload as RedisDoorEvent;
+    if (payload.kind !== 'forced') continue;
+    searched.forced ??= new NameMap();
+    searched.forced.set(payload.key, payload.token);
+  }
+  return searched;
+}
+
+/** Whether the transaction ends a connection, and with it the connection's SESSION locks. */
+export const endsConnection = (transaction: AppliedTransaction): boolean =>
+  transaction.events.length > 1 && search(transaction).endsLease;
+
+/** Most clients send upper case, and folding costs more than the rest of this file. */
+const upper = (word: ByteString): string =>
+  word.charCodeAt(0) < 97 && word.charCodeAt(word.length - 1) < 97 ? word : word.toUpperCase();
+
+const isEquality = (word: ByteString): boolean => /^IFD?EQ$/i.test(word);
+
+/** A script may remove thousands of locks: its arguments are then searched through an index. */
+const SEARCHED_MAX = 32;
+const argumentIndexes = new WeakMap<Words, NameMap<true>>();
+
+function hasArgument(argv: Words, from: number, wanted: ByteString): boolean {
+  if (argv.length <= SEARCHED_MAX) return argv.includes(wanted, from);
+  let index = argumentIndexes.get(argv);
+  if (index === undefined) {
+    index = new NameMap();
+    for (const word of argv.slice(from)) index.set(word, true);
+    argumentIndexes.set(argv, index);
+  }
+  return index.has(wanted);
+}
+
+const WATCHED: Words = [];
+const execIndexes = new WeakMap<object, NameMap<Words[]>>();
+
+/** The commands of an EXEC under each of their words, and `WATCHED` under each watched key. */
+function commandsByKey(args: object): NameMap<Words[]> {
+  const known = execIndexes.get(args);
+  if (known !== undefined) return known;
+  const index = new NameMap<Words[]>();
+  const add = (key: ByteString, argv: Words): void => {
+    const commands = index.get(key);
+    if (commands === undefined) index.set(key, [argv]);
+    else if (commands.length < SEARCHED_MAX) commands.push(argv);
+  };
+  const [locks, , exec] = (Array.isArray(args) ? args : [[], [], args]) as [Keys, [], Exec?];
+  for (const { key } of [...locks, ...(exec?.watched ?? [])]) add(key, WATCHED);
+  for (const { argv } of exec?.commands ?? []) for (const word of argv) add(word, argv);
+  execIndexes.set(args, index);
+  return index;
+}

@@ -1,0 +1,133 @@
+import type { ByteString, Token } from '@lockstep/model';
+import type { LockInspector, LockObserver, LockParty, LockSummary } from '@lockstep/replica';
+import {
+  type AppliedTransaction,
+  encodeForcedRelease,
+  ForcedRelease,
+  lockQueue,
+  type StateView,
+} from '@lockstep/state-machine';
+import { lockOwner, millisecondsLeft } from '../commands/lock-list.ts';
+import { LockEvents } from '../local/lock-events.ts';
+import { keyspaceOf, redisKeyspaces } from '../state/keyspaces.ts';
+import { isClientLock, lockKey, redissonHolders, splitLockKey } from '../state/lock-signs.ts';
+import type { ScanIndex } from '../state/scan.ts';
+import type { RedisRecord } from '../state/value.ts';
+import { forcedRelease } from './forced-release.ts';
+
+/** `3:job` names the key `job` of database 3. Undefined for a name without a database. */
+function databaseIn(name: ByteString): number | undefined {
+  const db = Number(/^(0|[1-9]\d?):/.exec(name)?.[1]);
+  return db < redisKeyspaces.length ? db : undefined;
+}
+
+/** Locks of the LOCK commands, SET NX locks and Redisson's hashes, in all databases. */
+export class RedisLockInspector implements LockInspector {
+  readonly #state: StateView;
+  readonly #events: LockEvents;
+
+  constructor(state: StateView, observer: LockObserver) {
+    this.#state = state;
+    this.#events = new LockEvents(state, observer);
+  }
+
+  applied(transaction: AppliedTransaction): void {
+    this.#events.applied(transaction);
+  }
+
+  *keys(withPlainKeys: boolean): Iterable<string | undefined> {
+    for (const [db, keyspace] of redisKeyspaces.entries()) {
+      for (const [key, record] of this.#state.eachRecord(keyspace)) {
+        const owner = this.#ownerOf(db, key, record, withPlainKeys);
+        yield owner === undefined ? undefined : lockKey(db, key);
+      }
+    }
+  }
+
+  nameOf(joined: string): ByteString {
+    const [db, key] = splitLockKey(joined);
+    return db === 0 && databaseIn(key) === undefined ? key : `${db}:${key}`;
+  }
+
+  keyOf(name: ByteString): string {
+    const db = databaseIn(name);
+    return db === undefined ? name : lockKey(db, name.slice(name.indexOf(':') + 1));
+  }
+
+  summary(joined: string, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined {
+    const [db, key] = splitLockKey(joined);
+    const state = this.#state;
+    const keyspace = keyspaceOf(db);
+    const record = state.get(keyspace, key);
+    const owner = record && this.#ownerOf(db, key, record, withPlainKeys);
+    if (record === undefined || owner === undefined) return undefined;
+    return {
+      owner,
+      token: record.token,
+      leaseMsLeft: millisecondsLeft(state, record, clusterMs),
+      waiters: state.waiterCount(keyspace, key),
+      closed: state.lockNote(keyspace, key)?.holds === 0,
+    };
+  }
+
+  holders(joined: string, clusterMs: number): LockParty[] {
+    const summary = this.summary(joined, clusterMs, true);
+    if (summary === undefined || summary.closed) return [];
+    const { owner, token, leaseMsLeft } = summary;
+    const [db, key] = splitLockKey(joined);
+    const note = this.#state.lockNote(keyspaceOf(db), key);
+    if (note?.sharers !== undefined) {
+      return note.sharers
+        .filter(({ deadline }) => deadline > this.#state.time)
+        .map((one) => ({ ...one, token, leaseMsLeft: Math.max(0, one.deadline - clusterMs) }));
+    }
+    const { value, lease } = this.#state.get(keyspaceOf(db), key)!;
+    const readers = value.kind === 'string' ? [] : redissonHolders(value);
+    if (readers.length > 1) return readers.map((one) => ({ owner: one, token, leaseMsLeft }));
+    const ageMs = note ? clusterMs - note.acquiredAt : this.#events.clock.ageOf(token, clusterMs);
+    return [{ owner, token, ageMs, lease: this.#state.lease(lease)?.id.toString(), leaseMsLeft }];
+  }
+
+  queue(joined: string, clusterMs: number, limit: number): LockParty[] {
+    const [db, key] = splitLockKey(joined);
+    return lockQueue(this.#state, keyspaceOf(db), key, limit).map(({ owner, waiter }) => ({
+      owner,
+      ageMs: Math.max(0, clusterMs - waiter.since),
+    }));
+  }
+
+  counts(): { held: number; waiters: number } {
+    const total = { held: 0, waiters: 0 };
+    for (const keyspace of redisKeyspaces) {
+      const { notes, waiters } = this.#state.lockCounts(keyspace);
+      total.held += notes + this.#state.index<ScanIndex>(keyspace).clientLocks;
+      total.waiters += waiters;
+    }
+    return total;
+  }
+
+  releaseCommand(joined: string, tokens: readonly Token[], by: string, reason: string): Uint8Array {
+    const [db, key] = splitLockKey(joined);
+    const holders = tokens.map((token) => ({ key: String.fromCharCode(db) + key, token }));
+    return encodeForcedRelease(forcedRelease.id, new ForcedRelease(holders, by, reason));
+  }
+
+  /** Undefined when the record is no lock. */
+  #ownerOf(
+    db: number,
+    key: ByteString,
+    record: RedisRecord,
+    withPlainKeys: boolean,
+  ): ByteString | undefined {
+    const { value } = record;
+    const note = this.#state.lockNote(keyspaceOf(db), key);
+    if (note?.holds === 0) return '';
+    if (note !== undefined || isClientLock(record)) {
+      return value.kind === 'string' ? value.text : redissonHolders(value)[0];
+    }
+    if (!withPlainKeys && this.#events.knowsClaims) return undefined;
+    const owner = lockOwner(this.#state, db, key, record);
+    if (owner !== undefined && !withPlainKeys) this.#events.hasGuessed = true;
+    return owner;
+  }
+}

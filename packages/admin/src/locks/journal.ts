@@ -1,0 +1,132 @@
+import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
+import type { LockEnding } from '@lockstep/replica';
+
+/** `changed` is no event: it only tells streams to send the lock's row again. */
+export type EntryKind = 'granted' | 'queued' | 'changed' | LockEnding;
+
+export interface JournalEntry {
+  /** The number of the adapter. */
+  readonly source: number;
+  readonly key: ByteString;
+  readonly kind: EntryKind;
+  readonly owner: ByteString;
+  readonly token: Token | undefined;
+  /** The time waited before a grant, or held before an ending. */
+  readonly ms: number | undefined;
+  /** The transaction's revision. One that took none is half a step after the revision before. */
+  readonly position: number;
+  readonly at: WallTimeMs;
+}
+
+/** Per entry: source, token, ms, position, at. */
+const NUMBERS = 5;
+
+/**
+ * The newest lock events in a ring, bounded in count and in bytes. Appending allocates nothing and
+ * hashes nothing, because it runs twice in every lock cycle. Entries are numbered from 0.
+ */
+export class Journal {
+  readonly #capacity: number;
+  readonly #bytesMax: number;
+  readonly #numbers: Float64Array;
+  readonly #keys: ByteString[];
+  readonly #owners: ByteString[];
+  readonly #kinds: EntryKind[];
+  #bytes = 0;
+  /** The oldest entry that is kept. */
+  first = 0;
+  /** The number of the next entry. */
+  end = 0;
+  /** The position of the newest entry that was dropped. */
+  droppedPosition = 0;
+
+  /** `capacity` is a power of two. */
+  constructor(capacity: number, bytesMax: number) {
+    this.#capacity = capacity;
+    this.#bytesMax = bytesMax;
+    this.#numbers = new Float64Array(capacity * NUMBERS);
+    this.#keys = new Array<ByteString>(capacity).fill('');
+    this.#owners = new Array<ByteString>(capacity).fill('');
+    this.#kinds = new Array<EntryKind>(capacity).fill('changed');
+  }
+
+  append(
+    source: number,
+    key: ByteString,
+    kind: EntryKind,
+    owner: ByteString,
+    token: Token | undefined,
+    ms: number | undefined,
+    position: number,
+    at: WallTimeMs,
+  ): void {
+    if (this.end - this.first === this.#capacity) this.#dropOldest();
+    const slot = this.#slotOf(this.end++);
+    const numbers = this.#numbers;
+    numbers[slot * NUMBERS] = source;
+    numbers[slot * NUMBERS + 1] = token ?? -1;
+    numbers[slot * NUMBERS + 2] = ms ?? -1;
+    numbers[slot * NUMBERS + 3] = position;
+    numbers[slot * NUMBERS + 4] = at;
+    this.#keys[slot] = key;
+    this.#owners[slot] = owner;
+    this.#kinds[slot] = kind;
+    this.#bytes += key.length + owner.length;
+    while (this.#bytes > this.#bytesMax) this.#dropOldest();
+  }
+
+  /** `number` is from `first` up to, and excluding, `end`. */
+  entry(number: number): JournalEntry {
+    const slot = this.#slotOf(number);
+    const field = (offset: number): number => this.#numbers[slot * NUMBERS + offset]!;
+    return {
+      source: field(0),
+      key: this.#keys[slot]!,
+      kind: this.#kinds[slot]!,
+      owner: this.#owners[slot]!,
+      token: field(1) < 0 ? undefined : field(1),
+      ms: field(2) < 0 ? undefined : field(2),
+      position: field(3),
+      at: field(4),
+    };
+  }
+
+  positionOf(number: number): number {
+    return this.#numbers[this.#slotOf(number) * NUMBERS + 3]!;
+  }
+
+  /** The number of the first entry after a revision. */
+  firstAfter(revision: number): number {
+    let low = this.first;
+    let high = this.end;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.positionOf(middle) <= revision) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The newest events of one lock, newest first. */
+  eventsOf(source: number, key: ByteString, limit: number): JournalEntry[] {
+    const found: JournalEntry[] = [];
+    for (let number = this.end - 1; number >= this.first && found.length < limit; number--) {
+      const slot = this.#slotOf(number);
+      if (this.#keys[slot] !== key || this.#kinds[slot] === 'changed') continue;
+      if (this.#numbers[slot * NUMBERS] === source) found.push(this.entry(number));
+    }
+    return found;
+  }
+
+  #slotOf(number: number): number {
+    return number & (this.#capacity - 1);
+  }
+
+  #dropOldest(): void {
+    this.droppedPosition = this.positionOf(this.first);
+    const slot = this.#slotOf(this.first++);
+    this.#bytes -= this.#keys[slot]!.length + this.#owners[slot]!.length;
+    this.#keys[slot] = '';
+    this.#owners[slot] = '';
+  }
+}

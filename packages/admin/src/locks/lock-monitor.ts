@@ -1,0 +1,121 @@
+import { performance } from 'node:perf_hooks';
+import { TimeSlicer } from '@lockstep/listener';
+import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
+import type { Adapter, Replica } from '@lockstep/replica';
+import { type AppliedTransaction, FENCED_WRITE } from '@lockstep/state-machine';
+import type { Metric } from 'prom-client';
+import { LockLog } from './lock-log.ts';
+import { lockMetrics } from './lock-metrics.ts';
+import { LockSource } from './lock-source.ts';
+
+export interface FoundLock {
+  readonly source: LockSource;
+  readonly key: ByteString;
+  readonly name: string;
+}
+
+/** Follows the locks of all adapters on one member, for the routes, the stream and the metrics. */
+export class LockMonitor {
+  readonly replica: Replica;
+  readonly log: LockLog;
+  readonly sources: readonly LockSource[];
+  readonly slicer = new TimeSlicer({
+    clock: { monotonicMs: () => performance.now() },
+    scheduler: { post: setImmediate },
+  });
+  readonly #unsubscribe: () => void;
+  /** Undefined once the inspectors have loaded. */
+  #waiting: (() => void)[] | undefined;
+  #loads = 0;
+
+  constructor(
+    replica: Replica,
+    adapters: readonly Pick<Adapter<never>, 'name' | 'inspectLocks'>[],
+  ) {
+    this.replica = replica;
+    this.log = new LockLog(replica);
+    this.sources = adapters
+      .filter(({ inspectLocks }) => inspectLocks !== undefined)
+      .map(
+        ({ name, inspectLocks }, at) =>
+          new LockSource(name, at, inspectLocks!, this.log, replica.state),
+      );
+    this.#unsubscribe = replica.subscribe({
+      transaction: (transaction) => this.#applied(transaction),
+      skipped: () => {
+        for (const source of this.sources) source.restart(replica.state);
+        this.#load();
+      },
+    });
+    this.#load();
+  }
+
+  /** Resolves when the inspectors know all locks. */
+  async loaded(): Promise<void> {
+    const waiting = this.#waiting;
+    if (waiting !== undefined) await new Promise<void>((resolve) => waiting.push(resolve));
+  }
+
+  sourceOf(protocol: string): LockSource | undefined {
+    return this.sources.find((source) => source.protocol === protocol);
+  }
+
+  /** The locks with a prefix, by name. Some may be free again by the time it returns. */
+  *find(prefix: string, withPlainKeys: boolean): Sliced<FoundLock[]> {
+    const found: FoundLock[] = [];
+    for (const source of this.sources) {
+      for (const key of source.inspector.keys(withPlainKeys)) {
+        const name = key === undefined ? undefined : source.nameOf(key);
+        if (name?.startsWith(prefix)) found.push({ source, key: key!, name });
+        yield;
+      }
+    }
+    const sorted = yield* sortSliced(found, (a, b) => ascending(a.name, b.name));
+    // A lock that changed hands during the scan may have been found twice.
+    return yield* mapSliced(sorted.entries(), ([at, lock]) => {
+      const next = sorted[at + 1];
+      return next?.key === lock.key && next.source === lock.source ? undefined : lock;
+    });
+  }
+
+  metrics(): Metric[] {
+    return lockMetrics(this.sources);
+  }
+
+  close(): void {
+    this.#loads++;
+    this.#unsubscribe();
+  }
+
+  #applied(transaction: AppliedTransaction): void {
+    this.log.revision = transaction.revision;
+    this.log.wall = transaction.wall;
+    for (const { inspector } of this.sources) inspector.applied(transaction);
+    for (const event of transaction.events) {
+      if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
+      const source = this.sourceOf(event.payload as string);
+      if (source !== undefined) source.statistics.fencedWrites++;
+    }
+  }
+
+  #load(): void {
+    const load = ++this.#loads;
+    const inspectors = this.sources.map(({ inspector }) => inspector);
+    for (const source of this.sources) {
+      source.representatives = inspectors.filter(
+        (one) => one !== source.inspector && one.represents,
+      );
+    }
+    function* loadAll(): Sliced<void> {
+      for (const inspector of inspectors) yield* inspector.load?.() ?? [];
+    }
+    const done = (): void => {
+      this.log.interrupt();
+      for (const resolve of this.#waiting ?? []) resolve();
+      this.#waiting = undefined;
+    };
+    this.#waiting ??= [];
+    this.log.interrupt();
+    this.slicer.run(loadAll(), done, () => load !== this.#loads);
+  }
+}

@@ -1,0 +1,24 @@
+import { ApiError } from '../route.ts';
+import type { LockMonitor } from './lock-monitor.ts';
+import type { LockSource } from './lock-source.ts';
+
+export interface LockFilter {
+  readonly prefix: string;
+  /** With plain keys that merely have a TTL. */
+  readonly all: boolean;
+}
+
+export function filterOf(query: URLSearchParams): LockFilter {
+  const all = query.get('all') ?? '';
+  if (!['', '0', '1', 'false', 'true'].includes(all)) throw new ApiError(400, 'all must be 0 or 1');
+  return { prefix: query.get('prefix') ?? '', all: all === '1' || all === 'true' };
+}
+
+export function requireSource(monitor: LockMonitor, protocol: unknown): LockSource {
+  const source = typeof protocol === 'string' ? monitor.sourceOf(protocol) : undefined;
+  if (source !== undefined) return source;
+  const error =
+    protocol === null ? 'protocol is missing' : `unknown protocol ${JSON.stringify(protocol)}`;
+  const known = monitor.sources.map((one) => one.protocol).join(', ');
+  throw new ApiError(400, error, `use one of ${known}`);
+}

@@ -1,0 +1,147 @@
+import type { ByteString, Token } from '@lockstep/model';
+import type {
+  InspectLocks,
+  LockEnding,
+  LockInspector,
+  LockObserver,
+  LockParty,
+} from '@lockstep/replica';
+import type { StateView } from '@lockstep/state-machine';
+import type { Contender, Lock, LockEvent } from '../api.ts';
+import { keyBytes, keyText } from '../keys/key-text.ts';
+import type { JournalEntry } from './journal.ts';
+import type { LockLog } from './lock-log.ts';
+import { LockStatistics } from './statistics.ts';
+
+/** The holder of a plain key is its value, which can be megabytes long. */
+const OWNER_BYTES_MAX = 1024;
+const NEEDS_ESCAPES = /[\\\x80-\xff]/;
+
+const textOf = (bytes: ByteString): string => (NEEDS_ESCAPES.test(bytes) ? keyText(bytes) : bytes);
+
+const ownerText = (owner: ByteString): string =>
+  owner.length > OWNER_BYTES_MAX ? `${textOf(owner.slice(0, OWNER_BYTES_MAX))}…` : textOf(owner);
+
+/** One adapter's locks: it records what the inspector reports, and converts to the API's types. */
+export class LockSource implements LockObserver {
+  readonly protocol: string;
+  readonly number: number;
+  readonly statistics = new LockStatistics();
+  inspector: LockInspector;
+  wantsPlainKeys = false;
+  /** Inspectors that may show some of these locks under their own rows. */
+  representatives: readonly LockInspector[] = [];
+  readonly #inspect: InspectLocks;
+  readonly #log: LockLog;
+
+  constructor(
+    protocol: string,
+    number: number,
+    inspect: InspectLocks,
+    log: LockLog,
+    state: StateView,
+  ) {
+    this.protocol = protocol;
+    this.number = number;
+    this.#inspect = inspect;
+    this.#log = log;
+    this.inspector = inspect(state, this);
+  }
+
+  /** Starts again on the state of a snapshot. */
+  restart(state: StateView): void {
+    this.inspector = this.#inspect(state, this);
+  }
+
+  granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void {
+    if (this.#isHidden(key)) return;
+    this.statistics.granted(waitedMs);
+    this.#log.append(this.number, key, 'granted', owner, token, waitedMs);
+  }
+
+  queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
+    if (!this.#isHidden(key)) this.#log.append(this.number, key, 'queued', owner, token, undefined);
+  }
+
+  ended(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    heldMs: number | undefined,
+    ending: LockEnding,
+  ): void {
+    if (this.#isHidden(key)) return;
+    this.statistics.ended(ending, heldMs);
+    this.#log.append(this.number, key, ending, owner, token, heldMs);
+  }
+
+  changed(key: ByteString): void {
+    this.#log.append(this.number, key, 'changed', '', undefined, undefined);
+  }
+
+  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding): void {
+    if (isRemoved !== undefined && ending !== undefined) {
+      this.#log.removedAll(this.number, isRemoved, ending);
+    }
+    this.#log.interrupt();
+  }
+
+  nameOf(key: ByteString): string {
+    return textOf(this.inspector.nameOf?.(key) ?? key);
+  }
+
+  keyOf(name: string): ByteString {
+    const bytes = keyBytes(name);
+    return this.inspector.keyOf?.(bytes) ?? bytes;
+  }
+
+  /** Undefined when the lock is free. */
+  lock(key: ByteString, clusterMs: number, withPlainKeys: boolean): Lock | undefined {
+    const summary = this.inspector.summary(key, clusterMs, withPlainKeys);
+    if (summary === undefined || this.#isHidden(key)) return undefined;
+    const { owner, token, leaseMsLeft, waiters, closed } = summary;
+    return {
+      protocol: this.protocol,
+      name: this.nameOf(key),
+      holder: ownerText(owner),
+      token,
+      ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
+      waiters,
+      ...(closed === true && { closed }),
+    };
+  }
+
+  /** Undefined for an entry that is no event. */
+  event({ key, kind, owner, token, ms, position, at }: JournalEntry): LockEvent | undefined {
+    if (kind === 'changed') return undefined;
+    const duration = ms === undefined ? undefined : Math.round(ms);
+    return {
+      protocol: this.protocol,
+      name: this.nameOf(key),
+      ...(typeof kind === 'string' ? { kind } : kind),
+      revision: Math.floor(position),
+      at,
+      owner: ownerText(owner),
+      ...(token !== undefined && { token }),
+      ...(duration !== undefined &&
+        (kind === 'granted' ? { waitedMs: duration } : { heldMs: duration })),
+    };
+  }
+
+  #isHidden(key: ByteString): boolean {
+    for (const other of this.representatives) {
+      if (other.represents?.(this.protocol, key) === true) return true;
+    }
+    return false;
+  }
+}
+
+export function contenderOf({ owner, token, ageMs, lease, leaseMsLeft }: LockParty): Contender {
+  return {
+    owner: ownerText(owner),
+    ...(token !== undefined && { token }),
+    ...(ageMs !== undefined && { ageMs: Math.round(ageMs) }),
+    ...(lease !== undefined && { lease }),
+    ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
+  };
+}

@@ -1,0 +1,217 @@
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Sliced } from '@lockstep/model';
+import { WebSocketServer } from 'ws';
+import type { ClusterEvent, ClusterView, Lock } from '../api.ts';
+import { wholeNumber } from '../replica-calls.ts';
+import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import { takeUpgrade } from '../upgrade.ts';
+import {
+  type ChangeBatch,
+  changeBatch,
+  encode,
+  MESSAGE_CHARACTERS_MAX,
+  MESSAGE_ITEMS_MAX,
+} from './change-batch.ts';
+import { ClusterTime } from './cluster-time.ts';
+import type { FoundLock, LockMonitor } from './lock-monitor.ts';
+import { filterOf } from './lock-query.ts';
+import { StreamClient, TRY_AGAIN } from './stream-client.ts';
+
+const CLIENTS_MAX = 64;
+const BATCH_MS = 100;
+const TICK_MS = 1000;
+/** One turn of the event loop encodes for about this long. */
+const TURN_MS = 5;
+
+export interface LockStreamOptions {
+  readonly monitor: LockMonitor;
+  readonly cluster: { view(): ClusterView; eventsAfter(sequence: number): ClusterEvent[] };
+  /** A client that reads nothing for this long is disconnected. Left out: 30 s. */
+  readonly stalledMs?: number;
+}
+
+/**
+ * The WebSocket `/api/stream`. A client is only a cursor into the shared journal, so a slow one
+ * holds no queue, and clients at the same cursor share each encoded message.
+ */
+export class LockStream implements ApiRoute {
+  readonly method = 'GET';
+  readonly path = '/api/stream';
+  readonly #options: LockStreamOptions;
+  readonly #monitor: LockMonitor;
+  readonly #time: ClusterTime;
+  readonly #clients = new Set<StreamClient>();
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    autoPong: false,
+    maxPayload: 1024 * 1024,
+  });
+  /** They run only while there are clients. */
+  readonly #timers: NodeJS.Timeout[] = [];
+  #isSendScheduled = false;
+
+  constructor(options: LockStreamOptions) {
+    this.#options = options;
+    this.#monitor = options.monitor;
+    this.#time = new ClusterTime(options.monitor.replica);
+  }
+
+  async answer({ query, request, response }: ApiCall): Promise<undefined> {
+    const filter = filterOf(query);
+    const since = wholeNumber('since', query.get('since'));
+    if (this.#clients.size >= CLIENTS_MAX) {
+      const hint = 'close a console, or use another member';
+      throw new ApiError(429, `this member already serves ${CLIENTS_MAX} streams`, hint);
+    }
+    const upgrade = takeUpgrade(response);
+    if (upgrade === undefined) {
+      throw new ApiError(426, `${this.path} is a WebSocket`, 'use GET /api/locks for plain HTTP');
+    }
+    this.#server.handleUpgrade(request, upgrade.socket, upgrade.head, (socket) => {
+      const client = new StreamClient(socket, filter);
+      this.#clients.add(client);
+      this.#clientsChanged();
+      socket.once('close', () => {
+        this.#clients.delete(client);
+        this.#clientsChanged();
+      });
+      void this.#greet(client, since);
+    });
+  }
+
+  #clientsChanged(): void {
+    const wantsPlainKeys = [...this.#clients].some(({ filter }) => filter.all);
+    for (const source of this.#monitor.sources) source.wantsPlainKeys = wantsPlainKeys;
+    if (this.#clients.size === 0) for (const timer of this.#timers.splice(0)) clearInterval(timer);
+    else if (this.#timers.length === 0) {
+      this.#timers.push(setInterval(() => this.#send(), BATCH_MS));
+      this.#timers.push(setInterval(() => this.#tick(), TICK_MS));
+    }
+  }
+
+  async #greet(client: StreamClient, since: number | undefined): Promise<void> {
+    const monitor = this.#monitor;
+    const { log, replica } = monitor;
+    // Without a quorum the stream shows what this member has.
+    if (replica.inContact) {
+      await Promise.race([this.#time.refresh(), sleep(TICK_MS, undefined, { ref: false })]);
+    }
+    await monitor.loaded();
+    if (!client.isOpen) return;
+    const { prefix, all } = client.filter;
+    // Changes of plain keys are recorded only while a client wants them.
+    const resumed = since !== undefined && !all && log.isCompleteAfter(since);
+    const revision = resumed ? since : replica.state.revision;
+    client.cursor = resumed ? log.recent.firstAfter(since) : log.recent.end;
+    client.interruptions = log.interruptions;
+    client.send(encode({ type: 'hello', revision, resumed }));
+    if (!resumed) {
+      client.table = 'scanning';
+      const found = (table: FoundLock[]): void => {
+        client.table = table.reverse();
+        this.#scheduleSend();
+      };
+      monitor.slicer.run(monitor.find(prefix, all), found, () => !client.isOpen);
+    }
+    this.#send();
+    this.#sendCluster([client]);
+  }
+
+  #scheduleSend(): void {
+    if (this.#isSendScheduled) return;
+    this.#isSendScheduled = true;
+    setImmediate(() => {
+      this.#isSendScheduled = false;
+      this.#send();
+    });
+  }
+
+  /** At most one message for each client. */
+  #send(): void {
+    const { log } = this.#monitor;
+    const endMs = performance.now() + TURN_MS;
+    const batches = new Map<string, ChangeBatch>();
+    for (const client of [...this.#clients]) {
+      const { cursor, table, filter } = client;
+      if (cursor === undefined || !client.isOpen) continue;
+      if (client.interruptions !== log.interruptions || cursor < log.recent.first) {
+        client.close(TRY_AGAIN, 'too many locks changed; connect again for a new table');
+        continue;
+      }
+      if (table === 'scanning' || !client.hasRoom) continue;
+      if (table === undefined && cursor === log.recent.end) continue;
+      const id = `${cursor} ${filter.all} ${filter.prefix}`;
+      let batch = table === undefined ? batches.get(id) : undefined;
+      if (batch === undefined && performance.now() > endMs) {
+        this.#scheduleSend();
+        continue;
+      }
+      if (table !== undefined) this.#sendRows(client, table);
+      else {
+        batch ??= changeBatch(this.#monitor, cursor, filter, this.#time.now);
+        batches.set(id, batch);
+        client.send(batch.message);
+        client.cursor = batch.next;
+      }
+      if (table !== undefined || client.cursor !== log.recent.end) this.#scheduleSend();
+      // Those who had to wait come first next time.
+      this.#clients.delete(client);
+      this.#clients.add(client);
+    }
+  }
+
+  #sendRows(client: StreamClient, table: FoundLock[]): void {
+    const clusterMs = this.#time.now;
+    const locks: Lock[] = [];
+    let characters = 0;
+    for (let left = MESSAGE_ITEMS_MAX; left > 0 && table.length > 0; left--) {
+      const { source, key } = table.pop()!;
+      const lock = source.lock(key, clusterMs, client.filter.all);
+      if (lock === undefined) continue;
+      locks.push(lock);
+      characters += lock.name.length + lock.holder.length;
+      if (characters >= MESSAGE_CHARACTERS_MAX) break;
+    }
+    if (table.length === 0) client.table = undefined;
+    client.send(encode({ type: 'locks', locks, last: table.length === 0 }));
+  }
+
+  #tick(): void {
+    void this.#time.refresh();
+    for (const client of this.#clients) client.dropIfStalled(this.#options.stalledMs ?? 30_000);
+    const ready = [...this.#clients].filter((one) => one.cursor !== undefined && one.hasRoom);
+    this.#sendCluster(ready);
+    this.#monitor.slicer.run(this.#sendCountdowns(ready), () => {});
+  }
+
+  #sendCluster(clients: readonly StreamClient[]): void {
+    const cluster = this.#options.cluster.view();
+    const encoded = new Map<number, { message: Buffer; last: number }>();
+    for (const client of clients) {
+      let next = encoded.get(client.sequence);
+      if (next === undefined) {
+        const events = this.#options.cluster.eventsAfter(client.sequence);
+        const last = events.at(-1)?.sequence ?? client.sequence;
+        next = { message: encode({ type: 'cluster', cluster, events }), last };
+        encoded.set(client.sequence, next);
+      }
+      client.send(next.message);
+      client.sequence = next.last;
+    }
+  }
+
+  *#sendCountdowns(clients: readonly StreamClient[]): Sliced<void> {
+    for (const client of clients) {
+      if (client.visible.length === 0 || !client.hasRoom) continue;
+      const clusterMs = this.#time.now;
+      const locks = client.visible.flatMap(({ protocol, name }) => {
+        const source = this.#monitor.sourceOf(protocol);
+        return source?.lock(source.keyOf(name), clusterMs, client.filter.all) ?? [];
+      });
+      client.send(encode({ type: 'countdown', locks }));
+      yield;
+    }
+  }
+}

@@ -1,0 +1,93 @@
+import type { ByteString } from '@lockstep/model';
+import { FORCED_RELEASE_LEVEL } from '@lockstep/state-machine';
+import type { Lock, UnlockReply } from '../api.ts';
+import { caughtUp, submitted, wholeNumber } from '../replica-calls.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import type { LockMonitor } from './lock-monitor.ts';
+import { requireSource } from './lock-query.ts';
+import { contenderOf, type LockSource } from './lock-source.ts';
+
+const REASON_LENGTH_MAX = 2000;
+
+const conflict = (message: string): ApiError =>
+  new ApiError(409, message, 'check the holder with `lockstep locks`');
+
+/**
+ * `POST /api/unlock`. The command in the log names the tokens to remove, also with `force`, so it
+ * cannot remove a holder who came after this member looked.
+ */
+export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<UnlockReply> {
+  const { name, token, reason, sources } = parseRequest(monitor, call.body);
+  const { replica } = monitor;
+  const clusterMs = await caughtUp(replica);
+  await monitor.loaded();
+  if (replica.state.featureLevel < FORCED_RELEASE_LEVEL) {
+    const hint =
+      "start or upgrade them, or delete the holder's key with that protocol's own client";
+    throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
+  }
+  const { source, key, lock } = findHeld(sources, name, clusterMs);
+  const holders = source.inspector.holders(key, clusterMs).map(contenderOf);
+  // A closed lock has a token and no holder.
+  const held = new Set([lock.token, ...holders.flatMap((holder) => holder.token ?? [])]);
+  if (token !== undefined && !held.has(token)) {
+    throw conflict(`lock '${name}' is held with token ${lock.token}, not ${token}`);
+  }
+  const tokens = token === undefined ? [...held] : [token];
+  const audit = (action: string): void => {
+    const subject = `${source.protocol} ${name} (token ${tokens.join(', ')})`;
+    call.audit({ action, subject, reason: reason || undefined });
+  };
+  const command = source.inspector.releaseCommand(key, tokens, call.caller, reason);
+  const outcome = await submitted(replica, command).catch((error: { outcome?: string }) => {
+    if (error.outcome === 'unknown') audit('release lock (outcome unknown)');
+    throw error;
+  });
+  if (outcome.kind === 'void') {
+    throw new ApiError(503, `the release was not applied (${outcome.reason})`, 'try again');
+  }
+  if (outcome.result === 0)
+    throw conflict(`lock '${name}' is no longer held with token ${tokens[0]}`);
+  audit('release lock');
+  const other = token === lock.token ? undefined : holders.find((one) => one.token === token);
+  const released = other === undefined ? lock : { ...lock, holder: other.owner, token: token! };
+  return { released, revision: outcome.revision };
+}
+
+function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
+  const { name, protocol } = body;
+  const force = body.force ?? false;
+  const reason = body.reason ?? '';
+  if (typeof name !== 'string') throw new ApiError(400, 'name must be a string');
+  if (typeof force !== 'boolean') throw new ApiError(400, 'force must be true or false');
+  if (typeof reason !== 'string' || reason.length > REASON_LENGTH_MAX) {
+    throw new ApiError(400, `reason must be a string of at most ${REASON_LENGTH_MAX} characters`);
+  }
+  const token = wholeNumber('token', body.token);
+  if (token === undefined && !force) {
+    throw new ApiError(400, 'token or force is required', '`lockstep locks` shows the token');
+  }
+  const sources = (protocol ?? '') === '' ? monitor.sources : [requireSource(monitor, protocol)];
+  return { name, token, reason, sources };
+}
+
+function findHeld(
+  sources: readonly LockSource[],
+  name: string,
+  clusterMs: number,
+): { source: LockSource; key: ByteString; lock: Lock } {
+  const find = (withPlainKeys: boolean) =>
+    sources.flatMap((source) => {
+      const key = source.keyOf(name);
+      const lock = source.lock(key, clusterMs, withPlainKeys);
+      return lock === undefined ? [] : { source, key, lock };
+    });
+  const locks = find(false);
+  const [first, ...others] = locks.length > 0 ? locks : find(true);
+  if (first === undefined) {
+    throw new ApiError(404, `lock '${name}' is not held`, '`lockstep locks` lists the held locks');
+  }
+  if (others.length === 0) return first;
+  const protocols = [first, ...others].map(({ source }) => source.protocol).join(' and ');
+  throw new ApiError(409, `${protocols} each have a lock '${name}'`, 'name the protocol');
+}

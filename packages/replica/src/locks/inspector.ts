@@ -1,0 +1,88 @@
+import type { ByteString, Sliced, Token } from '@lockstep/model';
+import { type AppliedTransaction, ForcedRelease, type StateView } from '@lockstep/state-machine';
+
+/**
+ * One adapter's locks as the admin port sees them. A lock is identified by a `key` of the adapter's
+ * choice, and `clusterMs` is the present cluster time. A new inspector is made whenever a snapshot
+ * replaces the state.
+ */
+export interface LockInspector {
+  /** Indexes the locks that exist already. `applied` is called meanwhile too. */
+  load?(): Sliced<void>;
+  /** Reports what a transaction did to locks. It runs for every write, so it must be cheap. */
+  applied(transaction: AppliedTransaction): void;
+  /** Every key that may be a lock, in any order, and undefined for each record passed over. */
+  keys(withPlainKeys: boolean): Iterable<ByteString | undefined>;
+  /** The name that people see; no two keys have the same. Left out: the key itself. */
+  nameOf?(key: ByteString): ByteString;
+  /** The inverse of `nameOf`. */
+  keyOf?(name: ByteString): ByteString;
+  /** Undefined when the lock is free. A plain key expires, but shows no other sign of a lock. */
+  summary(key: ByteString, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined;
+  holders(key: ByteString, clusterMs: number): LockParty[];
+  /** The first `limit` waiters, in order. */
+  queue(key: ByteString, clusterMs: number, limit: number): LockParty[];
+  counts(): { readonly held: number; readonly waiters: number };
+  /** The command of a `forcedReleaseProcedure` that removes the holders with these tokens. */
+  releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;
+  /** Whether this adapter shows another adapter's lock under a row of its own, which hides it. */
+  represents?(protocol: string, key: ByteString): boolean;
+}
+
+export interface LockSummary {
+  readonly owner: ByteString;
+  readonly token: Token;
+  readonly leaseMsLeft: number | undefined;
+  readonly waiters: number;
+  readonly closed?: boolean;
+}
+
+/** A holder or a waiter. */
+export interface LockParty {
+  readonly owner: ByteString;
+  readonly token?: Token | undefined;
+  readonly ageMs?: number | undefined;
+  /** The id of its lease or session, as the protocol's tools print it. */
+  readonly lease?: string | undefined;
+  readonly leaseMsLeft?: number | undefined;
+}
+
+/** Receives an inspector's reports during `applied`. A time is undefined when it is not known. */
+export interface LockObserver {
+  /** True while changes of plain keys must be reported through `changed`. */
+  readonly wantsPlainKeys: boolean;
+  granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void;
+  queued(key: ByteString, owner: ByteString, token: Token | undefined): void;
+  ended(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    heldMs: number | undefined,
+    ending: LockEnding,
+  ): void;
+  /** The summary changed in some other way than its time left. */
+  changed(key: ByteString): void;
+  /** Too many locks changed to name them. Those that `isRemoved` accepts have ended. */
+  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding): void;
+}
+
+export type InspectLocks = (state: StateView, observer: LockObserver) => LockInspector;
+
+/** How a holder lost its lock. */
+export interface LockEnding {
+  readonly kind: 'released' | 'expired' | 'forced';
+  /** One word. `unlock` is an administrator's release. */
+  readonly cause?: string;
+  readonly by?: string;
+  readonly reason?: string;
+}
+
+export const RELEASED: LockEnding = { kind: 'released' };
+export const EXPIRED: LockEnding = { kind: 'expired' };
+
+/** The ending that a transaction means in every protocol; undefined for a client's command. */
+export function commonEnding({ args, origin }: AppliedTransaction): LockEnding | undefined {
+  if (!(args instanceof ForcedRelease)) return origin === 0 ? EXPIRED : undefined;
+  const { by, reason } = args;
+  return { kind: 'forced', cause: 'unlock', by, ...(reason !== '' && { reason }) };
+}
