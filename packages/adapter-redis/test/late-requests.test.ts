@@ -60,6 +60,33 @@ it.each([
   expect(await released).toBe(':1\r\n');
 });
 
+it.each(['PX 20', 'PX 20 SESSION'])(
+  'an EXTEND holds although only a late request had kept the %s lock alive',
+  async (lifetime) => {
+    door = await openDoor();
+    const [live, late] = [await connect(), await connect()];
+    const token = (await say(live, `LOCK ACQUIRE l A ${lifetime}`)).slice(1, -2);
+    await say(late, 'LOCK ACQUIRE l A PX 500 SESSION');
+    await say(late, 'LOCK ACQUIRE witness A SESSION');
+    pass(100);
+    await say(late, 'LOCK ACQUIRE l A PX 500 SESSION');
+    expect(await say(live, `LOCK EXTEND l A PX 3000 TOKEN ${token}`)).toBe(':1\r\n');
+    late.close();
+    await expect.poll(() => say(live, 'EXISTS witness')).toBe(':0\r\n');
+    expect(await say(live, 'PTTL l')).toBe(':3000\r\n');
+  },
+);
+
+it('a lock ends with the last lifetime that has not run out', async () => {
+  door = await openDoor();
+  const [live, late] = [await connect(), await connect()];
+  await say(live, 'LOCK ACQUIRE l A PX 20 SESSION');
+  await say(late, 'LOCK ACQUIRE l A SESSION');
+  pass(100);
+  late.close();
+  await expect.poll(() => say(live, 'EXISTS l')).toBe(':0\r\n');
+});
+
 it('a place in a queue takes a bounded number of requests', async () => {
   door = await openDoor();
   const holder = await connect();

@@ -8,7 +8,8 @@ import type { AnyKeyspace, Lifetime, LiveRecord, StateReader, Transaction } from
  *
  * So once a second connection has asked for a lock, a request adds a lifetime and never removes
  * one. The lock lasts until the last of them ends. The record carries the lifetime with the latest
- * deadline; the note keeps the others, for the case that the record's lease ends first.
+ * deadline; the note keeps the others, for the case that the record's lease ends first. One that
+ * has run out stays while its lease lasts: it may be the holder's own, which an extension renews.
  */
 
 /** Feature level from which late requests take nothing back. */
@@ -61,15 +62,16 @@ export function outliveLease(
   ending: LeaseHandle,
 ): boolean {
   const left = lifetimesOf(tx, keyspace, name).filter(({ lease }) => lease !== ending);
-  if (left.length > 0) keepLifetimes(tx, keyspace, name, left);
-  return left.length > 0;
+  const lasts = left.some((one) => endOf(one) > tx.time);
+  if (lasts) keepLifetimes(tx, keyspace, name, left);
+  return lasts;
 }
 
-/** The record's lifetime, then the others that have not ended. */
+/** The record's lifetime, then the others whose lease has not ended. */
 function lifetimesOf(reader: StateReader, keyspace: AnyKeyspace, name: ByteString): Lifetime[] {
   const { lease, deadline } = reader.get(keyspace, name)!;
   const others = (reader.lockNote(keyspace, name)?.lifetimes ?? []).filter(
-    (one) => endOf(one) > reader.time && (one.lease === NO_LEASE || reader.lease(one.lease)),
+    (one) => one.lease === NO_LEASE || reader.lease(one.lease),
   );
   // A key that a plain SET made without expiry gets its first lifetime from this request.
   return lease === NO_LEASE && deadline === 0 ? others : [{ lease, deadline }, ...others];
