@@ -11,7 +11,9 @@ const address = process.env.LINE_ADDRESS;
 const line = {
   adapter: lineAdapter,
   ports: () => [{ name: 'line', listen: address, published: address }],
-  prepare: () => ({ open: ({ replica }) => openWith(lineAdapter, { replica, address }) }),
+  prepare: ({ meter }) => ({
+    open: ({ replica }) => openWith(lineAdapter, { replica, address, meter }),
+  }),
 };
 
 const names = process.argv.filter((word) => word.startsWith('--')).map((word) => word.slice(2));

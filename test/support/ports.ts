@@ -38,6 +38,14 @@ export async function freePort(): Promise<number> {
   return port!;
 }
 
+/** The first of so many free ports in a row. */
+export async function freePortRange(count: number): Promise<number> {
+  for (;;) {
+    const ports = await freePorts(count);
+    if (ports.every((port, i) => port === ports[0]! + i)) return ports[0]!;
+  }
+}
+
 function claim(port: number): string {
   return join(CLAIMS, String(port));
 }

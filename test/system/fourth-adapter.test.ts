@@ -35,6 +35,8 @@ it('shares the token counter, the lock list and the member records with the buil
   ]);
   const { self } = await first.status();
   expect(self.addresses.line).toBe(`127.0.0.1:${ports[0]}`);
+  const metrics = await (await fetch(`http://127.0.0.1:${first.ports.admin}/metrics`)).text();
+  expect(metrics).toContain('lockstep_request_duration_seconds_count{protocol="line"} 1\n');
 });
 
 it('ends a lock with its time, and refuses bad lines', async () => {

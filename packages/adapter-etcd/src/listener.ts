@@ -2,7 +2,7 @@ import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Credentials, type Listener, listenAll } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import type { ClientCounts, Replica } from '@lockstep/replica';
 import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
 import { timed } from './local/call-times.ts';
 import { DEFAULT_SETTINGS, Door, type EtcdDoorSettings } from './local/door.ts';
@@ -45,6 +45,7 @@ export interface EtcdDoorOptions {
 export interface EtcdDoorHandle {
   /** The port listened on. */
   readonly port: number;
+  counts?(): ClientCounts;
   /** Takes nothing new, ends streams with etcd's word for a member that stops, and answers what is
    * in flight; done when the last connection is gone. */
   drain(done: () => void): void;
@@ -116,9 +117,14 @@ function start(
     connections.drain(drained);
     for (const stream of [...door.streams]) stream.end(rpcError('SERVER_STOPPED'));
   };
+  const counts = (): ClientCounts => ({
+    connections: connections.size,
+    watches: hub.size,
+    watchesBehind: hub.behind,
+  });
   connections.listen(options, (error, port) => {
     if (error !== undefined) close(() => done(error));
-    else done(undefined, { port, drain, close });
+    else done(undefined, { port, counts, drain, close });
   });
 }
 
@@ -146,6 +152,10 @@ class Connections {
   constructor(grpc: GrpcTransport, servers: HttpServers) {
     this.#grpc = grpc;
     this.#servers = servers;
+  }
+
+  get size(): number {
+    return this.#sockets.size;
   }
 
   listen(

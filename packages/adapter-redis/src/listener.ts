@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net';
 import {
+  type Audit,
+  describeSocket,
   endSocket,
   type IsProtected,
   isTrustedSocket,
@@ -16,7 +18,7 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import type { ClientCounts, Replica, RequestMeter } from '@lockstep/replica';
 import { RedisDoorCore } from './session/door.ts';
 import { instanceDatabase } from './state/redlock.ts';
 import type { Face, Wire } from './wire/wire.ts';
@@ -40,6 +42,8 @@ export interface RedisDoorOptions {
   readonly requirepass?: string;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
+  readonly audit?: Audit | undefined;
+  readonly meter?: RequestMeter | undefined;
   /** Connections at a time; 10,000 by default. */
   readonly clientsMax?: number;
   /** End of the present call-back by default: one write per connection and turn. */
@@ -52,7 +56,7 @@ export interface RedisDoorOptions {
 export interface RedisDoor {
   /** `host:port` it listens on, the port as chosen. */
   readonly address: string;
-  /** Stops listening and closes every connection. */
+  counts?(): ClientCounts;
   /** Takes nothing new, answers what is in flight and closes each connection behind its last
    * reply; done when the last one is gone, which a blocked client puts off for ever. */
   drain(done: () => void): void;
@@ -110,6 +114,8 @@ export function startRedisDoor(
       scheduler: options.scheduler ?? nodeScheduler,
       password: toByteString(utf8Bytes(options.requirepass ?? '')),
       isProtected: options.isProtected,
+      audit: options.audit,
+      meter: options.meter,
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
@@ -122,6 +128,7 @@ export function startRedisDoor(
 function openDoor(listener: Listener, core: RedisDoorCore): RedisDoor {
   return {
     address: listener.address,
+    counts: () => core.counts(),
     drain(done) {
       listener.close(done);
       core.drain();
@@ -161,6 +168,7 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clo
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
     trusted: isTrustedSocket(socket),
+    origin: () => describeSocket(socket),
     write(bytes) {
       socket.write(bytes);
     },

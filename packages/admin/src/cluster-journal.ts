@@ -15,6 +15,7 @@ type Emit = (kind: ClusterEvent['kind'], level: ClusterEvent['level'], text: str
 
 /** Compares the cluster with what this member saw last, and describes each change. */
 export class ClusterJournal {
+  leaderChanges = 0;
   readonly #replica: Replica;
   readonly #emit: Emit;
   readonly #nameOf: (member: MemberId) => string;
@@ -67,6 +68,7 @@ export class ClusterJournal {
         'info',
         `${this.#nameOf(leader)} is the leader in term ${term}${after}.`,
       );
+      if (last !== 0) this.leaderChanges++;
       this.#lastLeader = leader;
       this.#leaderTerm = term;
     }

@@ -2,6 +2,7 @@ import type { Clock, MemberId, Timer } from '@lockstep/model';
 import { memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
+import { type Audit, describeAct } from './audit.ts';
 import { clusterAlarms } from './cluster-alarms.ts';
 import { ClusterJournal } from './cluster-journal.ts';
 import type { Instruments } from './instruments.ts';
@@ -45,6 +46,7 @@ export class ClusterMonitor {
   readonly #received = new Map<MemberId, Received>();
   readonly #events: ClusterEvent[] = [];
   readonly #unsubscribe: () => void;
+  #lastSnapshotAt = 0;
   #sequence = 0;
   #ticks = 0;
   #tickedMs: number;
@@ -112,6 +114,22 @@ export class ClusterMonitor {
     this.#options.onEvent?.(event, fields);
   }
 
+  /** Records an administrative act as an event. */
+  readonly audit: Audit = (act) => {
+    const { action, caller } = act;
+    if (action === 'download snapshot') this.#lastSnapshotAt = this.#options.clock.wallMs();
+    this.record('audit', 'info', describeAct(act), { action, caller });
+  };
+
+  /** In ms since 1970; 0 if there was none. */
+  get lastSnapshotAt(): number {
+    return this.#lastSnapshotAt;
+  }
+
+  get leaderChanges(): number {
+    return this.#journal.leaderChanges;
+  }
+
   readonly nameOf = (member: MemberId): string => memberName(this.#options.replica.state, member);
 
   close(done: () => void = () => {}): void {
@@ -132,6 +150,11 @@ export class ClusterMonitor {
     const { replica, clock, instruments } = this.#options;
     const nowMs = clock.monotonicMs();
     const status = replica.status();
+    const lateMs = nowMs - this.#tickedMs - TICK_MS;
+    if (lateMs > TICK_MS) {
+      const seconds = (lateMs / 1000).toFixed(1);
+      this.record('alarm', 'info', `This process was paused or busy for at least ${seconds} s.`);
+    }
     this.#ticks++;
     this.#traffic = this.#sampler.sample(instruments?.meters ?? new Map(), nowMs - this.#tickedMs);
     this.#tickedMs = nowMs;

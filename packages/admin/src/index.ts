@@ -1,4 +1,5 @@
 export { type AdministrativeAct, type Audit, describeAct } from './audit.ts';
+export { clusterMetrics } from './cluster-metrics.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';
 export { keyRoutes } from './keys/key-routes.ts';
@@ -12,5 +13,6 @@ export * from './metrics.ts';
 export type { OptionRow, OptionTable } from './options.ts';
 export type { CertificateFile } from './own-alarms.ts';
 export { serveStartupProbes } from './probes.ts';
+export { type MeasuredProtocol, protocolMetrics } from './protocol-metrics.ts';
 export { type ApiCall, ApiError, type ApiRoute } from './route.ts';
 export * from './status.ts';

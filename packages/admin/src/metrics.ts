@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { openFiles } from '@lockstep/listener';
 import type { Replica } from '@lockstep/replica';
+import { QUOTA_OPTION } from '@lockstep/state-machine';
 import { collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { Instruments } from './instruments.ts';
 
@@ -34,6 +35,9 @@ export class Metrics {
     this.#gauge('lockstep_has_leader', '1 if this member knows a leader.', () =>
       replica.status().leader === 0 ? 0 : 1,
     );
+    this.#gauge('lockstep_has_quorum', '1 if this member is in contact with a majority.', () =>
+      replica.inContact ? 1 : 0,
+    );
     this.#gauge('lockstep_term', 'Current Raft term.', () => replica.status().term);
     this.#gauge(
       'lockstep_commit_index',
@@ -50,6 +54,9 @@ export class Metrics {
       'lockstep_live_bytes',
       'Bytes counted against the quota.',
       () => replica.state.liveBytes,
+    );
+    this.#gauge('lockstep_quota_bytes', 'The quota; 0 if there is none.', () =>
+      Math.max(0, replica.state.option(QUOTA_OPTION) || QUOTA_OPTION.default),
     );
     this.#gauge(
       'lockstep_memory_bytes',

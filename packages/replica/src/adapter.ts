@@ -12,6 +12,8 @@ export interface Adapter<Options> {
   readonly keys?: readonly KeyStore[];
   /** Names a lease of one of its kinds. Undefined leaves the lease out of listings. */
   nameLease?(lease: Lease): LeaseName | undefined;
+  /** Its clients' leases, without listing them. Left out: all leases of its kinds. */
+  countLeases?(state: StateView): number;
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
   /**
@@ -23,7 +25,17 @@ export interface Adapter<Options> {
   readonly inspectLocks?: InspectLocks;
 }
 
+/** At one member, at present. */
+export interface ClientCounts {
+  readonly connections: number;
+  /** Watches or subscriptions. */
+  readonly watches?: number;
+  readonly watchesBehind?: number;
+}
+
 export interface OpenAdapter {
+  /** Called for each scrape of the metrics. */
+  counts?(): ClientCounts;
   /** Accepts nothing new and answers the requests in flight; a blocked client can delay `done`. */
   drain(done: () => void): void;
   /** Closes every connection at once. */

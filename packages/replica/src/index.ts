@@ -1,4 +1,4 @@
-export type { Adapter, OpenAdapter } from './adapter.ts';
+export type { Adapter, ClientCounts, OpenAdapter } from './adapter.ts';
 export { BACKUP_HEAD, backupBytes, readBackup } from './backup/backup-file.ts';
 export { Founding } from './backup/founding.ts';
 export { type Refounded, type RefoundOptions, refound } from './backup/refound.ts';

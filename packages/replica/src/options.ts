@@ -77,7 +77,8 @@ export interface ReplicaOptions {
 
   /** The member has stopped itself: a broken invariant, or a device that failed. */
   readonly onFatal: (error: Error) => void;
-  readonly log?: (text: string) => void;
+  /** Lines about the cluster as a whole have a topic. */
+  readonly log?: (text: string, topic?: 'leader' | 'membership' | 'snapshot') => void;
   readonly observer?: ReplicaObserver | undefined;
 }
 

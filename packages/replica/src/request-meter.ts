@@ -1,9 +1,12 @@
 import type { Clock } from '@lockstep/model';
 
+const FIRST_BOUND_MS = 1 / 16;
+const BOUNDS = 19;
+
 /** Upper bounds of the latency buckets: doubling from 1/16 ms to 16 s. One more holds the rest. */
 export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
-  { length: 19 },
-  (_, i) => 2 ** (i - 4),
+  { length: BOUNDS },
+  (_, i) => FIRST_BOUND_MS * 2 ** i,
 );
 
 /** What `RequestMeter.begin` returns for a request that is not timed. */
@@ -13,8 +16,9 @@ export const NOT_TIMED = 0;
 const TIMED_PER_SECOND = 500;
 
 /**
- * Counts one protocol's requests and samples their latency. Most requests cost two additions and
- * no clock reading. A timed request stands for all those that were skipped before it.
+ * Counts one protocol's requests and their latency. Call one of `count`, `observe` or `begin` for
+ * each request. Under load `begin` reads the clock for a sample only, and a timed request stands
+ * for those that were skipped.
  */
 export class RequestMeter {
   requests = 0;
@@ -29,7 +33,18 @@ export class RequestMeter {
     this.#clock = clock;
   }
 
-  /** Counts a request. Pass the result to `end` with the reply, unless the request blocked. */
+  /** For a request that waits for other clients, so that its duration means nothing. */
+  count(): void {
+    this.requests++;
+  }
+
+  /** For an adapter that has measured the request anyway. */
+  observe(ms: number): void {
+    this.requests++;
+    this.#add(ms, 1);
+  }
+
+  /** Pass the result to `end` with the reply. */
   begin(): number {
     this.requests++;
     if (--this.#untilTimed > 0) return NOT_TIMED;
@@ -38,12 +53,14 @@ export class RequestMeter {
   }
 
   end(begun: number): void {
-    if (begun === NOT_TIMED) return;
-    const ms = this.#clock.monotonicMs() - begun;
+    if (begun !== NOT_TIMED) this.#add(this.#clock.monotonicMs() - begun, this.#stride);
+  }
+
+  #add(ms: number, weight: number): void {
     let bucket = 0;
-    while (bucket < LATENCY_BOUNDS_MS.length && ms > LATENCY_BOUNDS_MS[bucket]!) bucket++;
-    this.buckets[bucket]! += this.#stride;
-    this.sumMs += ms * this.#stride;
+    for (let bound = FIRST_BOUND_MS; bucket < BOUNDS && ms > bound; bound *= 2) bucket++;
+    this.buckets[bucket]! += weight;
+    this.sumMs += ms * weight;
   }
 
   /** Fits the sampling to the recent rate. The stride is prime, so that a client that repeats a

@@ -33,6 +33,26 @@ describe('an event loop that stood still', () => {
     expect(leader.replica.status()).toMatchObject({ role: 'leader', term });
   });
 
+  it('of a leader, during a log write: it does not blame its disk', () => {
+    const world = new World({ wal: true });
+    const leader = world.elect();
+    world.time.advance(500);
+    leader.diskDelayMs = 1.5 * ELECTION_MS + 20;
+    leader.write('w');
+    world.time.advance(10);
+    leader.diskDelayMs = 0;
+    // All stand still, as on a suspended machine, so that nobody else is elected meanwhile.
+    const untilMs = world.time.monotonicMs() + 1.5 * ELECTION_MS;
+    for (const member of world.members) member.stalledUntilMs = untilMs;
+    world.time.advance(5 * ELECTION_MS);
+    expect(leader.lines.filter((line) => line.includes('disk'))).toEqual([]);
+    expect(leader.replica.status().role).toBe('leader');
+    leader.diskDelayMs = 60_000;
+    leader.write('hangs');
+    world.time.advance(1.2 * ELECTION_MS);
+    expect(leader.lines).toContain('transferring leadership: the disk is not responding');
+  });
+
   it('of a leader, again and again: it hands over before an election is needed', () => {
     const world = new World();
     const leader = world.elect();

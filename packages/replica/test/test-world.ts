@@ -79,6 +79,8 @@ export class TestMember {
   skipped: [number, number][] = [];
   gossip: string[] = [];
   marks: string[] = [];
+  /** What it logged. */
+  lines: string[] = [];
   fatal: Error | undefined;
   joins = false;
   /** Its event loop stands still until then; what comes meanwhile waits, frames in their queue. */
@@ -397,6 +399,7 @@ export class World {
       ...(this.options.requestTimeoutMs === undefined
         ? {}
         : { requestTimeoutMs: this.options.requestTimeoutMs }),
+      log: (text) => member.lines.push(text),
       onFatal: (error) => {
         member.fatal = error;
       },

@@ -40,6 +40,10 @@ const HTTP_LIMITS = {
 /** An election timeout, unless told otherwise. */
 const DIAL_PATIENCE_MS = 1000;
 
+/** How a handshake ends when the peer is still starting, or both sides connected at once. */
+const HARMLESS =
+  /disconnected \(1006\)$|ECONNRESET|EPIPE|already has an outgoing connection|newer connection is/;
+
 export interface MeshOptions {
   /** `host:port` to listen on; port 0 takes a free one. */
   readonly listen: string;
@@ -63,6 +67,8 @@ export interface MeshOptions {
   /** Who was refused, by this member or the other, and why, at a bounded rate; left out: told to
    * `log`. */
   readonly refused?: (text: string) => void;
+  /** How the log names a member. Left out: by its id. */
+  readonly nameOf?: (member: MemberId) => string | undefined;
   /** Answers GET /members, so that a member that joins can ask who is who. */
   readonly describe?: () => unknown;
   readonly unsentBytesMax?: number;
@@ -219,6 +225,10 @@ class WebSocketMesh implements Mesh {
     this.#options.log?.(text);
   }
 
+  #nameOf(member: MemberId): string {
+    return this.#options.nameOf?.(member) ?? `member ${member}`;
+  }
+
   #answer(request: IncomingMessage, response: ServerResponse): void {
     const { describe } = this.#options;
     if (request.method === 'GET' && request.url === '/members' && describe !== undefined) {
@@ -243,13 +253,13 @@ class WebSocketMesh implements Mesh {
         patienceMs: () =>
           Math.max(peer.id < member ? dialPatienceMs : 0, this.#admission.restMs(peer.id)),
         isNeeded: () => peer.connections[channel] === undefined,
-        opened: (socket) => this.#attach(socket, channel, peer, `member ${peer.id}`, dialler),
+        opened: (socket) => this.#attach(socket, channel, peer, this.#nameOf(peer.id), dialler),
         failed: (reason) => {
           if (channel === 'control')
             this.#options.traffic?.connectionFailed?.(peer.id, address, reason);
           // The same reason, again and again, is said once.
           if (channel === 'control' && reason !== said) {
-            this.#log(`member ${peer.id} at ${address}: ${reason}`);
+            this.#log(`${this.#nameOf(peer.id)} at ${address}: ${reason}`);
           }
           said = reason;
         },
@@ -362,7 +372,9 @@ class WebSocketMesh implements Mesh {
   #lost(connection: Connection, reason: string, who: string): void {
     const theirs = connection.theirs;
     if (theirs === undefined) {
-      if (!this.#closed) this.#refusals.add(`no peer connection with ${who}: ${reason}`);
+      const text = `no peer connection with ${who}: ${reason}`;
+      if (HARMLESS.test(reason)) this.#log(text);
+      else if (!this.#closed) this.#refusals.add(text);
       return;
     }
     const peer = this.#peers.get(theirs.member);

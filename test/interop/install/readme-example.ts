@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect } from 'vitest';
-import { freePorts } from '../../support/ports.ts';
+import { freePortRange } from '../../support/ports.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { ROOT, userEnvironment } from '../../support/tarballs.ts';
 import { testsWith } from '../../support/tools.ts';
@@ -37,13 +37,6 @@ function readExample(): { command: string; output: string }[] {
   return steps;
 }
 
-async function freeBasePort(): Promise<number> {
-  for (;;) {
-    const ports = await freePorts(DEFAULT_PORTS.length);
-    if (ports.every((port, i) => port === ports[0]! + i)) return ports[0]!;
-  }
-}
-
 /** `lockstep demo`, started from the commands that an install put into `bin`. */
 export class InstalledDemo {
   readonly #env: NodeJS.ProcessEnv;
@@ -67,7 +60,7 @@ export class InstalledDemo {
   }
 
   static async start(bin: string): Promise<InstalledDemo> {
-    const demo = new InstalledDemo(bin, await freeBasePort());
+    const demo = new InstalledDemo(bin, await freePortRange(DEFAULT_PORTS.length));
     const isUp = () => demo.#output.includes('members are up');
     try {
       await until(

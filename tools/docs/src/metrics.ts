@@ -1,5 +1,12 @@
 import { type EtcdDoorHandle, startEtcdDoor } from '@lockstep/adapter-etcd';
-import { Instruments, Metrics } from '@lockstep/admin';
+import {
+  ClusterMonitor,
+  clusterMetrics,
+  Instruments,
+  LockMonitor,
+  Metrics,
+  protocolMetrics,
+} from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
 import { code, type Page, table } from './markdown.ts';
@@ -15,7 +22,7 @@ export async function metricsPage(replica: Replica): Promise<Page> {
         'compatibility](../compatibility/zookeeper.md#monitoring) for the ZooKeeper series.',
       '## Admin port and etcd port',
       'Both also serve the standard `process_*` and `nodejs_*` series.',
-      seriesTable(await new Metrics(replica, new Instruments()).text()),
+      seriesTable(await scrapeAdminPort(replica)),
       '## etcd port only',
       seriesTable(await scrapeEtcdPort(replica)),
     ],
@@ -30,6 +37,17 @@ function seriesTable(text: string): string {
     .sort(([a], [b]) => (a! < b! ? -1 : 1));
   if (rows.length === 0) throw new Error(`found no metrics in: ${text.slice(0, 200)}`);
   return table(['Metric', 'Type', 'Description'], rows);
+}
+
+async function scrapeAdminPort(replica: Replica): Promise<string> {
+  const metrics = new Metrics(replica, new Instruments());
+  const monitor = new ClusterMonitor({ replica, clock: nodeClock });
+  metrics.include([
+    ...protocolMetrics(replica, []),
+    ...clusterMetrics(monitor, '.'),
+    ...new LockMonitor(replica, []).metrics(),
+  ]);
+  return metrics.text().finally(() => monitor.close());
 }
 
 async function scrapeEtcdPort(replica: Replica): Promise<string> {

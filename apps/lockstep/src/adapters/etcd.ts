@@ -4,7 +4,7 @@ import {
   isEtcdAuthEnabled,
   parseTokenOption,
 } from '@lockstep/adapter-etcd';
-import type { OpenAdapter } from '@lockstep/replica';
+import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
@@ -18,20 +18,16 @@ export const etcd: Registration = {
     { ...portOf(settings, 'metrics'), servesNoData: true },
   ],
   requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),
-  prepare: () => ({
-    open,
+  prepare: ({ meter }) => ({
+    open: (member) => open(member, meter),
     startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock }),
   }),
 };
 
-async function open({
-  settings,
-  security,
-  replica,
-  metrics,
-  log,
-  isProtected,
-}: MemberContext): Promise<OpenAdapter | undefined> {
+async function open(
+  { settings, security, replica, metrics, log, isProtected, audit }: MemberContext,
+  meter: RequestMeter,
+): Promise<OpenAdapter | undefined> {
   const [first, ...others] = placesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
   const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
@@ -51,6 +47,8 @@ async function open({
     metricsAddresses: placesOf(settings, 'listen-metrics', security),
     settings: {
       isProtected,
+      audit,
+      meter,
       authTokenTtlMs: Number(settings['auth-token-ttl']) * 1000,
       bcryptCost: Number(settings['bcrypt-cost']),
       certificatesNameUsers: settings['client-cert-auth'] === 'true',

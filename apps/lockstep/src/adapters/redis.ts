@@ -1,6 +1,6 @@
 import { isRedisOpen, REDLOCK_INSTANCES_MAX, redisAdapter } from '@lockstep/adapter-redis';
 import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
-import type { OpenAdapter } from '@lockstep/replica';
+import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
 import { secureAddress } from '../settings/security.ts';
 import { plainAddress, portOf, publishedPortOf } from './port.ts';
@@ -17,19 +17,16 @@ export const redis: Registration = {
   ],
   requiresAuthentication: (settings, state) =>
     settings['redis-password'] !== '' || !isRedisOpen(state),
-  prepare: () => ({ open }),
+  prepare: ({ meter }) => ({ open: (member) => open(member, meter) }),
 };
 
 /** Levels of redis.log. */
 const SCRIPT_LOG_LEVELS = ['debug', 'debug', 'info', 'warn'] as const;
 
-async function open({
-  settings,
-  security,
-  replica,
-  log,
-  isProtected,
-}: MemberContext): Promise<OpenAdapter | undefined> {
+async function open(
+  { settings, security, replica, log, isProtected, audit }: MemberContext,
+  meter: RequestMeter,
+): Promise<OpenAdapter | undefined> {
   const places = {
     address: plainAddress(settings['listen-redis']),
     secure: secureAddress(settings, 'listen-redis-tls', security),
@@ -49,6 +46,8 @@ async function open({
     log: (level, text) =>
       log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${utf8Text(fromByteString(text))}`),
     isProtected,
+    audit,
+    meter,
     requirepass: settings['redis-password'],
   });
 }

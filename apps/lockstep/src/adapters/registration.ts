@@ -1,6 +1,12 @@
 import type { ApiRoute, ClusterMonitor, Instruments, Metrics } from '@lockstep/admin';
 import type { Audit, IsProtected } from '@lockstep/listener';
-import type { Adapter, MemberReplica, OpenAdapter, ReplicaObserver } from '@lockstep/replica';
+import type {
+  Adapter,
+  MemberReplica,
+  OpenAdapter,
+  ReplicaObserver,
+  RequestMeter,
+} from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import { doorScheduler, nodeClock, nodeRandom } from '../member/node-ports.ts';
@@ -26,6 +32,8 @@ export interface Registration {
 export interface StartContext {
   readonly settings: Settings;
   readonly instruments: Instruments;
+  /** Count each request with it. Metrics and the console show it under the adapter's name. */
+  readonly meter: RequestMeter;
   readonly zoo: ZooCfg | undefined;
 }
 

@@ -26,7 +26,7 @@ function securePort(settings: Settings): Port {
 }
 
 /** ZooKeeper's monitoring commands report on the member, so measuring starts before it does. */
-function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
+function prepare({ instruments, meter, zoo }: StartContext): PreparedAdapter {
   const logSyncs = new Distribution();
   instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
   const imageWrites = new Distribution();
@@ -34,7 +34,7 @@ function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
   const replication = new ReplicationMeasures();
   return {
     observer: replication,
-    async open({ settings, security, replica, metrics, loadMs, isProtected }) {
+    async open({ settings, security, replica, metrics, loadMs, isProtected, audit }) {
       const address = plainAddress(settings['listen-zookeeper']);
       const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
       if (address === undefined && secure === undefined) return undefined;
@@ -45,6 +45,8 @@ function prepare({ instruments, zoo }: StartContext): PreparedAdapter {
         ...ADAPTER_PORTS,
         replica,
         isProtected,
+        audit,
+        meter,
         address,
         secure,
         clientAuth: settings['zookeeper-client-auth'] as ClientAuth,

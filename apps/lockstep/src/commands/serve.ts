@@ -1,14 +1,23 @@
 import { isLateGrpcJsResponse } from '@lockstep/adapter-etcd';
-import { Instruments, Metrics, serveStartupProbes } from '@lockstep/admin';
+import {
+  type ClusterMonitor,
+  clusterMetrics,
+  Instruments,
+  type MeasuredProtocol,
+  Metrics,
+  protocolMetrics,
+  serveStartupProbes,
+} from '@lockstep/admin';
 import { restrictTrust } from '@lockstep/listener';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   isLedByAnother,
   levelRefusal,
   type MemberReplica,
+  memberName,
   openReplica,
   peerRefusal,
-  type ReplicaObserver,
+  type ReplicaOptions,
 } from '@lockstep/replica';
 import { memberDirectoryOf } from '@lockstep/replica/node';
 import {
@@ -36,7 +45,7 @@ import { configurationOf, type Formation, hex64, overruledFlags } from '../membe
 import { boundHeapGrowth } from '../member/heap-growth.ts';
 import { describeCluster } from '../member/introduction.ts';
 import { openMemberLog } from '../member/member-log.ts';
-import { auditWith, startMonitor } from '../member/monitoring.ts';
+import { startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
 import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
@@ -72,7 +81,9 @@ export async function serve(
   const [admin] = placesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
-  const prepared = adapters.map((one) => one.prepare({ settings, instruments, zoo }));
+  const prepared = adapters.map((one) =>
+    one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo }),
+  );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);
   const { formation } = data;
@@ -90,13 +101,18 @@ export async function serve(
       : describeCluster(member, hex64(formation.clusterId), formation.token);
   const mesh = await openMemberMesh(settings, formation, data, log, {
     verify: refusal,
+    nameOf: (id) => member && memberName(member.state, id),
     describe,
     credentials: security.peers,
     traffic: instruments,
   });
+  let events: ClusterMonitor | undefined;
   const loadingAtMs = nodeClock.monotonicMs();
   const observer = prepared.find((one) => one.observer !== undefined)?.observer;
-  const replica = await openMember(settings, formation, data, mesh, log, adapters, observer);
+  const replica = await openMember(settings, formation, data, mesh, log, adapters, {
+    observer,
+    log: (text, topic) => (topic && events ? events.record(topic, 'info', text) : log.info(text)),
+  });
   const loadMs = nodeClock.monotonicMs() - loadingAtMs;
   member = replica;
   instruments.labelOf = (peer) => {
@@ -106,14 +122,14 @@ export async function serve(
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
   const monitor = startMonitor(replica, instruments, settings, security, log);
+  events = monitor;
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||
     requiresAuthentication(adapters, settings, replica.state, zoo);
-  const audit = auditWith(monitor);
   const context = {
     isProtected,
-    audit,
+    audit: monitor.audit,
     settings,
     security,
     replica,
@@ -123,11 +139,16 @@ export async function serve(
     loadMs,
   };
   await closeProbes?.();
-  const open: Door[] = [];
-  for (const adapter of [...prepared, { open: () => openAdmin(context, adapters) }]) {
-    const opened = await adapter.open(context);
-    if (opened !== undefined) open.push(opened);
+  const protocols: MeasuredProtocol[] = [];
+  for (const [i, { adapter }] of adapters.entries()) {
+    const meter = instruments.meterOf(adapter.name);
+    protocols.push({ adapter, meter, open: await prepared[i]!.open(context) });
   }
+  metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
+  const open: Door[] = [
+    ...protocols.map((one) => one.open),
+    await openAdmin(context, adapters),
+  ].filter((one) => one !== undefined);
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
   background.push(hintPeerAddresses(replica, formation));
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
@@ -165,7 +186,7 @@ function openMemberMesh(
   formation: Formation,
   data: MemberData,
   log: Logger,
-  identity: Pick<MeshOptions, 'verify' | 'describe' | 'credentials' | 'traffic'>,
+  identity: Pick<MeshOptions, 'verify' | 'describe' | 'credentials' | 'traffic' | 'nameOf'>,
 ): Promise<Mesh> {
   return new Promise((resolve, reject) => {
     openMesh(
@@ -193,7 +214,7 @@ function openMember(
   mesh: Mesh,
   log: Logger,
   adapters: readonly Registration[],
-  observer: ReplicaObserver | undefined,
+  reporting: Pick<ReplicaOptions, 'observer' | 'log'>,
 ): Promise<MemberReplica> {
   const { self, members, clusterId, ids } = formation;
   const electionMs = electionMsOf(settings);
@@ -239,12 +260,11 @@ function openMember(
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
-        ...(observer !== undefined && { observer }),
+        ...reporting,
         onFatal: (error) => {
           recordRejection(data.path, data.directory.identity, error);
           die(error, log);
         },
-        log: (text) => log.info(text),
       },
       (error, replica) => (error === undefined ? resolve(replica) : reject(describe(error))),
     );
@@ -268,6 +288,7 @@ function announceWhenReady(
       .join(', ');
     log.info(`${settings.name} started; it serves once a majority of ${names} is up`);
   }
+  let hasFailed = false;
   const ask = (): void =>
     replica.barrier({
       reached: () => {
@@ -280,7 +301,9 @@ function announceWhenReady(
       },
       failed: (error) => {
         if (error.code === 'STOPPING') return;
-        log.warn(`${settings.name} is not ready: ${error.message}; ${error.hint}`);
+        // The monitor raises the alarm if this lasts.
+        if (!hasFailed) log.info(`${settings.name} is not ready: ${error.message}; ${error.hint}`);
+        hasFailed = true;
         setTimeout(ask, 1000);
       },
     });

@@ -31,15 +31,14 @@ function formatLog(settings: Settings, destination: LogOutput): Logger {
           level: number;
           msg: string;
         };
-        const clock = new Date(time).toISOString().slice(11, 23);
-        destination.write(`${clock} ${pino.levels.labels[severity] ?? severity} ${textOf(msg)}\n`);
+        const label = pino.levels.labels[severity] ?? severity;
+        const text = label === 'error' ? withStackFrames(msg) : printable(msg ?? '');
+        destination.write(`${new Date(time).toISOString()} ${label} ${text}\n`);
       },
     },
   );
 }
 
-/**
- * Clients' text can neither start a log line nor steer a terminal. Stack frames keep their lines.
- */
-const textOf = (message = ''): string => message.split(FRAME).map(printable).join(FRAME);
+/** Only errors keep the lines of a stack trace. Clients cannot log at that level. */
+const withStackFrames = (message = ''): string => message.split(FRAME).map(printable).join(FRAME);
 const FRAME = '\n    at ';

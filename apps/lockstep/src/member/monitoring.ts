@@ -1,5 +1,4 @@
-import { ClusterMonitor, describeAct, type Instruments } from '@lockstep/admin';
-import type { Audit } from '@lockstep/listener';
+import { ClusterMonitor, type Instruments } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import type { Logger } from 'pino';
 import type { Security } from '../settings/security.ts';
@@ -26,9 +25,3 @@ export function startMonitor(
     onEvent: ({ kind, level, text }, fields) => log[level]({ event: kind, ...fields }, text),
   });
 }
-
-/** Administrative acts go to the log and to the console's events. */
-export const auditWith =
-  (monitor: ClusterMonitor): Audit =>
-  (act) =>
-    monitor.record('audit', 'info', describeAct(act), { action: act.action, caller: act.caller });

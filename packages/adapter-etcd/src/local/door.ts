@@ -1,6 +1,6 @@
-import type { IsProtected } from '@lockstep/listener';
+import type { Audit, IsProtected } from '@lockstep/listener';
 import { ANONYMOUS, BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
-import type { BarrierWaiter, CommandWaiter, Replica } from '@lockstep/replica';
+import type { BarrierWaiter, CommandWaiter, Replica, RequestMeter } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { ResponseHeader } from '../gen/rpc.ts';
 import { type Call, type Done, type DoorPorts, type RpcError, rpcError } from '../wire/call.ts';
@@ -41,6 +41,8 @@ export interface EtcdDoorSettings {
   readonly hosts: readonly string[];
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
+  readonly audit?: Audit | undefined;
+  readonly meter?: RequestMeter | undefined;
 }
 
 export const DEFAULT_SETTINGS: EtcdDoorSettings = {

@@ -230,6 +230,7 @@ class KeepAliveStream {
   }
 
   #request(id: bigint, turns: Turns): void {
+    this.#door.settings.meter?.count();
     const slot: Slot = { answer: undefined };
     this.#slots.push(slot);
     if (this.#slots.length >= KEEP_ALIVES_MAX) this.#call.pause();

@@ -6,6 +6,7 @@ import { StatusCode } from '../wire/errors.ts';
 import type { Route } from '../wire/route.ts';
 import type { Rpc } from '../wire/rpc.ts';
 import { answerAlarm } from './alarm.ts';
+import { audited } from './audit.ts';
 import { AuthService } from './auth.ts';
 import { ClusterService } from './cluster.ts';
 import { ElectionService } from './election.ts';
@@ -16,6 +17,7 @@ import { KvService } from './kv.ts';
 import { LeaseService } from './lease.ts';
 import { LockService } from './lock.ts';
 import { MaintenanceService } from './maintenance.ts';
+import { metered } from './metered.ts';
 import { ReflectionService } from './reflection.ts';
 import { streamSnapshot } from './snapshot.ts';
 import { WatchService } from './watch.ts';
@@ -80,7 +82,7 @@ export function routes(door: Door): Route[] {
   for (const rpc of Object.values(api.REFLECTION)) {
     all.push(bidi(rpc, (call) => reflection.inform(call), always));
   }
-  return all.map((route) => guarded(door, route));
+  return all.map((route) => metered(guarded(door, audited(door, route)), door.settings.meter));
 }
 
 function kvRoutes(kv: KvService): Route[] {

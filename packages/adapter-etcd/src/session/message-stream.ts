@@ -52,6 +52,10 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
     return this.#carrier.cancelled;
   }
 
+  get origin(): string | undefined {
+    return this.#carrier.origin;
+  }
+
   get trusted(): boolean | undefined {
     return this.#carrier.trusted;
   }

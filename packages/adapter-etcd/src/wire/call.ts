@@ -22,6 +22,8 @@ export interface Call {
   readonly certificateName?: string | undefined;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
+  /** For the audit log; see `describeSocket`. */
+  readonly origin?: string | undefined;
 }
 
 /** Answers a unary request, exactly once. */

@@ -23,6 +23,7 @@ import {
 } from '../acl/user-table.ts';
 import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { CommandFlag, Execution } from '../state/command.ts';
+import { audit } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
@@ -119,6 +120,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
       tx.put(userKeyspace, COUNTER_KEY, { principal, modifiers: [] });
     }
     tx.put(userKeyspace, name, { principal, modifiers });
+    audit(tx, 'set Redis user', name);
     return OK;
   }
 
@@ -145,7 +147,10 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     names.delete(COUNTER_KEY);
     const present = [...names].filter((name) => execution.reader.get(userKeyspace, name));
     if (present.length > 0) requireKeeper(execution, present, undefined);
-    for (const name of present) writing(execution).delete(userKeyspace, name);
+    for (const name of present) {
+      writing(execution).delete(userKeyspace, name);
+      audit(writing(execution), 'delete Redis user', name);
+    }
     return present.length;
   }
 

@@ -10,7 +10,7 @@ import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
 import type { Execution } from '../state/command.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
-import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
+import { audit, normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { reportedVersion } from '../state/version.ts';
 import { fenceKeySuffix } from '../state/virtual-token.ts';
 import { writing } from '../values/access.ts';
@@ -117,6 +117,9 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
     changes.push([option, text]);
   }
   for (const [option, text] of changes) writing(execution).setOption(option, text);
+  for (const { name, value } of settings) {
+    audit(writing(execution), 'set Redis configuration', `${name}=${value}`);
+  }
   return OK;
 }
 

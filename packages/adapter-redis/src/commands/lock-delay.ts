@@ -1,10 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import type { Execution } from '../state/command.ts';
 import { DELAY_MS_MAX, isPrefix, lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
+import { audit } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
+
+const NOT_AN_ADMINISTRATOR = 'NOPERM LOCK DELAY affects the whole cluster; authenticate first';
 
 function parseDelay(text: ByteString): number {
   const ms = clampInteger(requireInteger(text));
@@ -14,6 +17,7 @@ function parseDelay(text: ByteString): number {
 
 /** LOCK DELAY prefix ms; 0 takes the rule back. */
 export function setDelay(execution: Execution, argv: readonly ByteString[]): Reply {
+  if (execution.client?.mayAdminister === false) throw new CommandError(NOT_AN_ADMINISTRATOR);
   const prefix = argv[2]!;
   const delayMs = parseDelay(argv[3]!);
   if (!isPrefix(prefix)) throw new CommandError('ERR a prefix has neither spaces nor line ends');
@@ -25,6 +29,7 @@ export function setDelay(execution: Execution, argv: readonly ByteString[]): Rep
   execution.spend(4 * text.length);
   if (parseDelays(text) === undefined) throw new CommandError('ERR there are too many prefixes');
   writing(execution).setOption(lockDelay, text);
+  audit(writing(execution), 'set option', `${lockDelay.name}=${text}`);
   return OK;
 }
 

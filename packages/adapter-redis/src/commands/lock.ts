@@ -25,7 +25,7 @@ import {
   encodeLockDetails,
   openConnectionLease,
 } from '../state/lock-session.ts';
-import { DOOR, type ForcedEvent, type QueuedEvent } from '../state/notification.ts';
+import { audit, DOOR, type ForcedEvent, type QueuedEvent } from '../state/notification.ts';
 import type { RedisKeyspace, RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { getText, spendOnQueue, writing } from '../values/access.ts';
@@ -302,6 +302,7 @@ function force(execution: Execution, argv: readonly ByteString[]): Reply {
   if (freed === 0) return null;
   const forced: ForcedEvent = { kind: 'forced', key: argv[2]!, token: freed };
   writing(execution).emit(DOOR, forced);
+  audit(writing(execution), 'release lock', `redis ${argv[2]} (token ${freed})`);
   execution.notify('g', 'del', argv[2]!);
   return freed;
 }
@@ -323,7 +324,9 @@ function history(session: DoorSession, argv: readonly ByteString[]): Reply {
 /** Fence records are removed by command only: the next token shown for the resource sets a new
  * mark, however low, so this is for resources that are no more. */
 function unfence(execution: Execution, argv: readonly ByteString[]): Reply {
-  return writing(execution).removeFence(argv[2]!) ? 1 : 0;
+  if (!writing(execution).removeFence(argv[2]!)) return 0;
+  audit(writing(execution), 'remove fence', argv[2]!);
+  return 1;
 }
 
 type Row = readonly [

@@ -1,6 +1,6 @@
 import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import type { Replica, RequestMeter } from '@lockstep/replica';
 import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -192,6 +192,7 @@ export interface Door {
   readonly password: ByteString;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
+  readonly meter?: RequestMeter | undefined;
   readonly port: number;
   /** What SENTINEL MASTERS calls the cluster; asked for by any name it answers as well. */
   readonly sentinelName: ByteString;

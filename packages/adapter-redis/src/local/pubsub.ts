@@ -63,6 +63,7 @@ export class PubSub {
   #counting: Matcher | undefined;
   /** Called when the number of this member's subscribers to a name has changed. */
   changed: (kind: SubscriptionKind, name: ByteString) => void = () => {};
+  #subscriptionsHere = 0;
   readonly #member: MemberId;
   readonly #announced: () => ReadonlyMap<MemberId, MemberSubscriptions>;
 
@@ -113,6 +114,7 @@ export class PubSub {
       table.set(name, subscribers);
       if (name.startsWith(LOCK_CHANNELS)) this.#aboutLocks[kind].set(name, subscribers);
     }
+    if (!subscribers.has(subscriber)) this.#subscriptionsHere++;
     subscribers.add(subscriber);
     this.changed(kind, name);
   }
@@ -120,6 +122,7 @@ export class PubSub {
   unsubscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
     const present = this.#local[kind].get(name);
     if (present?.delete(subscriber) !== true) return;
+    this.#subscriptionsHere--;
     if (present.size === 0) {
       this.#local[kind].delete(name);
       this.#aboutLocks[kind].delete(name);
@@ -269,6 +272,10 @@ export class PubSub {
 
   get hearsOfLocks(): boolean {
     return KINDS.some((kind) => this.#aboutLocks[kind].size > 0);
+  }
+
+  get subscriptionsHere(): number {
+    return this.#subscriptionsHere;
   }
 
   get isEmpty(): boolean {

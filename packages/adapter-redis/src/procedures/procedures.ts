@@ -108,6 +108,8 @@ const HAS_CLIENT = 1;
 const HAS_LIBRARY = 2;
 /** Stands before either. */
 const IS_TRACKED = 3;
+/** Comes first of all. */
+const MAY_NOT_ADMINISTER = 4;
 
 function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): void {
   if (client === undefined) {
@@ -115,6 +117,7 @@ function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): 
     return;
   }
   const { id, address, library } = client;
+  if (client.mayAdminister === false) writer.u8(MAY_NOT_ADMINISTER);
   if (client.tracked === true) writer.u8(IS_TRACKED);
   writer
     .u8(library === undefined ? HAS_CLIENT : HAS_LIBRARY)
@@ -126,6 +129,11 @@ function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): 
 function readClient(reader: BinaryReader): ClientIdentity | undefined {
   const kind = reader.u8();
   if (kind === NO_CLIENT) return undefined;
+  if (kind !== MAY_NOT_ADMINISTER) return readTracked(reader, kind);
+  return { ...readTracked(reader, reader.u8()), mayAdminister: false };
+}
+
+function readTracked(reader: BinaryReader, kind: number): ClientIdentity {
   if (kind === IS_TRACKED) return { ...readIdentity(reader, reader.u8()), tracked: true };
   return readIdentity(reader, kind);
 }

@@ -3,6 +3,7 @@ import type { ByteString } from '@lockstep/model';
 import { DEFAULT_NAME, usersOf } from '../acl/user-table.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 
@@ -23,12 +24,29 @@ export function administrationRefusal(
   request: Request,
 ): ErrorReply | undefined {
   if (spec.wraps === undefined && !ADMINISTRATIVE.has(spec.name)) return undefined;
-  const { door, trusted, user } = session;
-  if (!isAdministrative(spec, request.argv(), door.replica.state.featureLevel)) return undefined;
+  const { featureLevel } = session.door.replica.state;
+  if (!isAdministrative(spec, request.argv(), featureLevel)) return undefined;
+  return isAdministrator(session) ? undefined : REFUSED;
+}
+
+/** Members below this level cannot read the mark. */
+const MARK_LEVEL = 3;
+
+/** What a script calls is known only at apply, so the log carries the client's standing. */
+export function withStanding(session: DoorSession, identity: ClientIdentity): ClientIdentity {
+  if (session.trusted || session.door.replica.state.featureLevel < MARK_LEVEL) return identity;
+  return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };
+}
+
+/** EVAL, FCALL, their variants, and GUARD, which may wrap one. */
+export const mayRunScript = (spec: SessionCommand): boolean =>
+  spec.identified === true && (spec.wraps !== undefined || hasFlag(spec, 'noscript'));
+
+function isAdministrator({ door, trusted, user }: DoorSession): boolean {
   const authenticated =
     (user === DEFAULT_NAME && door.password !== '') ||
     usersOf(door.replica.state).user(user)?.nopass === false;
-  return mayAdminister({ trusted, authenticated }, door.isProtected) ? undefined : REFUSED;
+  return mayAdminister({ trusted, authenticated }, door.isProtected);
 }
 
 function isAdministrative(

@@ -1,4 +1,4 @@
-import type { IsProtected } from '@lockstep/listener';
+import type { Audit, IsProtected } from '@lockstep/listener';
 import {
   BinaryFormatError,
   BinaryWriter,
@@ -11,7 +11,7 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import type { EventSink, Replica } from '@lockstep/replica';
+import type { ClientCounts, EventSink, Replica, RequestMeter } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { userKeyspace } from '../acl/user-table.ts';
 import { commandsAsTyped } from '../commands/command-table.ts';
@@ -40,6 +40,7 @@ import {
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
+import { AuditQueue } from './audit-queue.ts';
 import { KeyMisses } from './key-miss.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
@@ -55,6 +56,8 @@ export interface DoorCoreOptions {
   readonly scheduler: Scheduler;
   readonly password: ByteString;
   readonly isProtected?: IsProtected | undefined;
+  readonly audit?: Audit | undefined;
+  readonly meter?: RequestMeter | undefined;
   readonly port: number;
   /** Left out: `mymaster`. */
   readonly sentinelName?: ByteString;
@@ -73,6 +76,7 @@ export class RedisDoorCore implements EventSink {
   readonly scheduler: Scheduler;
   readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
+  readonly audits: AuditQueue;
   readonly stalls: StallDetector;
   readonly announcer: SubscriptionAnnouncer;
   /** Commands found by their name alone, in the two spellings clients use. */
@@ -102,6 +106,7 @@ export class RedisDoorCore implements EventSink {
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
     this.waits = new WaitTable(replica, this.encoder);
+    this.audits = new AuditQueue(options.audit, options.scheduler);
     this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port);
@@ -120,6 +125,7 @@ export class RedisDoorCore implements EventSink {
       clock,
       password,
       isProtected: options.isProtected,
+      meter: options.meter,
       port,
       sentinelName,
       masterNews: new MasterNews(),
@@ -161,6 +167,10 @@ export class RedisDoorCore implements EventSink {
     const session = new Session(this, wire, this.#nextId());
     this.#sessions.set(session.id, session);
     return session;
+  }
+
+  counts(): ClientCounts {
+    return { connections: this.#sessions.size, watches: this.#pubsub.subscriptionsHere };
   }
 
   /** Grows within a member's life and differs between members and incarnations. */
@@ -290,6 +300,9 @@ export class RedisDoorCore implements EventSink {
         return;
       case 'flushed':
         this.#tracking.changedAll();
+        return;
+      case 'audit':
+        if (own) this.audits.add(event, this.#applying);
         return;
       case 'script-log':
         if (own) this.#options.log(event.level, event.text);

@@ -10,6 +10,7 @@ import type { QueuedCommand, Turn } from '../procedures/queued-commands.ts';
 import { declaredReads } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
+import { mayRunScript, withStanding } from './administration.ts';
 import { forbids } from './admission.ts';
 import { runAtDoor } from './held-commands.ts';
 
@@ -61,7 +62,8 @@ export class HeldRun {
     this.#changesProtocol = held.some(({ spec }) => spec.name === 'hello');
     const trial = new TrialStanding(session);
     for (const one of held) this.#plan(trial, one);
-    const { identity } = session;
+    const hasScript = held.some(({ spec }) => mayRunScript(spec));
+    const identity = hasScript ? withStanding(session, session.identity) : session.identity;
     const isNamed = this.turns.length > 0 || held.some(({ spec }) => spec.identified === true);
     if (this.#isTold && remembersReads(session)) this.client = { ...identity, tracked: true };
     else this.client = isNamed ? identity : undefined;

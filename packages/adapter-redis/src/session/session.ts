@@ -33,6 +33,7 @@ import type { PushReply, StatusReply } from '../wire/reply.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { Face, Wire } from '../wire/wire.ts';
+import { mayRunScript, withStanding } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import type { RedisDoorCore } from './door.ts';
 import { completedReply, encodeCommand, holdCommand, runAtDoor } from './held-commands.ts';
@@ -359,7 +360,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
     const slot = new LoggedSlot(this, base, this.db, argv);
-    const sender = base.tracked ? this.#trackedIdentity : this.identity;
+    const identity = base.tracked ? this.#trackedIdentity : this.identity;
+    const sender = mayRunScript(spec) ? withStanding(this, identity) : identity;
     this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
     return slot;
   }
@@ -501,6 +503,10 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
 
   get trusted(): boolean | undefined {
     return this.#wire.trusted;
+  }
+
+  get origin(): string {
+    return this.#wire.origin?.() ?? this.address;
   }
 
   get authenticated(): boolean {
@@ -687,6 +693,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
 
   applied(slot: LoggedSlot, outcome: CommandOutcome): void {
     this.#logged--;
+    this.#core.audits.applied(slot.sequence, this);
     this.#letIn();
     if (slot.spec.watches) this.#watching--;
     if (slot.spec.identified === true || slot.held !== undefined) this.adoptLease();
@@ -698,6 +705,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
       return;
     }
     const reply = outcome.result as Reply;
+    slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, this);
     else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
     if (this.#hasSentAll) this.#stopWaiting();

@@ -38,6 +38,8 @@ export class Slot implements SlotBase {
   reply: Reply | undefined;
   /** Its reply confirms a change that the other members cannot see yet. */
   isWithheld = false;
+  /** It stood in a queue, so its duration says nothing about the member. */
+  hasWaited = false;
 
   constructor({ spec, sizeBytes, silent, tracked, startedMs }: SlotBase) {
     this.spec = spec;

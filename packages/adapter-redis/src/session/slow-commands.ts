@@ -29,6 +29,8 @@ export function recordAnswer(
 ): void {
   const tookMs = Math.max(0, door.clock.monotonicMs() - slot.startedMs);
   door.log.answered(slot.spec, tookMs, error);
+  if (slot.hasWaited) door.meter?.count();
+  else door.meter?.observe(tookMs);
   // One that waits is not slow.
   if (hasFlag(slot.spec, 'blocking')) return;
   const { log, clock } = door;

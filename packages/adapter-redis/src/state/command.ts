@@ -82,6 +82,8 @@ export interface ClientIdentity {
   readonly library?: ByteString;
   /** What this command reads is remembered (CLIENT TRACKING); since feature level 2. */
   readonly tracked?: boolean;
+  /** False: its scripts may not change cluster options; since feature level 3. */
+  readonly mayAdminister?: false;
 }
 
 /** Where one command runs: the state it sees, the time that counts, how it calls others. */

@@ -12,6 +12,7 @@ export type RedisDoorEvent =
   | MessageEvent
   | NotificationEvent
   | ScriptLogEvent
+  | AuditEvent
   | CalledEvent
   | DeniedEvent
   | ForcedEvent
@@ -28,6 +29,17 @@ export interface ScriptLogEvent {
   /** 0 debug … 3 warning. */
   readonly level: number;
   readonly text: ByteString;
+}
+
+/** An administrative act; logged by the member whose client asked for it. */
+export interface AuditEvent {
+  readonly kind: 'audit';
+  readonly action: string;
+  readonly subject: ByteString;
+}
+
+export function audit(tx: Transaction, action: string, subject: ByteString): void {
+  tx.emit(DOOR, { kind: 'audit', action, subject } satisfies AuditEvent);
 }
 
 /** A script calls a command; told only at the member whose client ran it, for MONITOR. */

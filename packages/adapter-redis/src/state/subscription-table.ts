@@ -113,6 +113,13 @@ const leaseIdOf = (member: MemberId): bigint => BigInt(-member);
 
 export const isSubscriptionLease = ({ id }: Lease): boolean => id < 0n;
 
+/** Connections that hold SESSION locks. The members' own leases are of the same kind. */
+export function countConnectionLeases(state: StateReader): number {
+  const kind = LeaseKind.RedisConnection;
+  const own = state.members().filter(({ id }) => state.leaseById(kind, leaseIdOf(id)));
+  return state.leaseCount(kind) - own.length;
+}
+
 export const announceSubscriptions: Procedure<readonly Announcement[], undefined> = {
   id: ProcedureFamily.Redis + 5,
   version: 1,

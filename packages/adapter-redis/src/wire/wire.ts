@@ -11,6 +11,8 @@ export interface Wire {
   readonly localAddress: string;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
+  /** For the audit log; see `describeSocket`. */
+  origin?(): string;
   /** What the port looks like that it came in by; left out: a plain Redis. */
   readonly face?: Face | undefined;
   /** The one database of a port that is an instance for Redlock. */

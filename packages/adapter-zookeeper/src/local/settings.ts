@@ -1,6 +1,6 @@
-import type { IsProtected, SecureAddress } from '@lockstep/listener';
+import type { Audit, IsProtected, SecureAddress } from '@lockstep/listener';
 import { type Clock, LIMITS, type Random, type Scheduler } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import type { Replica, RequestMeter } from '@lockstep/replica';
 import { type Ensemble, NO_ENSEMBLE } from '../state/cluster-config.ts';
 import type { HostPort } from '../wire/server-line.ts';
 import type { AuthenticationOptions } from './authentication.ts';
@@ -65,6 +65,8 @@ export interface ZooKeeperDoorOptions {
   readonly ensemble?: Ensemble;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
+  readonly audit?: Audit | undefined;
+  readonly meter?: RequestMeter | undefined;
   /** Four-letter words that are answered; left out: all that are cheap. */
   readonly words?: ReadonlySet<string>;
   /** Software version shown by the four-letter words. */
@@ -112,6 +114,8 @@ export interface DoorSettings {
   readonly reconfigEnabled: boolean;
   readonly ensemble?: Ensemble;
   readonly isProtected?: IsProtected | undefined;
+  readonly audit?: Audit | undefined;
+  readonly meter?: RequestMeter | undefined;
   readonly words: ReadonlySet<string>;
   readonly version: string;
   readonly dataDirectory: string;
@@ -181,6 +185,8 @@ export function resolveSettings(
     reconfigEnabled: options.reconfigEnabled ?? false,
     ensemble: options.ensemble ?? NO_ENSEMBLE,
     isProtected: options.isProtected,
+    audit: options.audit,
+    meter: options.meter,
     words: allowedWords(options),
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',

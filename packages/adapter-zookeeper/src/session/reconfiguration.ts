@@ -1,5 +1,6 @@
-import { mayAdminister } from '@lockstep/listener';
+import { mayAdminister, protocolCaller } from '@lockstep/listener';
 import {
+  auditMembership,
   type ChangeRefusal,
   changeMembership,
   type MembershipChange,
@@ -66,6 +67,12 @@ function changesOf(session: Session, request: ReconfigRequest): MembershipChange
   return mayAdminister(client, isProtected) ? changes : ErrorCode.NoAuth;
 }
 
+/** A digest identity is only a claim, so it does not name the caller. */
+function callerOf({ identities, wire }: Session): string {
+  const user = identities.find(({ scheme }) => scheme === 'sasl' || scheme === 'x509');
+  return protocolCaller('zookeeper', user?.id, wire.address);
+}
+
 /** Any client can claim a digest identity: only one that the operator named proves something. */
 function provedSecret({ identities, door }: Session, acl: Acl): boolean {
   const { superDigest, everybodyIsSuper } = door.settings.authentication;
@@ -91,7 +98,11 @@ function inTurn(
     return;
   }
   const { replica, clock } = session.door.settings;
+  const record = auditMembership(replica.state, next, (act) =>
+    session.door.settings.audit?.({ ...act, caller: callerOf(session) }),
+  );
   changeMembership(replica, clock, next, (result) => {
+    record(result);
     const nowMs = clock.monotonicMs();
     if (result.kind === 'changed') {
       // Pings wait behind this request, and clients give up after two thirds of the timeout.

@@ -377,7 +377,8 @@ export class Session implements Watcher, AclAuthor {
     this.countSent();
     const then = writeReply(this, pending);
     const latencyMs = nowMs - head.arrivedMs;
-    const { statistics, zxid } = this.door;
+    const { statistics, zxid, settings } = this.door;
+    settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', this.frames.length - before);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
     this.door.markDirty(this);

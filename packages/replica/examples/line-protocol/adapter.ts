@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { listen } from '@lockstep/listener';
-import type { Adapter, Replica } from '@lockstep/replica';
+import type { Adapter, Replica, RequestMeter } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { LOCKS, lineExtension } from './procedures.ts';
 import { Session } from './session.ts';
@@ -9,21 +9,23 @@ export interface LineOptions {
   readonly replica: Replica;
   /** `host:port` to listen on. */
   readonly address: string;
+  readonly meter?: RequestMeter;
 }
 
 export const lineAdapter: Adapter<LineOptions> = {
   name: 'line',
   extension: lineExtension,
 
-  open({ replica, address }, done) {
+  open({ replica, address, meter }, done) {
     const sessions = new Map<Socket, Session>();
     const accept = (socket: Socket): void => {
-      sessions.set(socket, new Session(replica, socket));
+      sessions.set(socket, new Session(replica, socket, meter));
       socket.on('close', () => sessions.delete(socket));
     };
     listen({ address, flag: '--listen-line' }, accept, (error, listener) => {
       if (listener === undefined) return done(error);
       return done(undefined, {
+        counts: () => ({ connections: sessions.size }),
         drain(drained) {
           listener.close(drained);
           for (const session of sessions.values()) session.end();

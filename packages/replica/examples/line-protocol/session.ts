@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { LockstepError } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { acquireCommand, LOCKS, releaseCommand } from './procedures.ts';
 
 const LINE_BYTES_MAX = 4096;
@@ -10,13 +10,16 @@ const USAGE = 'ERROR send ACQUIRE name owner ttl-ms, RELEASE name token or HOLDE
 export class Session {
   readonly #replica: Replica;
   readonly #socket: Socket;
+  readonly #meter: RequestMeter | undefined;
+  #begun = NOT_TIMED;
   #input = '';
   #isBusy = false;
   #isEnding = false;
 
-  constructor(replica: Replica, socket: Socket) {
+  constructor(replica: Replica, socket: Socket, meter?: RequestMeter) {
     this.#replica = replica;
     this.#socket = socket;
+    this.#meter = meter;
     socket.allowHalfOpen = true;
     socket.setEncoding('latin1');
     socket.on('data', (text: string) => {
@@ -45,6 +48,7 @@ export class Session {
       this.#input = this.#input.slice(end + 1);
       this.#isBusy = true;
       this.#socket.pause();
+      this.#begun = this.#meter?.begin() ?? NOT_TIMED;
       this.#run(line);
     } else if (this.#isEnding) this.#socket.destroySoon();
     else this.#socket.resume();
@@ -86,6 +90,7 @@ export class Session {
   }
 
   #reply(line: string): void {
+    this.#meter?.end(this.#begun);
     this.#socket.write(`${line}\n`, 'latin1', () => {
       this.#isBusy = false;
       this.#next();

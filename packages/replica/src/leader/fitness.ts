@@ -63,7 +63,7 @@ export class Fitness {
     const heir = this.#preferred.due(raft, machine, nowMs);
     if (heir === undefined) return;
     mark('hand-over to a preferred member');
-    options.log?.(`transferring leadership: member ${heir} is preferred`);
+    options.log?.(`transferring leadership: ${this.#loop.nameOf(heir)} is preferred`, 'leader');
     transfers.begin(heir, nowMs + settings.electionMs, () => {});
   }
 
@@ -75,14 +75,14 @@ export class Fitness {
     if (reason === undefined || !transfers.volunteer(nowMs, settings.electionMs)) return;
     this.#stalls.forgive();
     mark('hand-over');
-    options.log?.(`transferring leadership: ${reason}`);
+    options.log?.(`transferring leadership: ${reason}`, 'leader');
   }
 
   #reason(nowMs: number): string | undefined {
     if (this.#loop.imageLost) return 'its checkpoint is being replaced';
     if (this.#stalls.isUnfit(nowMs)) return 'its event loop stalls';
-    if (this.#appender.stuckMs(nowMs) > this.#loop.settings.electionMs)
-      return 'the disk is not responding';
+    const { tickMs, electionMs } = this.#loop.settings;
+    if (this.#appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
     return this.#loop.trust.outOfSpace ? 'no space is left on its disk' : undefined;
   }
 }

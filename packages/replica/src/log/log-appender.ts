@@ -1,4 +1,3 @@
-import type { Clock } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 
@@ -8,24 +7,23 @@ import type { LogStore } from '@lockstep/storage';
  */
 export class LogAppender {
   readonly #log: LogStore;
-  readonly #clock: Clock;
   readonly #wake: () => void;
   #tasks: AppendTask[] = [];
   #hint: AppendTask | undefined;
   /** What the log was given and has not made durable, oldest first. */
-  readonly #writing: { readonly task: AppendTask; readonly startMs: number }[] = [];
+  readonly #writing: { readonly task: AppendTask; readonly startTick: number }[] = [];
+  #ticks = 0;
   #durable: AppendTask[] = [];
 
-  constructor(log: LogStore, clock: Clock, wake: () => void) {
+  constructor(log: LogStore, wake: () => void) {
     this.#log = log;
-    this.#clock = clock;
     this.#wake = wake;
   }
 
-  /** How long the oldest append has been waiting for the disk. */
-  stuckMs(nowMs: number): number {
+  /** How long the oldest append has waited for the disk. A pause of the process is one tick. */
+  get stuckTicks(): number {
     const oldest = this.#writing[0];
-    return oldest === undefined ? 0 : nowMs - oldest.startMs;
+    return oldest === undefined ? 0 : this.#ticks - oldest.startTick;
   }
 
   add(task: AppendTask): void {
@@ -37,6 +35,7 @@ export class LogAppender {
   }
 
   tick(): void {
+    this.#ticks++;
     if (this.#hint !== undefined) this.#tasks.push(this.#hint);
     this.#hint = undefined;
   }
@@ -46,9 +45,8 @@ export class LogAppender {
     if (this.#tasks.length === 0) return;
     const tasks = this.#tasks;
     this.#tasks = [];
-    const startMs = this.#clock.monotonicMs();
     for (const task of tasks) {
-      this.#writing.push({ task, startMs });
+      this.#writing.push({ task, startTick: this.#ticks });
       this.#log.append(task, this.#written);
     }
   }

@@ -19,6 +19,7 @@ import { StallMeter } from '../leader/stall-meter.ts';
 import { LogAppender } from '../log/log-appender.ts';
 import { LogCompaction } from '../log/log-compaction.ts';
 import { Contact } from '../membership/contact.ts';
+import { memberName } from '../membership/member-names.ts';
 import { MembershipKeeper } from '../membership/membership.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { HashChecks } from '../recovery/hash-checks.ts';
@@ -149,7 +150,7 @@ export class Loop implements NetworkHandler {
     });
     this.repair = new LogRepair(this, recovered);
     this.scrubber = new Scrubber(this);
-    this.#appender = new LogAppender(this.log, options.clock, () => this.wake());
+    this.#appender = new LogAppender(this.log, () => this.wake());
     this.fitness = new Fitness(this, this.#stalls, this.#appender);
     this.#input = new PeerInput({
       leaderLostTicks: Math.ceil(LEADER_LOST_MS / this.settings.tickMs),
@@ -221,6 +222,10 @@ export class Loop implements NetworkHandler {
 
   get quorumLive(): boolean {
     return this.leads && this.contact.quorumLive(this.configuration, this.nowMs);
+  }
+
+  nameOf(member: MemberId): string {
+    return memberName(this.machine, member);
   }
 
   isLinked(member: MemberId): boolean {

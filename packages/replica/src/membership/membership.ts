@@ -172,8 +172,10 @@ export class MembershipKeeper {
     const waits = sound ? '' : silent.join(', ');
     if (waits !== this.#waits && !sound) {
       mark('change of configuration waits for a majority');
+      const [voters, missing] = [this.#names(next.voters), this.#names(silent)];
       options.log?.(
-        `cannot change the voters to ${next.voters.join(', ')}: ${waits} cannot be reached`,
+        `cannot change the voters to ${voters}: ${missing} cannot be reached`,
+        'membership',
       );
     }
     this.#waits = waits;
@@ -192,7 +194,8 @@ export class MembershipKeeper {
     // Raft lets a leader that is no voter any more hand over by itself, only later.
     if (target === undefined || this.#handOvers >= HAND_OVERS_MAX) return false;
     mark('a leader to be removed hands over');
-    options.log?.(`leaving the cluster: transferring leadership to member ${target.id}`);
+    const heir = this.#loop.nameOf(target.id);
+    options.log?.(`leaving the cluster: transferring leadership to ${heir}`, 'leader');
     this.#handOvers += 1;
     this.#handingOver = true;
     transfers.begin(target.id, nowMs + settings.electionMs, () => {
@@ -229,8 +232,18 @@ export class MembershipKeeper {
     });
     compaction.configured(machine.appliedIndex, configuration);
     if (configuration.votersOutgoing.length > 0) mark('joint configuration in force');
-    options.log?.(described(configuration));
+    options.log?.(this.#describe(configuration), 'membership');
     return configuration;
+  }
+
+  #describe({ voters, votersOutgoing, learners }: Configuration): string {
+    const joint = votersOutgoing.length === 0 ? '' : ` (joint with ${this.#names(votersOutgoing)})`;
+    const learning = this.#names(learners) || 'none';
+    return `Membership changed. Voters: ${this.#names(voters)}${joint}. Learners: ${learning}.`;
+  }
+
+  #names(members: readonly MemberId[]): string {
+    return members.map((id) => this.#loop.nameOf(id)).join(', ');
   }
 
   /** Links to all members of the configuration, at the addresses of their records. */
@@ -270,10 +283,4 @@ export class MembershipKeeper {
       else members.add(id);
     }
   }
-}
-
-function described({ voters, votersOutgoing, learners }: Configuration): string {
-  const former =
-    votersOutgoing.length === 0 ? '' : ` (joint configuration with ${votersOutgoing.join(', ')})`;
-  return `voters are ${voters.join(', ')}${former}; learners: ${learners.join(', ') || 'none'}`;
 }

@@ -93,7 +93,7 @@ export class SnapshotInstall {
     const former = { machine: loop.machine, writer: loop.writer };
     const { configuration } = this.#meta;
     mark('snapshot installed');
-    loop.options.log?.(`installed snapshot at index ${this.#meta.index}`);
+    loop.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
     loop.installState(machine, writer);
     writer.restart(this.#meta);
     loop.applier.replace(machine, configuration);

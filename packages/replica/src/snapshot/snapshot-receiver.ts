@@ -26,6 +26,7 @@ export interface SnapshotReceiverOptions {
 
 /** Writes one stream of image records into a new image, chunk by chunk, checking each. */
 export class SnapshotReceiver {
+  receivedBytes = 0;
   readonly #options: SnapshotReceiverOptions;
   #store: ImageStore | undefined;
   #chunks: SnapshotChunk[] = [];
@@ -80,6 +81,7 @@ export class SnapshotReceiver {
       return;
     }
     this.#received = chunk.number;
+    this.receivedBytes += chunk.bytes.length;
     this.#progressMs = this.#options.nowMs();
     this.#crc = checksum(chunk.bytes, this.#crc);
     this.#chunks.push(chunk);

@@ -12,6 +12,8 @@ const TIMEOUT_ELECTIONS = 30;
 /** What a receiver does not acknowledge for so many is sent again. */
 const RESEND_ELECTIONS = 2;
 const STREAMS_PER_LIFE = 1_000_000;
+/** A member that receives a snapshot logs its progress at this interval. */
+const PROGRESS_MS = 5000;
 
 /** Both directions of state transfer: at most one stream to each follower, one into this member. */
 export class SnapshotTransfer {
@@ -28,6 +30,7 @@ export class SnapshotTransfer {
   #last: { readonly from: MemberId; readonly stream: number; readonly index: Index } | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   #asked = 0;
+  #reportedMs = 0;
   /** Last index applied while the log is not trusted, and since when. */
   #appliedIndex: Index = -1;
   #appliedMs = 0;
@@ -60,7 +63,7 @@ export class SnapshotTransfer {
     }
     mark('snapshot stream begun');
     loop.meter?.streaming(member);
-    loop.options.log?.(`sending snapshot at index ${meta.index} to member ${member}`);
+    this.#log(`sending snapshot at index ${meta.index} to ${loop.nameOf(member)}`);
     const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = loop.settings;
     const sender = new SnapshotSender(
       {
@@ -89,7 +92,7 @@ export class SnapshotTransfer {
   #sent(member: MemberId, index: Index, ok: boolean, reason: string): void {
     const loop = this.#loop;
     this.#senders.delete(member);
-    loop.options.log?.(`snapshot for member ${member}: ${reason}`);
+    this.#log(`snapshot for ${loop.nameOf(member)}: ${reason}`);
     if (ok) {
       this.#settling.set(member, { index, untilMs: loop.nowMs + this.#timeoutMs });
       loop.membership.catchUp.hasState(member);
@@ -141,6 +144,7 @@ export class SnapshotTransfer {
     const loop = this.#loop;
     for (const sender of [...this.#senders.values()]) sender.tick(nowMs);
     this.#receiver?.tick(nowMs);
+    this.#reportProgress(nowMs);
     this.#settle(nowMs);
     const idle = this.#receiver === undefined && !this.#installing;
     if (!this.#wanted(nowMs) || !idle) return;
@@ -149,6 +153,18 @@ export class SnapshotTransfer {
     if (giver === undefined) return;
     this.#askedMs = nowMs;
     loop.outbox.add(giver, { kind: 'snapshot-request', from: loop.settings.member });
+  }
+
+  #reportProgress(nowMs: number): void {
+    const receiver = this.#receiver;
+    if (receiver === undefined || nowMs - this.#reportedMs < PROGRESS_MS) return;
+    this.#reportedMs = nowMs;
+    const mebibytes = (receiver.receivedBytes / 2 ** 20).toFixed(1);
+    this.#log(`received ${mebibytes} MiB of the snapshot from ${this.#loop.nameOf(receiver.from)}`);
+  }
+
+  #log(text: string): void {
+    this.#loop.options.log?.(text, 'snapshot');
   }
 
   /** A leader asks when it was elected for its log alone; anybody when nobody can be elected. */
@@ -248,6 +264,8 @@ export class SnapshotTransfer {
       return;
     }
     mark('snapshot receive begun');
+    this.#log(`receiving snapshot at index ${meta.index} from ${loop.nameOf(from)}`);
+    this.#reportedMs = loop.nowMs;
     const { directory, images } = loop.options;
     const name = nextImageName(directory.image ?? 'image-0');
     this.#imageName = name;
@@ -301,7 +319,7 @@ export class SnapshotTransfer {
     const loop = this.#loop;
     if (loop.stopped) return;
     const { from, stream } = receiver;
-    loop.options.log?.(`snapshot from member ${from} not installed: ${reason}`);
+    this.#log(`snapshot from ${loop.nameOf(from)} not installed: ${reason}`);
     loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
     loop.wake();
     const name = this.#imageName;

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isTrustedSocket } from '@lockstep/listener';
+import { describeSocket, isTrustedSocket } from '@lockstep/listener';
 import { BackPressure, type RequestFlow } from '../../wire/back-pressure.ts';
 import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
 import { toJson } from './json-codec.ts';
@@ -23,6 +23,10 @@ export class HttpCall implements Call {
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.#request = request;
     this.response = response;
+  }
+
+  get origin(): string {
+    return describeSocket(this.#request.socket);
   }
 
   get trusted(): boolean {

@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { isTrustedSocket } from '@lockstep/listener';
+import { describeSocket, isTrustedSocket } from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Door } from '../../local/door.ts';
@@ -101,6 +101,10 @@ class SocketCall implements StreamCall<unknown, object> {
       reader.push(isOne && bytes.length === 0 ? Buffer.from('{}') : bytes),
     );
     socket.once('close', () => reader.stop());
+  }
+
+  get origin(): string {
+    return describeSocket(this.#http.socket);
   }
 
   get trusted(): boolean {

@@ -149,6 +149,10 @@ export class GrpcJsCall implements MethodCall {
     return this.#surface.metadata.get(name)[0]?.toString();
   }
 
+  get origin(): string {
+    return this.#context.peer.origin;
+  }
+
   get trusted(): boolean {
     return this.#context.peer.trusted;
   }

@@ -66,6 +66,10 @@ export class GrpcCall implements MethodCall, StreamListener, Holder {
     return this.#headers.get(name);
   }
 
+  get origin(): string {
+    return this.#peer.origin;
+  }
+
   get trusted(): boolean {
     return this.#peer.trusted;
   }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { commonNameOf, isTrustedSocket, Turns } from '@lockstep/listener';
+import { commonNameOf, describeSocket, isTrustedSocket, Turns } from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
 import { Unfinished } from '../../http2/unfinished.ts';
@@ -33,6 +33,10 @@ export class Peer {
   constructor(socket: Socket, shared: Shared) {
     this.#socket = socket;
     this.shared = shared;
+  }
+
+  get origin(): string {
+    return describeSocket(this.#socket);
   }
 
   get trusted(): boolean {

@@ -1,0 +1,255 @@
+# Each rule fires for the job "bad" and stays silent for the job "good".
+rule_files: [alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="bad",instance="a"}'
+        values: 0x60
+      - series: 'up{job="good",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_has_leader{job="bad",instance="a"}'
+        values: 1x2
+      - series: 'lockstep_has_leader{job="good",instance="a"}'
+        values: 1x60
+    alert_rule_test:
+      - alertname: LockstepMemberDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: a does not answer scrapes.
+              description: Start the member, or check its admin port. Run lockstep doctor.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_has_quorum{job="bad",instance="a"}'
+        values: 0x60
+      - series: 'lockstep_has_quorum{job="good",instance="a"}'
+        values: 1x60
+    alert_rule_test:
+      - alertname: LockstepNoQuorum
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: bad }
+            exp_annotations:
+              summary: No member has a quorum, so writes fail.
+              description: Start the members that are down. Run lockstep doctor.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_has_leader{job="bad",instance="a"}'
+        values: 0x60
+      - series: 'lockstep_has_leader{job="good",instance="a"}'
+        values: 0 1x60
+    alert_rule_test:
+      - alertname: LockstepNoLeader
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: a knows no leader.
+              description: Check the network and the certificates between the members. Run lockstep doctor.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_leader_changes_total{job="bad",instance="a"}'
+        values: 0+1x60
+      - series: 'lockstep_leader_changes_total{job="good",instance="a"}'
+        values: 0x10 3x50
+    alert_rule_test:
+      - alertname: LockstepFrequentLeaderChanges
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad }
+            exp_annotations:
+              summary: The leader changed more than 6 times in an hour.
+              description: Check disk latency, CPU and the network.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_lag_entries{job="bad",instance="a"}'
+        values: 9000x60
+      - series: 'lockstep_lag_entries{job="good",instance="a"}'
+        values: 40x60
+    alert_rule_test:
+      - alertname: LockstepMemberBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: a is far behind the leader.
+              description: Check its disk, CPU and network.
+  - interval: 1m
+    input_series:
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="bad",instance="a",le="0.128"}'
+        values: 0x60
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="good",instance="a",le="0.128"}'
+        values: 0+100x60
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="bad",instance="a",le="0.512"}'
+        values: 0+100x60
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="good",instance="a",le="0.512"}'
+        values: 0+100x60
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="bad",instance="a",le="+Inf"}'
+        values: 0+100x60
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="good",instance="a",le="+Inf"}'
+        values: 0+100x60
+      - series: 'lockstep_has_leader{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_has_leader{job="good",instance="a"}'
+        values: 1x60
+    alert_rule_test:
+      - alertname: LockstepSlowDisk
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: Log writes of a take more than 250 ms.
+              description: Move the data directory to a faster disk.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_disk_available_bytes{job="bad",instance="a"}'
+        values: 2000000000x60
+      - series: 'lockstep_disk_available_bytes{job="good",instance="a"}'
+        values: 9000000000x60
+      - series: 'lockstep_live_bytes{job="bad",instance="a"}'
+        values: 1000000000x60
+      - series: 'lockstep_live_bytes{job="good",instance="a"}'
+        values: 1000000000x60
+    alert_rule_test:
+      - alertname: LockstepDiskAlmostFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: The disk of a has no room to spare for a snapshot.
+              description: Free space on the disk of the data directory.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_disk_full{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_disk_full{job="good",instance="a"}'
+        values: 0x60
+    alert_rule_test:
+      - alertname: LockstepDiskFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: bad, instance: a }
+            exp_annotations:
+              summary: The disk of a is full.
+              description: Free space. The member then continues.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_alarms{job="bad",instance="a",alarm="memory-near"}'
+        values: 1x60
+      - series: 'lockstep_alarms{job="good",instance="a",alarm="memory-near"}'
+        values: 1x5
+    alert_rule_test:
+      - alertname: LockstepAlmostFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad }
+            exp_annotations:
+              summary: The data uses more than 80 % of the quota or the memory limit.
+              description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_out_of_space{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_out_of_space{job="good",instance="a"}'
+        values: 0x60
+    alert_rule_test:
+      - alertname: LockstepFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: bad }
+            exp_annotations:
+              summary: Writes that add data are refused.
+              description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_alarms{job="bad",instance="a",alarm="certificate-expiry"}'
+        values: 1x60
+      - series: 'lockstep_alarms{job="good",instance="a",alarm="certificate-expiry"}'
+        values: 1x2
+    alert_rule_test:
+      - alertname: LockstepAlarm
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, alarm: certificate-expiry }
+            exp_annotations:
+              summary: The alarm certificate-expiry is active.
+              description: Run lockstep doctor for the reason and the remedy.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_lease_expiries_total{job="bad",instance="a",protocol="etcd"}'
+        values: 0+100x60
+      - series: 'lockstep_lease_expiries_total{job="good",instance="a",protocol="etcd"}'
+        values: 0+10x60
+    alert_rule_test:
+      - alertname: LockstepLeasesExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, protocol: etcd }
+            exp_annotations:
+              summary: More than 60 etcd leases or sessions expire each minute.
+              description: Clients may be crashing or stalling. Raise the threshold if they let leases run out.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_lock_wait_seconds_bucket{job="bad",instance="a",protocol="etcd",le="1"}'
+        values: 0x60
+      - series: 'lockstep_lock_wait_seconds_bucket{job="good",instance="a",protocol="etcd",le="1"}'
+        values: 0+9x60
+      - series: 'lockstep_lock_wait_seconds_bucket{job="bad",instance="a",protocol="etcd",le="60"}'
+        values: 0+9x60
+      - series: 'lockstep_lock_wait_seconds_bucket{job="good",instance="a",protocol="etcd",le="60"}'
+        values: 0+9x60
+      - series: 'lockstep_lock_wait_seconds_bucket{job="bad",instance="a",protocol="etcd",le="+Inf"}'
+        values: 0+9x60
+      - series: 'lockstep_lock_wait_seconds_bucket{job="good",instance="a",protocol="etcd",le="+Inf"}'
+        values: 0+9x60
+    alert_rule_test:
+      - alertname: LockstepLongLockWaits
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, protocol: etcd }
+            exp_annotations:
+              summary: etcd clients wait more than 10 s for locks.
+              description: Run lockstep locks to see who holds them.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_lock_fenced_writes_total{job="bad",instance="a",protocol="etcd"}'
+        values: 0x25 1x30
+      - series: 'lockstep_lock_fenced_writes_total{job="good",instance="a",protocol="etcd"}'
+        values: 1x60
+    alert_rule_test:
+      - alertname: LockstepFencedWrites
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: info, job: bad, protocol: etcd }
+            exp_annotations:
+              summary: A client of etcd wrote after it had lost its lock.
+              description: The write was refused. Find out why the client paused for longer than its lease.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_watches_behind{job="bad",instance="a"}'
+        values: 3x60
+      - series: 'lockstep_watches_behind{job="good",instance="a"}'
+        values: 3x5 0x55
+    alert_rule_test:
+      - alertname: LockstepWatchesBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, instance: a }
+            exp_annotations:
+              summary: Watches at a do not catch up.
+              description: Their clients read too slowly, and compaction will cancel them.
+  - interval: 1h
+    input_series:
+      - series: 'lockstep_last_snapshot_timestamp_seconds{job="bad",instance="a"}'
+        values: 60x5 0x25
+      - series: 'lockstep_last_snapshot_timestamp_seconds{job="good",instance="a"}'
+        values: 0x30
+    alert_rule_test:
+      - alertname: LockstepNoRecentSnapshot
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad }
+            exp_annotations:
+              summary: The last snapshot is more than 26 hours old.
+              description: Check the backup job. This rule is silent if there was no snapshot in 7 days.

@@ -1,0 +1,125 @@
+# Alert rules for Lockstep. They expect one Prometheus job for each cluster, which scrapes /metrics
+# of every member's admin port. To test them: promtool test rules alerts.test.yaml
+groups:
+  - name: lockstep
+    rules:
+      - alert: LockstepMemberDown
+        expr: up == 0 and on (job) max_over_time(lockstep_has_leader[1d]) >= 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes."
+          description: Start the member, or check its admin port. Run lockstep doctor.
+      - alert: LockstepNoQuorum
+        expr: max by (job) (lockstep_has_quorum) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No member has a quorum, so writes fail.
+          description: Start the members that are down. Run lockstep doctor.
+      - alert: LockstepNoLeader
+        expr: lockstep_has_leader == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader."
+          description: Check the network and the certificates between the members. Run lockstep doctor.
+      - alert: LockstepFrequentLeaderChanges
+        expr: max by (job) (increase(lockstep_leader_changes_total[1h])) > 6
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The leader changed more than 6 times in an hour.
+          description: Check disk latency, CPU and the network.
+      - alert: LockstepMemberBehind
+        expr: lockstep_lag_entries > 5000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is far behind the leader."
+          description: Check its disk, CPU and network.
+      - alert: LockstepSlowDisk
+        expr: |
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.25
+          and on (job, instance) lockstep_has_leader
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Log writes of {{ $labels.instance }} take more than 250 ms.
+          description: Move the data directory to a faster disk.
+      - alert: LockstepDiskAlmostFull
+        expr: lockstep_disk_available_bytes < 2 ^ 28 + 2 * lockstep_live_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} has no room to spare for a snapshot.
+          description: Free space on the disk of the data directory.
+      - alert: LockstepDiskFull
+        expr: lockstep_disk_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full.
+          description: Free space. The member then continues.
+      - alert: LockstepAlmostFull
+        expr: max by (job) (lockstep_alarms{alarm=~"quota-near|memory-near"})
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The data uses more than 80 % of the quota or the memory limit.
+          description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
+      - alert: LockstepFull
+        expr: max by (job) (lockstep_out_of_space) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Writes that add data are refused.
+          description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
+      - alert: LockstepAlarm
+        expr: |
+          max by (job, alarm) (
+            lockstep_alarms{alarm=~"damage|stalled|peer-certificate|certificate-.*"}
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The alarm {{ $labels.alarm }} is active.
+          description: Run lockstep doctor for the reason and the remedy.
+      - alert: LockstepLeasesExpiring
+        expr: max by (job, protocol) (rate(lockstep_lease_expiries_total[5m])) * 60 > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 60 {{ $labels.protocol }} leases or sessions expire each minute.
+          description: Clients may be crashing or stalling. Raise the threshold if they let leases run out.
+      - alert: LockstepLongLockWaits
+        expr: |
+          histogram_quantile(0.99,
+            sum by (job, protocol, le) (rate(lockstep_lock_wait_seconds_bucket[5m]))
+          ) > 10
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.protocol }} clients wait more than 10 s for locks."
+          description: Run lockstep locks to see who holds them.
+      - alert: LockstepFencedWrites
+        expr: max by (job, protocol) (increase(lockstep_lock_fenced_writes_total[10m])) > 0
+        labels: { severity: info }
+        annotations:
+          summary: A client of {{ $labels.protocol }} wrote after it had lost its lock.
+          description: The write was refused. Find out why the client paused for longer than its lease.
+      - alert: LockstepWatchesBehind
+        expr: lockstep_watches_behind > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Watches at {{ $labels.instance }} do not catch up.
+          description: Their clients read too slowly, and compaction will cancel them.
+      - alert: LockstepNoRecentSnapshot
+        expr: |
+          time() - max by (job) (max_over_time(lockstep_last_snapshot_timestamp_seconds[7d]) > 0)
+          > 26 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The last snapshot is more than 26 hours old.
+          description: Check the backup job. This rule is silent if there was no snapshot in 7 days.

@@ -1,0 +1,33 @@
+import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
+import * as api from '../wire/api.ts';
+import type { Route } from '../wire/route.ts';
+
+/** These last until another client lets go, which is not the member's latency. */
+const WAITING: readonly string[] = [api.LOCK.lock.path, api.ELECTION.campaign.path];
+
+/** The same route, counted. A stream counts as one request, and is not timed. */
+export function metered(route: Route, meter: RequestMeter | undefined): Route {
+  if (meter === undefined) return route;
+  if (route.kind !== 'unary' || WAITING.includes(route.rpc.path)) {
+    const handle = route.handler as (...args: unknown[]) => void;
+    const handler = (...args: unknown[]): void => {
+      meter.count();
+      handle(...args);
+    };
+    return { ...route, handler };
+  }
+  const { handler } = route;
+  return {
+    ...route,
+    handler: (request, call, done) => {
+      const begun = meter.begin();
+      if (begun === NOT_TIMED) handler(request, call, done);
+      else {
+        handler(request, call, (error, response) => {
+          meter.end(begun);
+          done(error, response);
+        });
+      }
+    },
+  };
+}
