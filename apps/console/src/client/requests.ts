@@ -1,0 +1,51 @@
+// Requests to the member that served this page. Addresses are relative, for reverse proxies.
+import type { ApiFailure } from '@lockstep/admin/api';
+
+const TIMEOUT_MS = 20_000;
+
+export type Query = Readonly<Record<string, string | number | undefined>>;
+
+export class RequestError extends Error {
+  /** The HTTP status, or 0 if no answer came. */
+  readonly status: number;
+  readonly hint: string | undefined;
+  /** Whether a requested change may have been applied all the same. */
+  readonly outcomeUnknown: boolean;
+
+  constructor(status: number, failure: ApiFailure) {
+    super(failure.error);
+    this.status = status;
+    this.hint = failure.hint;
+    this.outcomeUnknown = failure.outcome === 'unknown';
+  }
+}
+
+export function withQuery(path: string, query: Query): string {
+  const entries = Object.entries(query).filter(([, value]) => value !== undefined);
+  const text = new URLSearchParams(entries.map(([name, value]) => [name, String(value)]));
+  // Slashes and colons are legal in a query, and keep shared links readable.
+  return text.size === 0 ? path : `${path}?${String(text).replace(/%2F|%3A/g, decodeURIComponent)}`;
+}
+
+async function request<T>(path: string, init: RequestInit): Promise<T> {
+  const outcome = init.method === 'POST' ? { outcome: 'unknown' } : {};
+  let response: Response;
+  try {
+    response = await fetch(`api/${path}`, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  } catch {
+    throw new RequestError(0, { error: 'this member does not answer', ...outcome });
+  }
+  const body = await response.json().catch(() => undefined);
+  if (response.ok && body !== undefined) return body as T;
+  const unexpected = { error: `unexpected answer with status ${response.status}`, ...outcome };
+  throw new RequestError(response.status, typeof body?.error === 'string' ? body : unexpected);
+}
+
+export const get = <T>(path: string): Promise<T> => request(path, { cache: 'no-store' });
+
+export const post = <T>(path: string, body: object): Promise<T> =>
+  request(path, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+  });

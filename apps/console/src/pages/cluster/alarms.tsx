@@ -1,0 +1,34 @@
+import type { Alarm } from '@lockstep/admin/api';
+import type { VNode } from 'preact';
+import { sentence } from '../../text/format.ts';
+import { Badge } from '../../widgets/badge.tsx';
+import { Command } from '../../widgets/command.tsx';
+import { Icon } from '../../widgets/icon.tsx';
+import { Text } from '../../widgets/text.tsx';
+
+export function Alarms({ alarms }: { readonly alarms: readonly Alarm[] }): VNode | null {
+  if (alarms.length === 0) return null;
+  return (
+    <ul class="alarms" aria-label="Alarms">
+      {alarms.map(({ id, level, member, reason, remedy, command }) => (
+        <li key={`${id} ${member}`} class={`notice ${level}`}>
+          <Icon name="warning" />
+          <div>
+            <p>
+              <strong>
+                <Text value={sentence(reason)} />
+              </strong>{' '}
+              <Badge tone={level}>
+                <Text value={member === undefined ? id : `${id} · ${member}`} />
+              </Badge>
+            </p>
+            <p>
+              <Text value={sentence(remedy)} />
+            </p>
+            <Command text={command} />
+          </div>
+        </li>
+      ))}
+    </ul>
+  );
+}

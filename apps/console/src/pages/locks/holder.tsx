@@ -1,0 +1,57 @@
+import type { Contender } from '@lockstep/admin/api';
+import type { VNode } from 'preact';
+import { linkTo } from '../../state/route.ts';
+import { formatDuration } from '../../text/format.ts';
+import { CopyButton } from '../../widgets/copy-button.tsx';
+import { Countdown } from '../../widgets/countdown.tsx';
+import { Text } from '../../widgets/text.tsx';
+
+interface Props {
+  readonly protocol: string;
+  readonly holder: Contender;
+  readonly receivedAt: number;
+}
+
+export function Holder({ protocol, holder, receivedAt }: Props): VNode {
+  const { owner, token, ageMs, lease, leaseMsLeft } = holder;
+  return (
+    <div class="holder-card">
+      <p class="mono owner">
+        <Text value={owner} />
+      </p>
+      <dl class="facts">
+        {token !== undefined && (
+          <div>
+            <dt>Token</dt>
+            <dd>
+              {token}
+              <CopyButton label="Copy token" text={() => String(token)} />
+            </dd>
+          </div>
+        )}
+        <div>
+          <dt>Held for</dt>
+          <dd>{ageMs === undefined ? 'unknown' : formatDuration(ageMs)}</dd>
+        </div>
+        <div>
+          <dt>Lease left</dt>
+          <dd>
+            {leaseMsLeft === undefined ? (
+              'no expiry'
+            ) : (
+              <Countdown msLeft={leaseMsLeft} receivedAt={receivedAt} />
+            )}
+          </dd>
+        </div>
+      </dl>
+      {lease !== undefined && (
+        <p class="muted small">
+          Lease or session{' '}
+          <a class="mono" href={linkTo('sessions', { only: protocol, q: lease })}>
+            <Text value={lease} />
+          </a>
+        </p>
+      )}
+    </div>
+  );
+}

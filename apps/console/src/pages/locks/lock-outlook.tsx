@@ -1,0 +1,55 @@
+import type { LockDetail } from '@lockstep/admin/api';
+import type { ComponentChildren, VNode } from 'preact';
+import { useNow } from '../../state/clock.ts';
+import { useIsCurrent } from '../../state/live.ts';
+import type { LockRow } from '../../state/lock-table.ts';
+import { formatCountdown } from '../../text/format.ts';
+import type { Tone } from '../../widgets/badge.tsx';
+import { Countdown } from '../../widgets/countdown.tsx';
+import { Icon, type IconName } from '../../widgets/icon.tsx';
+
+interface Props {
+  readonly detail: LockDetail;
+  readonly receivedAt: number;
+  readonly row: LockRow | undefined;
+}
+
+const notice = (tone: Tone, icon: IconName, title: string, text: ComponentChildren): VNode => (
+  <div class={`notice ${tone}`}>
+    <Icon name={icon} />
+    <p>
+      <strong>{title}</strong> {text}
+    </p>
+  </div>
+);
+
+/** Answers the first question about a stuck lock: will it become free by itself? */
+export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
+  const now = useNow();
+  if (!useIsCurrent()) return null;
+  if (row?.lock.closed) {
+    const left = <Countdown msLeft={row.lock.leaseMsLeft ?? 0} receivedAt={row.receivedAt} />;
+    return notice('warning', 'clock', 'Lock delay.', <>No client gets this lock for {left}.</>);
+  }
+  if (detail.holders.length === 0) return notice('good', 'unlock', 'Free.', 'No client holds it.');
+  const tone = detail.waiters > 0 ? 'warning' : 'neutral';
+  const leases = detail.holders.map(({ leaseMsLeft }) => leaseMsLeft ?? Number.POSITIVE_INFINITY);
+  const msLeft = leases.reduce((a, b) => Math.max(a, b));
+  if (msLeft === Number.POSITIVE_INFINITY) {
+    return notice(tone, 'lock', 'No expiry.', 'The lock stays held until it is released.');
+  }
+  // A holder that has let more than half of its lease pass may have stopped.
+  if (row?.extendedAt !== undefined && now - row.extendedAt < msLeft) {
+    const ago = formatCountdown(now - row.extendedAt);
+    const text = `The lock will not expire while that continues. Last renewal: ${ago} ago.`;
+    return notice(tone, 'pulse', 'The lease is being renewed.', text);
+  }
+  const left = <Countdown msLeft={msLeft} receivedAt={receivedAt} />;
+  const outcome = detail.waiters > 0 ? 'passes to the next waiter' : 'becomes free';
+  const text = (
+    <>
+      Unless the holder renews it, the lock {outcome} in <b>{left}</b>.
+    </>
+  );
+  return notice(tone, 'clock', 'The lease is running down.', text);
+}

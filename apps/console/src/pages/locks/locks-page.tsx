@@ -1,0 +1,94 @@
+import type { VNode } from 'preact';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { live } from '../../state/live.ts';
+import { idOf, type LockOrder, type LockRow } from '../../state/lock-table.ts';
+import { setParams, useRoute } from '../../state/route.ts';
+import { useStore } from '../../state/store.ts';
+import { formatCount } from '../../text/format.ts';
+import { ProtocolFilter } from '../../widgets/protocol-filter.tsx';
+import { RowList } from '../../widgets/row-list.tsx';
+import { SearchBox } from '../../widgets/search-box.tsx';
+import { lockColumns } from './lock-columns.tsx';
+import { LockPanel } from './lock-panel.tsx';
+import { NoLocks } from './no-locks.tsx';
+
+interface FlagProps {
+  readonly param: string;
+  readonly label: string;
+  readonly title: string;
+}
+
+const Flag = ({ param, label, title }: FlagProps): VNode => (
+  <label class="flag" title={title}>
+    <input
+      type="checkbox"
+      checked={useRoute().params[param] === '1'}
+      onChange={({ currentTarget }) =>
+        setParams({ [param]: currentTarget.checked ? 1 : undefined })
+      }
+    />
+    {label}
+  </label>
+);
+
+export function LocksPage(): VNode {
+  const { q = '', only, contended, all, sort, protocol, name } = useRoute().params;
+  const { locks, hasLocks } = useStore(live);
+  const [visible, setVisible] = useState<readonly LockRow[]>([]);
+  const order: LockOrder = sort === 'name' || sort === 'token' ? sort : 'waiters';
+  const filter = { search: q, protocol: only, contendedOnly: contended === '1' };
+  const selected = protocol !== undefined && name !== undefined ? { protocol, name } : undefined;
+  const selectedId = selected && idOf(selected);
+
+  useLayoutEffect(() => live.includePlainKeys(all === '1'), [all]);
+  useEffect(() => {
+    live.setVisible([...(selected ? [selected] : []), ...visible.map(({ lock }) => lock)]);
+  }, [visible, selectedId]);
+  useLayoutEffect(() => () => live.setVisible([]), []);
+
+  const rows = locks.view(order, filter);
+  return (
+    <div class={selected ? 'page split has-panel' : 'page split'}>
+      <div class="list">
+        <header class="page-header">
+          <h1>Locks</h1>
+          {hasLocks && (
+            <p class="summary">
+              <span>
+                <b>{formatCount(locks.size)}</b> held
+              </span>
+              <span>
+                <b>{formatCount(locks.contended)}</b> contended
+              </span>
+              <span>
+                <b>{formatCount(locks.waiters)}</b> waiting
+              </span>
+              {rows.length < locks.size && (
+                <span>
+                  <b>{formatCount(rows.length)}</b> shown
+                </span>
+              )}
+            </p>
+          )}
+        </header>
+        <div class="toolbar">
+          <SearchBox label="Name, holder or token" />
+          <ProtocolFilter />
+          <Flag param="contended" label="Contended" title="Only locks with waiters" />
+          <Flag param="all" label="TTL keys" title="Also plain keys that merely have a TTL" />
+        </div>
+        <RowList
+          name="locks"
+          columns={lockColumns(order)}
+          rows={rows}
+          selectedId={selectedId}
+          filterKey={JSON.stringify([order, filter])}
+          placeholder={<NoLocks includesPlainKeys={all === '1'} />}
+          onOpen={({ lock }) => setParams({ protocol: lock.protocol, name: lock.name }, 'push')}
+          onVisible={setVisible}
+        />
+      </div>
+      {selected && <LockPanel key={selectedId} {...selected} />}
+    </div>
+  );
+}

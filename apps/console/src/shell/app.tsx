@@ -1,0 +1,79 @@
+import type { VNode } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { access, accessError, isLoginOpen, refreshAccess } from '../state/access.ts';
+import { live } from '../state/live.ts';
+import { useRoute } from '../state/route.ts';
+import { useStore } from '../state/store.ts';
+import { toast } from '../state/toast.ts';
+import { ClippedText } from '../widgets/clipped-text.tsx';
+import { Dialog } from '../widgets/dialog.tsx';
+import { Icon } from '../widgets/icon.tsx';
+import { Failure, Loading } from '../widgets/placeholder.tsx';
+import { Banner } from './banner.tsx';
+import { LoginForm, LoginPage } from './login.tsx';
+import { PAGES } from './pages.ts';
+import { Shortcuts } from './shortcuts.tsx';
+import { TopBar } from './top-bar.tsx';
+
+const RETRY_MS = 2000;
+
+function Toast(): VNode {
+  const text = useStore(toast).value;
+  return (
+    <div class="toast-area" role="status">
+      {text !== undefined && (
+        <p class="toast">
+          <Icon name="check" />
+          <ClippedText value={text} />
+        </p>
+      )}
+    </div>
+  );
+}
+
+/** Shown until the member has said what this browser may do. */
+function Starting(): VNode {
+  const error = useStore(accessError).value;
+  useEffect(() => {
+    const timer = setTimeout(refreshAccess, error === undefined ? 0 : RETRY_MS);
+    return () => clearTimeout(timer);
+  }, [error]);
+  return (
+    <div class="page">{error ? <Failure error={error} /> : <Loading what="the console" />}</div>
+  );
+}
+
+export function App(): VNode {
+  const view = useStore(access).value;
+  const { page: id } = useRoute();
+  const page = PAGES.find((one) => one.id === id) ?? PAGES[0]!;
+  const mayRead = view?.mayRead === true;
+  const closeLogin = (): void => isLoginOpen.set(false);
+
+  useEffect(() => {
+    if (mayRead) live.start();
+    else live.stop();
+  }, [mayRead]);
+  useEffect(() => {
+    document.title = mayRead ? `${page.title} · Lockstep` : 'Lockstep';
+  }, [page, mayRead]);
+
+  return (
+    <>
+      <TopBar current={mayRead ? page : undefined} />
+      {mayRead && <Banner showsAlarms={page.id !== 'cluster'} />}
+      <main>
+        {view === undefined && <Starting />}
+        {view?.mayRead === false && <LoginPage canLogIn={view.canLogIn} />}
+        {mayRead && <page.Content />}
+      </main>
+      {useStore(isLoginOpen).value && (
+        <Dialog title="Log in" onClose={closeLogin}>
+          <LoginForm onClose={closeLogin} />
+        </Dialog>
+      )}
+      <Shortcuts />
+      <Toast />
+    </>
+  );
+}

@@ -1,0 +1,59 @@
+import type { VNode } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { RequestError } from '../client/requests.ts';
+import { logIn } from '../state/access.ts';
+import { Failure } from '../widgets/placeholder.tsx';
+
+/** With `onClose` it can be cancelled. */
+export function LoginForm({ onClose }: { readonly onClose?: () => void }): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<RequestError>();
+  useLayoutEffect(() => input.current!.focus(), []);
+  const submit = async (event: Event): Promise<void> => {
+    event.preventDefault();
+    setBusy(true);
+    try {
+      await logIn(input.current!.value.trim());
+      onClose?.();
+    } catch (thrown) {
+      setError(thrown as RequestError);
+      input.current?.select();
+    }
+    setBusy(false);
+  };
+  return (
+    <form onSubmit={submit}>
+      <label class="field">
+        Admin token
+        <input ref={input} type="password" autocomplete="current-password" required />
+        <small>The token that this member was started with.</small>
+      </label>
+      {error && <Failure error={error} />}
+      <footer>
+        {onClose && (
+          <button type="button" class="button" onClick={onClose}>
+            Cancel
+          </button>
+        )}
+        <button type="submit" class="button primary" disabled={isBusy}>
+          Log in
+        </button>
+      </footer>
+    </form>
+  );
+}
+
+export const LoginPage = ({ canLogIn }: { readonly canLogIn: boolean }): VNode => (
+  <div class="login card">
+    <h1>{canLogIn ? 'Log in to Lockstep' : 'This member needs authentication'}</h1>
+    {canLogIn ? (
+      <LoginForm />
+    ) : (
+      <p>
+        It has no admin token. Open the console on the member's own machine or through an SSH
+        tunnel, present an admin certificate, or start the member with an admin token.
+      </p>
+    )}
+  </div>
+);

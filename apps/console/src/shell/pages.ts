@@ -1,0 +1,23 @@
+import type { FunctionComponent } from 'preact';
+import { ClusterPage } from '../pages/cluster/cluster-page.tsx';
+import { EventsPage } from '../pages/events/events-page.tsx';
+import { KeysPage } from '../pages/keys/keys-page.tsx';
+import { LocksPage } from '../pages/locks/locks-page.tsx';
+import { SessionsPage } from '../pages/sessions/sessions-page.tsx';
+import type { IconName } from '../widgets/icon.tsx';
+
+export interface Page {
+  /** Its name in the URL. */
+  readonly id: string;
+  readonly title: string;
+  readonly icon: IconName;
+  readonly Content: FunctionComponent;
+}
+
+export const PAGES: readonly Page[] = [
+  { id: 'locks', title: 'Locks', icon: 'lock', Content: LocksPage },
+  { id: 'cluster', title: 'Cluster', icon: 'cluster', Content: ClusterPage },
+  { id: 'keys', title: 'Keys', icon: 'keys', Content: KeysPage },
+  { id: 'sessions', title: 'Sessions', icon: 'clock', Content: SessionsPage },
+  { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage },
+];

@@ -1,0 +1,27 @@
+import type { AccessView } from '@lockstep/admin/api';
+import { get, post, type RequestError } from '../client/requests.ts';
+import { Cell } from './store.ts';
+
+/** What this browser may do. Undefined until the member has answered. */
+export const access = new Cell<AccessView | undefined>(undefined);
+export const accessError = new Cell<RequestError | undefined>(undefined);
+export const isLoginOpen = new Cell(false);
+
+export async function refreshAccess(): Promise<void> {
+  try {
+    access.set(await get<AccessView>('session'));
+    accessError.set(undefined);
+  } catch (error) {
+    accessError.set(error as RequestError);
+  }
+}
+
+export async function logIn(token: string): Promise<void> {
+  await post('login', { token });
+  await refreshAccess();
+}
+
+export async function logOut(): Promise<void> {
+  await post('logout', {});
+  await refreshAccess();
+}

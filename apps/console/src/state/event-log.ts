@@ -1,0 +1,43 @@
+import type { ClusterEvent, LockEvent } from '@lockstep/admin/api';
+
+/** Each source has its own limit, so that busy locks cannot push out a leader change. */
+const LOCK_EVENTS_MAX = 5000;
+const CLUSTER_EVENTS_MAX = 500;
+
+export type LoggedEvent = { readonly id: string } & (
+  | { readonly source: 'lock'; readonly event: LockEvent }
+  | { readonly source: 'cluster'; readonly event: ClusterEvent }
+);
+
+/** The latest events that this page has received. */
+export class EventLog {
+  /** How many it has received in all. */
+  received = 0;
+  #locks: LoggedEvent[] = [];
+  readonly #cluster = new Map<string, LoggedEvent>();
+
+  addLockEvents(events: readonly LockEvent[]): void {
+    for (const event of events) {
+      this.#locks.push({ id: String(this.received++), source: 'lock', event });
+    }
+    if (this.#locks.length > 2 * LOCK_EVENTS_MAX) this.#locks = this.#locks.slice(-LOCK_EVENTS_MAX);
+  }
+
+  /** Every connection repeats the recent events, and a restarted member numbers them anew. */
+  addClusterEvents(events: readonly ClusterEvent[]): void {
+    for (const event of events) {
+      const id = `${event.at}/${event.sequence}`;
+      if (this.#cluster.has(id)) continue;
+      this.received++;
+      this.#cluster.set(id, { id, source: 'cluster', event });
+      if (this.#cluster.size > CLUSTER_EVENTS_MAX) {
+        this.#cluster.delete(this.#cluster.keys().next().value!);
+      }
+    }
+  }
+
+  newestFirst(): LoggedEvent[] {
+    const all = [...this.#cluster.values(), ...this.#locks.slice(-LOCK_EVENTS_MAX)];
+    return all.sort((a, b) => a.event.at - b.event.at).reverse();
+  }
+}

@@ -1,0 +1,116 @@
+// Everything that arrives over the stream. Messages are applied at once and rendered per frame.
+import type { ClusterView, Lock, LockId, StreamMessage } from '@lockstep/admin/api';
+import { Stream } from '../client/stream.ts';
+import { refreshAccess } from './access.ts';
+import { EventLog } from './event-log.ts';
+import { LockTable } from './lock-table.ts';
+import { loadProtocols } from './protocols.ts';
+import { Cell, Store, useStore } from './store.ts';
+
+export const TRAFFIC_WINDOW_MS = 300_000;
+const VISIBLE_MAX = 200;
+
+export type Connection = 'connecting' | 'connected' | 'disconnected';
+export type TrafficSample = Pick<ClusterView, 'at' | 'traffic'>;
+
+/** As a store, it changes with the locks and the events. */
+class Live extends Store {
+  readonly connection = new Cell<Connection>('connecting');
+  readonly cluster = new Cell<ClusterView | undefined>(undefined);
+  readonly locks = new LockTable();
+  readonly events = new EventLog();
+  traffic: readonly TrafficSample[] = [];
+  /** False until the first table of locks is complete. */
+  hasLocks = false;
+  #stream: Stream | undefined;
+  #includesPlainKeys = false;
+  /** The revision of the table. Undefined: the next connection must send a whole table. */
+  #revision: number | undefined;
+  /** A table that is still arriving. The previous one stays on screen meanwhile. */
+  #incoming: { readonly revision: number; readonly parts: (readonly Lock[])[] } | undefined;
+  #visible: readonly LockId[] = [];
+
+  start(): void {
+    this.stop();
+    this.#stream = new Stream({
+      query: () => ({ all: this.#includesPlainKeys ? 1 : undefined, since: this.#revision }),
+      received: (message) => this.#receive(message),
+      disconnected: () => {
+        this.connection.set('disconnected');
+        // A WebSocket does not report why it was refused. The login may have ended.
+        void refreshAccess();
+      },
+    });
+  }
+
+  stop(): void {
+    this.#stream?.close();
+    this.#stream = undefined;
+  }
+
+  /** Whether the table also has the keys that merely have a TTL. */
+  includePlainKeys(include: boolean): void {
+    if (include === this.#includesPlainKeys) return;
+    this.#includesPlainKeys = include;
+    this.#revision = undefined;
+    if (this.#stream !== undefined) this.start();
+  }
+
+  /** Names the locks whose leases the member reports every second. */
+  setVisible(locks: readonly LockId[]): void {
+    this.#visible = locks.slice(0, VISIBLE_MAX).map(({ protocol, name }) => ({ protocol, name }));
+    this.#stream?.send({ type: 'visible', locks: this.#visible });
+  }
+
+  #receive(message: StreamMessage): void {
+    const now = performance.now();
+    switch (message.type) {
+      case 'hello':
+        this.#incoming = message.resumed ? undefined : { revision: message.revision, parts: [] };
+        if (!message.resumed) this.#revision = undefined;
+        this.setVisible(this.#visible);
+        return;
+      case 'locks':
+        if (this.#incoming === undefined) return;
+        this.#incoming.parts.push(message.locks);
+        if (!message.last) return;
+        this.locks.replace(this.#incoming.parts.flat(), now);
+        this.#revision = this.#incoming.revision;
+        this.#incoming = undefined;
+        this.hasLocks = true;
+        break;
+      case 'changes':
+        this.locks.apply(message.locks, message.removed, now);
+        this.events.addLockEvents(message.events);
+        this.#revision = message.revision;
+        break;
+      case 'countdown':
+        this.locks.updateLeases(message.locks, now);
+        break;
+      case 'cluster':
+        this.events.addClusterEvents(message.events);
+        this.#receiveCluster(message.cluster);
+        break;
+    }
+    this.changedByNextFrame();
+  }
+
+  #receiveCluster(cluster: ClusterView): void {
+    const { at, traffic } = cluster;
+    const kept = this.traffic.filter((old) => old.at > at - TRAFFIC_WINDOW_MS && old.at < at);
+    this.traffic = [...kept, { at, traffic }];
+    this.cluster.set(cluster);
+    this.connection.set('connected');
+    loadProtocols();
+  }
+}
+
+export const live = new Live();
+
+export const useCluster = (): ClusterView | undefined => useStore(live.cluster).value;
+
+/** Whether what the page shows is up to date. Without a quorum, leases do not run down either. */
+export function useIsCurrent(): boolean {
+  const connection = useStore(live.connection).value;
+  return useCluster()?.quorum === true && connection === 'connected';
+}

@@ -1,0 +1,40 @@
+const COUNT = new Intl.NumberFormat('en');
+const MEASURE = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
+
+export const formatCount = (count: number): string => COUNT.format(count);
+
+export const formatMeasure = (value: number): string => MEASURE.format(value);
+
+export const plural = (count: number, noun: string): string =>
+  `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+
+/** The time of day in the browser's time zone. */
+export const formatTime = (at: number): string => TIME.format(at);
+
+/** The two largest units, rounded down. */
+export function formatDuration(ms: number): string {
+  if (ms < 1000) return `${Math.max(0, Math.floor(ms))}ms`;
+  if (ms < 10_000) return `${Math.floor(ms / 100) / 10}s`;
+  const seconds = Math.floor(ms / 1000);
+  const [minutes, hours] = [Math.floor(seconds / 60), Math.floor(seconds / 3600)];
+  const pair = (large: string, small: number, unit: string): string =>
+    `${large} ${String(small).padStart(2, '0')}${unit}`;
+  if (minutes === 0) return `${seconds}s`;
+  if (hours === 0) return pair(`${minutes}m`, seconds % 60, 's');
+  if (hours < 24) return pair(`${hours}h`, minutes % 60, 'm');
+  return pair(`${formatCount(Math.floor(hours / 24))}d`, hours % 24, 'h');
+}
+
+/** Whole seconds, rounded up: a lease with any time left never reads as zero. */
+export function formatCountdown(ms: number): string {
+  const seconds = Math.ceil(Math.max(0, ms) / 1000);
+  return seconds < 10 ? `${seconds}s` : formatDuration(seconds * 1000);
+}
+
+/** Turns a message of the server, which is a lower-case clause, into a sentence. */
+export function sentence(clause: string): string {
+  // A clause may also start with a member's name, such as n1, which must keep its case.
+  const text = clause.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
+  return /[.!?]$/.test(text) ? text : `${text}.`;
+}

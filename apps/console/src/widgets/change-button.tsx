@@ -1,0 +1,31 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { access, isLoginOpen } from '../state/access.ts';
+import { useIsCurrent } from '../state/live.ts';
+import { useStore } from '../state/store.ts';
+
+interface Props {
+  readonly onClick: () => void;
+  readonly children: ComponentChildren;
+}
+
+/** Starts a change to the cluster. If this browser cannot make one, it says why. */
+export function ChangeButton({ onClick, children }: Props): VNode {
+  const { mayChange = false, canLogIn = false } = useStore(access).value ?? {};
+  const isCurrent = useIsCurrent();
+  let obstacle: string | undefined;
+  if (!isCurrent) obstacle = 'Needs a member with a quorum';
+  else if (!mayChange && !canLogIn) obstacle = 'Needs a local connection or an admin certificate';
+  return (
+    <span class="change">
+      <button
+        type="button"
+        class="button caution"
+        disabled={obstacle !== undefined}
+        onClick={mayChange ? onClick : () => isLoginOpen.set(true)}
+      >
+        {children}
+      </button>
+      {(obstacle !== undefined || !mayChange) && <small>{obstacle ?? 'Needs a login'}</small>}
+    </span>
+  );
+}

@@ -1,0 +1,18 @@
+import { useLayoutEffect } from 'preact/hooks';
+
+/** When the calling component goes away with the focus, puts the focus back where it was. */
+export function useReturnFocus(): void {
+  useLayoutEffect(() => {
+    const opener = document.activeElement as HTMLElement | null;
+    // Wait for the end of the render: until then the opener may be hidden or inert.
+    return () =>
+      queueMicrotask(() => {
+        const fallbacks = ['.panel', '.rows'].map((one) =>
+          document.querySelector<HTMLElement>(one),
+        );
+        for (const target of [opener, ...fallbacks]) {
+          if (document.activeElement === document.body) target?.focus({ preventScroll: true });
+        }
+      });
+  }, []);
+}
