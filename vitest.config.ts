@@ -45,6 +45,7 @@ export default defineConfig({
           name: 'unit',
           include: [
             'packages/*/test/**/*.test.ts',
+            'apps/console/test/**/*.test.ts',
             'tools/checker/test/**/*.test.ts',
             'tools/mutants/test/**/*.test.ts',
             'tools/tidy/test/**/*.test.ts',
@@ -73,7 +74,7 @@ export default defineConfig({
         test: {
           name: 'system',
           globalSetup: [BUNDLE],
-          include: ['test/**/*.test.ts', 'apps/*/test/**/*.test.ts'],
+          include: ['test/**/*.test.ts', 'apps/lockstep/test/**/*.test.ts'],
           exclude: ['**/dist/**', '**/node_modules/**', 'test/interop/**', ...LOADING],
           ...processes,
           // They have clusters of their own and mostly wait for them: two files at a time.

@@ -188,7 +188,12 @@ export type KeyEvent =
 
 /** `GET /api/protocols`. The first one is the default of the key routes. */
 export interface ProtocolList {
-  readonly protocols: readonly { readonly name: string; readonly history: boolean }[];
+  readonly protocols: readonly {
+    readonly name: string;
+    readonly history: boolean;
+    /** For a further set of keys, such as a numbered database: the protocol that it belongs to. */
+    readonly partOf?: string;
+  }[];
 }
 
 /** `GET /api/cluster`: the cluster as this member sees it. It answers without a quorum too. */

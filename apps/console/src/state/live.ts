@@ -100,8 +100,8 @@ class Live extends Store {
     const kept = this.traffic.filter((old) => old.at > at - TRAFFIC_WINDOW_MS && old.at < at);
     this.traffic = [...kept, { at, traffic }];
     this.cluster.set(cluster);
+    if (this.connection.value !== 'connected') loadProtocols();
     this.connection.set('connected');
-    loadProtocols();
   }
 }
 

@@ -1,4 +1,5 @@
 import type { ProtocolList } from '@lockstep/admin/api';
+import { useMemo } from 'preact/hooks';
 import { get } from '../client/requests.ts';
 import { Cell, useStore } from './store.ts';
 
@@ -7,21 +8,30 @@ const COLORS = 5;
 
 export type Protocol = ProtocolList['protocols'][number];
 
-const protocols = new Cell<readonly Protocol[]>([]);
+const keySets = new Cell<readonly Protocol[]>([]);
 
-export const useProtocols = (): readonly Protocol[] => useStore(protocols).value;
+const protocolsOf = (all: readonly Protocol[]): Protocol[] =>
+  all.filter(({ partOf }) => partOf === undefined);
 
-/** Does nothing once the list is known. After a failure the next call tries again. */
+/** The protocols and their further sets of keys. */
+export const useKeySets = (): readonly Protocol[] => useStore(keySets).value;
+
+export function useProtocols(): readonly Protocol[] {
+  const all = useKeySets();
+  return useMemo(() => protocolsOf(all), [all]);
+}
+
+/** A failure leaves the list as it is: every new connection loads it again. */
 export function loadProtocols(): void {
-  if (protocols.value.length > 0) return;
   get<ProtocolList>('protocols').then(
-    (list) => protocols.set(list.protocols),
+    (list) => keySets.set(list.protocols),
     () => {},
   );
 }
 
 /** The CSS variable with a protocol's colour, which is the same on every page. */
 export function colorVariableOf(name: string): string {
-  const index = protocols.value.findIndex((protocol) => protocol.name === name);
+  const protocol = keySets.value.find((one) => one.name === name)?.partOf ?? name;
+  const index = protocolsOf(keySets.value).findIndex((one) => one.name === protocol);
   return index < 0 ? '--muted' : `--series-${index % COLORS}`;
 }

@@ -58,10 +58,16 @@ class Keys {
   /** An adapter's further stores are listed while they have keys. */
   protocols(): ProtocolList {
     const { state } = this.#replica;
-    const stores = this.#adapters.flatMap(({ keys = [] }) =>
-      keys.filter(({ keyspace }, at) => at === 0 || state.size(keyspace) > 0),
+    const protocols = this.#adapters.flatMap(({ keys = [] }) =>
+      keys
+        .filter(({ keyspace }, at) => at === 0 || state.size(keyspace) > 0)
+        .map(({ name, keyspace }, at) => ({
+          name,
+          history: keyspace.history,
+          ...(at > 0 && { partOf: keys[0]!.name }),
+        })),
     );
-    return { protocols: stores.map(({ name, keyspace }) => ({ name, history: keyspace.history })) };
+    return { protocols };
   }
 
   async list(call: ApiCall): Promise<KeyList> {

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import { KeyTree } from '../../state/key-tree.ts';
-import { type Protocol, useProtocols } from '../../state/protocols.ts';
+import { loadProtocols, type Protocol, useKeySets } from '../../state/protocols.ts';
 import { useRoute } from '../../state/route.ts';
 import { Choice } from '../../widgets/choice.tsx';
 import { Icon } from '../../widgets/icon.tsx';
@@ -15,18 +15,19 @@ const LOAD_DELAY_MS = 120;
 
 export function KeysPage(): VNode {
   const { protocol: name } = useRoute().params;
-  const protocols = useProtocols();
+  const protocols = useKeySets();
+  useEffect(loadProtocols, []);
   if (protocols.length === 0) return <Loading what="keys" />;
-  const protocol = name === undefined ? protocols[0] : protocols.find((one) => one.name === name);
-  if (protocol === undefined)
-    return <Empty icon="warning" title="This member has no such protocol" />;
+  // A set of keys is listed only while it has keys. For other names the member returns an error.
+  const listed = name === undefined ? protocols[0] : protocols.find((one) => one.name === name);
+  const protocol = listed ?? { name: name!, history: false };
   return <Keys protocol={protocol} />;
 }
 
 function Keys({ protocol }: { readonly protocol: Protocol }): VNode {
   const { q = '', key } = useRoute().params;
-  const protocols = useProtocols();
-  const tree = useMemo(() => new KeyTree(protocol.name, q, key), [protocol, q]);
+  const protocols = useKeySets();
+  const tree = useMemo(() => new KeyTree(protocol.name, q, key), [protocol.name, q]);
   useEffect(() => {
     const timer = setTimeout(() => tree.reload(), q === '' ? 0 : LOAD_DELAY_MS);
     return () => clearTimeout(timer);

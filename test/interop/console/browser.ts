@@ -1,0 +1,20 @@
+import { type Browser, chromium } from 'playwright-core';
+import type { Member } from '../../support/cluster.ts';
+import { which } from '../../support/tools.ts';
+
+/** Starts the Chromium on the PATH, without its connections to other hosts. */
+export function launchBrowser(): Promise<Browser> {
+  const executablePath = which('chromium');
+  if (executablePath === undefined) throw new Error('chromium is not on the PATH');
+  const args = [
+    '--disable-gpu',
+    '--disable-quic',
+    '--disable-background-networking',
+    '--disable-component-update',
+    '--disable-sync',
+    '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+  ];
+  return chromium.launch({ executablePath, args });
+}
+
+export const consoleOf = (member: Member): string => `http://127.0.0.1:${member.ports.admin}/`;

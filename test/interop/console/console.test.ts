@@ -1,0 +1,209 @@
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster, type Member } from '../../support/cluster.ts';
+import { Etcd } from '../../support/etcd.ts';
+import { Redis } from '../../support/redis.ts';
+import { testsWith } from '../../support/tools.ts';
+import { consoleOf, launchBrowser } from './browser.ts';
+import { Contenders } from './contenders.ts';
+
+const TOKEN = 'the-admin-token-of-this-test';
+const PATIENCE = { timeout: 90_000, interval: 100 };
+
+describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
+  let cluster: Cluster;
+  let member: Member;
+  let contenders: Contenders;
+  let browser: Browser;
+  let page: Page;
+  /** Policy violations, script errors and requests to other hosts. */
+  const faults: string[] = [];
+
+  const row = (text: string) => page.getByRole('row').filter({ hasText: text });
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const details = () => page.getByRole('region', { name: /details$/ });
+  const dialog = () => page.getByRole('dialog');
+  const visit = (link: string) => page.goto(`${consoleOf(member)}#/${link}`);
+  const expectText = (locator: Locator, text: string | RegExp) =>
+    expect.poll(async () => (await locator.allInnerTexts()).join('\n'), PATIENCE).toMatch(text);
+  const expectFocus = (locator: Locator) =>
+    expect
+      .poll(() => locator.evaluate((one) => one === document.activeElement), PATIENCE)
+      .toBe(true);
+
+  async function logIn(token: string) {
+    await page.getByLabel('Admin token').fill(token);
+    await page.keyboard.press('Enter');
+  }
+
+  async function confirm(reason: string) {
+    await dialog().getByLabel('Reason').fill(reason);
+    await page.keyboard.press('Enter');
+  }
+
+  async function callRedis(at: Member, ...words: (string | number)[]) {
+    const redis = await Redis.open(at.ports.redis);
+    return redis.call(...words).finally(() => redis.close());
+  }
+
+  beforeAll(async () => {
+    cluster = await Cluster.start(3, [], { env: () => ({ LOCKSTEP_ADMIN_TOKEN: TOKEN }) });
+    member = await cluster.follower();
+    contenders = new Contenders(member);
+    browser = await launchBrowser();
+    page = await browser.newPage({
+      viewport: { width: 1280, height: 720 },
+      reducedMotion: 'reduce',
+    });
+    page.setDefaultTimeout(PATIENCE.timeout);
+    const checkHost = (url: string) => {
+      if (new URL(url).host !== new URL(consoleOf(member)).host) faults.push(`request to ${url}`);
+    };
+    page.on('request', (request) => checkHost(request.url()));
+    page.on('websocket', (socket) => checkHost(socket.url()));
+    page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
+    await page.exposeFunction('reportFault', (text: string) => faults.push(text));
+    await page.addInitScript(
+      "addEventListener('securitypolicyviolation', (event) => reportFault(event.violatedDirective))",
+    );
+  });
+  afterEach(() => expect(faults.splice(0)).toEqual([]));
+  afterAll(async () => {
+    contenders?.close();
+    await browser?.close();
+    await cluster?.stop();
+  });
+
+  it('asks for the admin token, then opens on the locks', async () => {
+    await page.goto(consoleOf(member));
+    await logIn('a-wrong-token');
+    await expectText(page.getByRole('alert'), 'The admin token is wrong.');
+    await logIn(TOKEN);
+    await expectText(page.getByRole('grid'), 'No lock is held');
+  });
+
+  it('runs under a policy that blocks an inline style', async () => {
+    await page.evaluate("document.body.setAttribute('style', 'color: red')");
+    await expect.poll(() => faults, PATIENCE).toEqual(['style-src-attr']);
+    faults.length = 0;
+  });
+
+  it.each([
+    ['etcd', '/jobs/billing'],
+    ['zookeeper', '/jobs/search'],
+    ['redis', 'jobs:export'],
+  ] as const)('shows a lock of %s with its waiter, and releases it', async (protocol, name) => {
+    await contenders.contend(protocol, name, 'first');
+    await expectText(row(name), protocol);
+    await contenders.contend(protocol, name, 'second');
+    await expectText(row(name), '1 waiting');
+    const token = await row(name).locator('.token').textContent();
+
+    await row(name).click();
+    const waiter = await details().getByLabel('Queue').locator('bdi').textContent();
+    await button('Release…').click();
+    await expectText(dialog(), waiter);
+    expect(await button('Release').isDisabled()).toBe(true);
+    await confirm(`${protocol} worker is stuck`);
+
+    await expectText(details().locator('.owner'), waiter);
+    await expectText(row(name).locator('.waiters'), /^0$/);
+    expect(Number(await row(name).locator('.token').textContent())).toBeGreaterThan(Number(token));
+    await expectText(details().getByLabel('History'), `${protocol} worker is stuck`);
+    await button('Close').click();
+  });
+
+  it('does not release a holder that came after the dialog was opened', async () => {
+    await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'early', 'EX', 300);
+    await visit('locks?protocol=redis&name=moving');
+    await button('Release…').click();
+    await callRedis(member, 'LOCK', 'RELEASE', 'moving', 'early');
+    const token = await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'late', 'EX', 300);
+    await expectText(details().locator('.owner'), 'late');
+    await confirm('too late');
+    await expectText(dialog().getByRole('alert'), /token/);
+    expect(await callRedis(member, 'LOCK', 'TOKEN', 'moving', 'late')).toBe(token);
+    await button('Cancel').click();
+    await button('Close').click();
+  });
+
+  it('shows markup and direction characters as text', async () => {
+    const name = '<img src=x onerror=reportFault("markup")>';
+    await contenders.contend('redis', name, 'worker\u202e1');
+    await expectText(row(name), 'workerU+202E1');
+    await row(name).click();
+    await expectText(details().getByLabel('History'), 'workerU+202E1');
+    await page.reload();
+    await expectText(details().getByRole('heading', { level: 2 }), name);
+    expect(await page.locator('main img').count()).toBe(0);
+    await button('Close').click();
+  });
+
+  it('works by keyboard, and returns the focus', async () => {
+    await page.keyboard.press('/');
+    await page.keyboard.type('JOBS');
+    for (const key of ['Enter', 'ArrowDown', 'Enter']) await page.keyboard.press(key);
+    await expectText(details().getByRole('heading', { level: 2 }), '/jobs/search');
+    await button('Release…').press('Enter');
+    await expectFocus(dialog().getByLabel('Reason'));
+    await page.keyboard.press('Escape');
+    await expectFocus(button('Release…'));
+    await page.keyboard.press('Escape');
+    await expectFocus(page.getByRole('grid'));
+    expect(page.url()).toMatch(/#\/locks\?q=JOBS$/);
+  });
+
+  it('lists the session of a holder, and the events', async () => {
+    await row('/jobs/search').click();
+    const session = await details().getByRole('link').textContent();
+    await details().getByRole('link').click();
+    await expectText(page.getByRole('grid', { name: 'leases' }), session);
+    await page.getByRole('link', { name: 'Events' }).click();
+    await callRedis(member, 'LOCK', 'ACQUIRE', 'brief', 'worker', 'PX', 1);
+    await expectText(row('brief'), /expired.*granted/s);
+  });
+
+  it('compares two revisions of a key, and rolls back', async () => {
+    const etcd = new Etcd(member.ports.etcd);
+    const { header } = await etcd.put('/config/pool', '{"size":10,"name":"main"}');
+    await etcd.put('/config/pool', '{"size":0,"name":"main"}');
+    await page.getByRole('link', { name: 'Keys' }).click();
+    await row('/config/').click();
+    await row('pool').click();
+    await expectText(details().locator('.removed'), /^[\d\s]+−\s+"size": 10,$/);
+    await expectText(details().locator('.added'), /^[\d\s]+\+\s+"size": 0,$/);
+    await button(`Roll back to ${header?.revision}…`).click();
+    await confirm('the pool is empty');
+    await expectText(details().locator('pre'), '"size": 10');
+    const { kvs } = await etcd.prefix('/config/pool').finally(() => etcd.close());
+    expect(Buffer.from(kvs[0]!.value).toString()).toBe('{"size":10,"name":"main"}');
+  });
+
+  it('recovers when the leader that serves it is killed, and misses nothing', async () => {
+    member = await cluster.leader();
+    await visit('locks');
+    await logIn(TOKEN);
+    await row('jobs:export').waitFor();
+    await member.stop('SIGKILL');
+    await expectText(page.getByRole('alert'), `No connection to ${member.name}`);
+    const leader = await cluster.leader();
+    const link = page.getByRole('link', { name: leader.name, exact: true });
+    expect(await link.getAttribute('href')).toBe(`${consoleOf(leader)}#/locks`);
+    await callRedis(leader, 'LOCK', 'ACQUIRE', 'meanwhile', 'worker', 'EX', 300);
+    await callRedis(leader, 'LOCK', 'RELEASE', 'jobs:export', 'second');
+
+    member.start();
+    await row('meanwhile').waitFor();
+    await row('jobs:export').waitFor({ state: 'detached' });
+    await page.getByRole('link', { name: /^Cluster/ }).click();
+    await expectText(page.locator('.tiles'), '3 of 3');
+  });
+
+  it('says that the quorum is lost, and what to do', async () => {
+    await Promise.all(cluster.members.filter((one) => one !== member).map((one) => one.stop()));
+    await expectText(page.getByRole('alert'), 'No quorum.');
+    await expectText(page.getByRole('list', { name: 'Alarms' }), /no-quorum.*lockstep /s);
+    await page.getByRole('link', { name: 'Locks', exact: true }).click();
+    await row('meanwhile').waitFor();
+  });
+});
