@@ -4,9 +4,12 @@ import type { ClusterEvent, LockEvent } from '@lockstep/admin/api';
 const LOCK_EVENTS_MAX = 5000;
 const CLUSTER_EVENTS_MAX = 500;
 
+/** `gap` is the console's own note that lock events are missing. */
+type Notice = Omit<ClusterEvent, 'kind'> & { readonly kind: ClusterEvent['kind'] | 'gap' };
+
 export type LoggedEvent = { readonly id: string } & (
   | { readonly source: 'lock'; readonly event: LockEvent }
-  | { readonly source: 'cluster'; readonly event: ClusterEvent }
+  | { readonly source: 'cluster'; readonly event: Notice }
 );
 
 /** The latest events that this page has received. */
@@ -24,7 +27,7 @@ export class EventLog {
   }
 
   /** Every connection repeats the recent events, and a restarted member numbers them anew. */
-  addClusterEvents(events: readonly ClusterEvent[]): void {
+  addClusterEvents(events: readonly Notice[]): void {
     for (const event of events) {
       const id = `${event.at}/${event.sequence}`;
       if (this.#cluster.has(id)) continue;
@@ -34,6 +37,11 @@ export class EventLog {
         this.#cluster.delete(this.#cluster.keys().next().value!);
       }
     }
+  }
+
+  addGap(at: number): void {
+    const text = 'The console reloaded all locks. Lock events just before this may be missing.';
+    this.addClusterEvents([{ kind: 'gap', sequence: -1, at, level: 'info', text }]);
   }
 
   newestFirst(): LoggedEvent[] {

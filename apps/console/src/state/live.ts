@@ -28,6 +28,8 @@ class Live extends Store {
   #revision: number | undefined;
   /** A table that is still arriving. The previous one stays on screen meanwhile. */
   #incoming: { readonly revision: number; readonly parts: (readonly Lock[])[] } | undefined;
+  /** Whether lock events were skipped. The next cluster view supplies the time of the note. */
+  #hasGap = false;
   #visible: readonly LockId[] = [];
 
   start(): void {
@@ -68,6 +70,7 @@ class Live extends Store {
       case 'hello':
         this.#incoming = message.resumed ? undefined : { revision: message.revision, parts: [] };
         if (!message.resumed) this.#revision = undefined;
+        this.#hasGap ||= this.hasLocks && !message.resumed;
         this.setVisible(this.#visible);
         return;
       case 'locks':
@@ -97,6 +100,8 @@ class Live extends Store {
 
   #receiveCluster(cluster: ClusterView): void {
     const { at, traffic } = cluster;
+    if (this.#hasGap) this.events.addGap(at);
+    this.#hasGap = false;
     const kept = this.traffic.filter((old) => old.at > at - TRAFFIC_WINDOW_MS && old.at < at);
     this.traffic = [...kept, { at, traffic }];
     this.cluster.set(cluster);

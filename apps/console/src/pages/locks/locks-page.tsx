@@ -31,6 +31,12 @@ const Flag = ({ param, label, title }: FlagProps): VNode => (
   </label>
 );
 
+/** Stops what the member sends for this page alone. */
+function leave(): void {
+  live.setVisible([]);
+  live.includePlainKeys(false);
+}
+
 export function LocksPage(): VNode {
   const { q = '', only, contended, all, sort, protocol, name } = useRoute().params;
   const { locks, hasLocks } = useStore(live);
@@ -44,7 +50,7 @@ export function LocksPage(): VNode {
   useEffect(() => {
     live.setVisible([...(selected ? [selected] : []), ...visible.map(({ lock }) => lock)]);
   }, [visible, selectedId]);
-  useLayoutEffect(() => () => live.setVisible([]), []);
+  useLayoutEffect(() => leave, []);
 
   const rows = locks.view(order, filter);
   return (
