@@ -51,7 +51,8 @@ try {
   await shoot('release', 'Release this lock?');
   await visit('cluster');
   await shoot('cluster', 'Requests per second');
-  await page.locator('.plots').scrollIntoViewIfNeeded();
+  await page.setViewportSize(SIZES.narrow);
+  await page.locator('.legend').last().scrollIntoViewIfNeeded();
   await shoot('plots', 'Requests per second');
   await visit('keys?q=/config/');
   await shoot('keys', 'checkout/');

@@ -22,6 +22,8 @@ class Live extends Store {
   traffic: readonly TrafficSample[] = [];
   /** False until the first table of locks is complete. */
   hasLocks = false;
+  /** When the member last reported a quorum, by `performance.now()`. */
+  currentAt = 0;
   #stream: Stream | undefined;
   #includesPlainKeys = false;
   /** The revision of the table. Undefined: the next connection must send a whole table. */
@@ -92,6 +94,7 @@ class Live extends Store {
         break;
       case 'cluster':
         this.events.addClusterEvents(message.events);
+        if (message.cluster.quorum) this.currentAt = now;
         this.#receiveCluster(message.cluster);
         break;
     }

@@ -52,7 +52,7 @@ export function ConfirmDialog({ title, action, onConfirm, onClose, children }: P
             onInput={(event) => setReason(event.currentTarget.value)}
           />
           <small>
-            The audit log records it, with you as <Text value={access.value?.caller ?? ''} />.
+            Goes to the audit log, from <Text value={access.value?.caller ?? ''} />.
           </small>
         </label>
         {error && <Failure error={error} />}

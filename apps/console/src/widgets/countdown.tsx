@@ -1,10 +1,12 @@
 import type { VNode } from 'preact';
 import { useNow } from '../state/clock.ts';
-import { useIsCurrent } from '../state/live.ts';
+import { live, useIsCurrent } from '../state/live.ts';
 import { formatCountdown } from '../text/format.ts';
 
 /** The bar changes colour when less than this share of the lease is left. */
 const LOW_SHARE = 0.2;
+/** An older figure cannot tell that a lease is over: it may have been renewed off screen. */
+const STALE_MS = 3000;
 
 interface Props {
   readonly msLeft: number;
@@ -17,15 +19,19 @@ interface Props {
 /** The time left on a lease. It stands still while the page is not up to date. */
 export function Countdown({ msLeft, receivedAt, fullMs }: Props): VNode {
   const now = useNow();
-  const left = Math.max(0, useIsCurrent() ? msLeft - (now - receivedAt) : msLeft);
-  if (fullMs === undefined) return <span class="numeric">{formatCountdown(left)}</span>;
+  const isCurrent = useIsCurrent();
+  const ageMs = Math.max(0, (isCurrent ? now : live.currentAt) - receivedAt);
+  const left = Math.max(0, msLeft - ageMs);
+  const text = left === 0 && ageMs > STALE_MS ? '…' : formatCountdown(left);
+  if (fullMs === undefined) return <span class="numeric">{text}</span>;
   const share = Math.min(1, left / Math.max(fullMs, 1));
+  const tone = share < LOW_SHARE ? 'warning' : 'accent';
   return (
     <span class="countdown numeric">
-      <span class={share < LOW_SHARE ? 'bar warning' : 'bar'}>
+      <span class={`bar ${isCurrent ? tone : 'neutral'}`}>
         <span style={{ transform: `scaleX(${share.toFixed(2)})` }} />
       </span>
-      {formatCountdown(left)}
+      {text}
     </span>
   );
 }

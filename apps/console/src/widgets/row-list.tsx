@@ -57,7 +57,10 @@ export function RowList<Row extends { readonly id: string }>(props: Props<Row>):
   const { name, columns, rows, selectedId, filterKey, onOpen, tree, onVisible, onLeaveTop } = props;
   const grid = useRef<HTMLDivElement>(null);
   const scroller = useRef<HTMLDivElement>(null);
-  const { first, end, rowsPerPage, height, offset, reveal } = useRowWindow(scroller, rows.length);
+  const { first, end, rowsPerPage, height, offset, scrollbarWidth, reveal } = useRowWindow(
+    scroller,
+    rows.length,
+  );
   // The cursor follows its row when rows above it come and go.
   const [cursor, setCursor] = useState<{ readonly id: string; readonly index: number }>();
   const cursorElementId = useId();
@@ -118,7 +121,12 @@ export function RowList<Row extends { readonly id: string }>(props: Props<Row>):
       onKeyDown={onKeyDown}
       onFocusIn={({ target }) => target === scroller.current && grid.current!.focus()}
     >
-      <div role="row" class="row headings" aria-rowindex={1}>
+      <div
+        role="row"
+        class="row headings"
+        aria-rowindex={1}
+        style={{ '--scrollbar-width': `${scrollbarWidth}px` }}
+      >
         {columns.map((column) => (
           <Heading key={column.name} {...column} />
         ))}

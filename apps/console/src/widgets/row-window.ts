@@ -13,12 +13,13 @@ export interface RowWindow {
   /** The height of the scrolled content, and the position of the row `first` in it. */
   readonly height: number;
   readonly offset: number;
+  readonly scrollbarWidth: number;
   /** Scrolls as little as needed to show a row. */
   reveal(index: number): void;
 }
 
 export function useRowWindow(scroller: RefObject<HTMLElement | null>, count: number): RowWindow {
-  const [view, setView] = useState({ top: 0, height: 0, rowHeight: 1 });
+  const [view, setView] = useState({ top: 0, height: 0, rowHeight: 1, scrollbarWidth: 0 });
   useLayoutEffect(() => {
     const element = scroller.current!;
     const measure = (): void => {
@@ -26,7 +27,12 @@ export function useRowWindow(scroller: RefObject<HTMLElement | null>, count: num
         getComputedStyle(element).getPropertyValue('--row-height'),
         10,
       );
-      setView({ top: element.scrollTop, height: element.clientHeight, rowHeight: rowHeight || 1 });
+      setView({
+        top: element.scrollTop,
+        height: element.clientHeight,
+        rowHeight: rowHeight || 1,
+        scrollbarWidth: element.offsetWidth - element.clientWidth,
+      });
     };
     const observer = new ResizeObserver(measure);
     observer.observe(element);
@@ -48,6 +54,7 @@ export function useRowWindow(scroller: RefObject<HTMLElement | null>, count: num
     rowsPerPage: Math.max(1, Math.floor(view.height / rowHeight)),
     height,
     offset: scrollTop + first * rowHeight - top,
+    scrollbarWidth: view.scrollbarWidth,
     reveal(index) {
       const rowTop = index * rowHeight;
       const wanted = Math.min(rowTop, Math.max(top, rowTop + rowHeight - view.height));

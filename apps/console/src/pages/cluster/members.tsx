@@ -13,7 +13,7 @@ function Lag({ lag }: { readonly lag: number | undefined }): VNode {
   const share = Math.min(1, Math.log10(lag + 1) / LAG_DIGITS);
   return (
     <span class="countdown numeric">
-      <span class={lag >= LAG_WARNING ? 'bar warning' : 'bar'}>
+      <span class={lag >= LAG_WARNING ? 'bar warning' : 'bar accent'}>
         <span style={{ transform: `scaleX(${share})` }} />
       </span>
       {formatCount(lag)} {lag === 1 ? 'entry' : 'entries'}

@@ -1,5 +1,5 @@
 import type { Contender } from '@lockstep/admin/api';
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { formatDuration } from '../../text/format.ts';
 import { CopyButton } from '../../widgets/copy-button.tsx';
@@ -10,9 +10,10 @@ interface Props {
   readonly protocol: string;
   readonly holder: Contender;
   readonly receivedAt: number;
+  readonly children?: ComponentChildren;
 }
 
-export function Holder({ protocol, holder, receivedAt }: Props): VNode {
+export function Holder({ protocol, holder, receivedAt, children }: Props): VNode {
   const { owner, token, ageMs, lease, leaseMsLeft } = holder;
   return (
     <div class="holder-card">
@@ -52,6 +53,7 @@ export function Holder({ protocol, holder, receivedAt }: Props): VNode {
           </a>
         </p>
       )}
+      {children}
     </div>
   );
 }

@@ -6,11 +6,9 @@ import { live } from '../../state/live.ts';
 import { useResource } from '../../state/resource.ts';
 import { setParams } from '../../state/route.ts';
 import { useStore } from '../../state/store.ts';
-import { ChangeButton } from '../../widgets/change-button.tsx';
-import { Icon } from '../../widgets/icon.tsx';
 import { Panel } from '../../widgets/panel.tsx';
 import { Failure, Loading } from '../../widgets/placeholder.tsx';
-import { Holder } from './holder.tsx';
+import { Holders } from './holders.tsx';
 import { LockHistory } from './lock-history.tsx';
 import { LockOutlook } from './lock-outlook.tsx';
 import { Queue } from './queue.tsx';
@@ -28,36 +26,27 @@ export function LockPanel({ protocol, name }: LockId): VNode {
   const path = withQuery('lock', { protocol, name });
   const refresh = { everyMs: REFRESH_MS, version: releases };
   const { data: detail, error, receivedAt } = useResource<LockDetail>(path, refresh);
-  const holders = detail?.holders ?? [];
-  const token = holders[0]?.token;
   return (
     <Panel kind="Lock" protocol={protocol} name={name} onClose={close}>
       {error && <Failure error={error} />}
-      {!detail && !error && <Loading what="the lock" />}
+      {!detail && row && (
+        // The details need a quorum, but the table still has the last known holder.
+        <Holders
+          protocol={protocol}
+          holders={[{ ...row.lock, owner: row.lock.holder }]}
+          receivedAt={row.receivedAt}
+        />
+      )}
+      {!detail && !error && <Loading what="the queue and the history" />}
       {detail && (
         <>
           <LockOutlook detail={detail} row={row} receivedAt={receivedAt} />
-          {holders.length > 0 && (
-            <section>
-              <div class="section-header">
-                <h3>{holders.length === 1 ? 'Holder' : `${holders.length} holders`}</h3>
-                {token !== undefined && (
-                  <ChangeButton onClick={() => setRelease({ detail, token })}>
-                    <Icon name="unlock" />
-                    Release…
-                  </ChangeButton>
-                )}
-              </div>
-              {holders.map((holder) => (
-                <Holder
-                  key={`${holder.token} ${holder.owner}`}
-                  protocol={protocol}
-                  holder={holder}
-                  receivedAt={receivedAt}
-                />
-              ))}
-            </section>
-          )}
+          <Holders
+            protocol={protocol}
+            holders={detail.holders}
+            receivedAt={receivedAt}
+            onRelease={(token) => setRelease({ detail, token })}
+          />
           {detail.waiters > 0 && <Queue detail={detail} />}
           <LockHistory events={detail.history} />
         </>

@@ -80,8 +80,10 @@ export function LocksPage(): VNode {
         <div class="toolbar">
           <SearchBox label="Name, holder or token" />
           <ProtocolFilter />
-          <Flag param="contended" label="Contended" title="Only locks with waiters" />
-          <Flag param="all" label="TTL keys" title="Also plain keys that merely have a TTL" />
+          <div class="flags">
+            <Flag param="contended" label="Contended" title="Only locks with waiters" />
+            <Flag param="all" label="TTL keys" title="Also plain keys that merely have a TTL" />
+          </div>
         </div>
         <RowList
           name="locks"
