@@ -179,10 +179,18 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     expect(Buffer.from(kvs[0]!.value).toString()).toBe('{"size":10,"name":"main"}');
   });
 
+  it('notices that its member is paused, and recovers', async () => {
+    await visit('locks');
+    member.signal('SIGSTOP');
+    await expectText(page.getByRole('alert'), `No connection to ${member.name}`).finally(() =>
+      member.signal('SIGCONT'),
+    );
+    await expectText(page.locator('.status'), 'Live');
+  });
+
   it('recovers when the leader that serves it is killed, and misses nothing', async () => {
     member = await cluster.leader();
     await visit('locks');
-    await logIn(TOKEN);
     await row('jobs:export').waitFor();
     await member.stop('SIGKILL');
     await expectText(page.getByRole('alert'), `No connection to ${member.name}`);
@@ -197,6 +205,7 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await row('jobs:export').waitFor({ state: 'detached' });
     await page.getByRole('link', { name: /^Cluster/ }).click();
     await expectText(page.locator('.tiles'), '3 of 3');
+    await expectText(page.locator('.tiles dd').first(), (await cluster.leader()).name);
   });
 
   it('says that the quorum is lost, and what to do', async () => {
