@@ -157,6 +157,19 @@ describe('keys and leases at the admin port', () => {
     expect((await get('key/history', { protocol: 'redis', key: 'k' })).error).toMatch(/no history/);
   });
 
+  it('reads and restores a listed version that is older than the last compaction', async () => {
+    const revisionOf = async (value: string) =>
+      Number((await etcd.put('settled', value)).header!.revision);
+    const [gone, kept] = [await revisionOf('gone'), await revisionOf('kept')];
+    await etcd.compact(Number((await etcd.put('unrelated', 'x')).header!.revision));
+    await revisionOf('mistake');
+    expect((await get('key/history', { key: 'settled' })).versions.at(-1).revision).toBe(kept);
+    expect((await get('key', { key: 'settled', revision: kept })).value).toEqual({ text: 'kept' });
+    expect((await get('key', { key: 'settled', revision: gone })).error).toMatch(/compacted/);
+    await post({ key: 'settled', action: 'rollback', revision: kept });
+    expect((await get('key', { key: 'settled' })).value).toEqual({ text: 'kept' });
+  });
+
   it('shows Redis collections, TTLs and further databases', async () => {
     await redis.call('HSET', 'user:1', 'name', 'é', '__proto__', 'x');
     await redis.call('RPUSH', 'list', ...Array.from({ length: 500 }, (_, at) => at));

@@ -49,7 +49,14 @@ export async function readAt(
   key: ByteString,
   revision: Revision,
 ): Promise<KeyContent | undefined> {
-  checkRevision(replica.state, store, revision);
-  const version = replica.state.versionBefore(store.keyspace, key, revision + 1);
+  const { state } = replica;
+  // Compaction keeps the version that was current then, and the key's history lists it.
+  const readable = Math.max(
+    revision,
+    store.keyspace.history ? state.compactedRevision(store.keyspace) : 0,
+  );
+  checkRevision(state, store, readable);
+  const version = state.versionBefore(store.keyspace, key, readable + 1);
+  if (version?.revision !== revision) checkRevision(state, store, revision);
   return version?.live ? (await readVersions(replica, store, [version]))[0] : undefined;
 }
