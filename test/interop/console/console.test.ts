@@ -114,11 +114,11 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
   });
 
   it('does not release a holder that came after the dialog was opened', async () => {
-    await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'early', 'EX', 300);
+    await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'early', 'EX', 3600);
     await visit('locks?protocol=redis&name=moving');
     await button('Release…').click();
     await callRedis(member, 'LOCK', 'RELEASE', 'moving', 'early');
-    const token = await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'late', 'EX', 300);
+    const token = await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'late', 'EX', 3600);
     await expectText(details().locator('.owner'), 'late');
     await confirm('too late');
     await expectText(dialog().getByRole('alert'), /token/);
@@ -197,7 +197,7 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     const leader = await cluster.leader();
     const link = page.getByRole('link', { name: leader.name, exact: true });
     expect(await link.getAttribute('href')).toBe(`${consoleOf(leader)}#/locks`);
-    await callRedis(leader, 'LOCK', 'ACQUIRE', 'meanwhile', 'worker', 'EX', 300);
+    await callRedis(leader, 'LOCK', 'ACQUIRE', 'meanwhile', 'worker', 'EX', 3600);
     await callRedis(leader, 'LOCK', 'RELEASE', 'jobs:export', 'second');
 
     member.start();

@@ -20,7 +20,7 @@ export class Contenders {
   }
 
   /** Resolves once the request is sent. The client then holds the lock or joins its queue. */
-  async contend(protocol: Protocol, name: string, owner: string, seconds = 300): Promise<void> {
+  async contend(protocol: Protocol, name: string, owner: string, seconds = 3600): Promise<void> {
     const { ports } = this.#member;
     if (protocol === 'etcd') {
       const etcd = new Etcd(ports.etcd);

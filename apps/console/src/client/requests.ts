@@ -37,6 +37,8 @@ async function request<T>(path: string, init: RequestInit): Promise<T> {
   }
   const body = await response.json().catch(() => undefined);
   if (response.ok && body !== undefined) return body as T;
+  if (response.status === 431)
+    throw new RequestError(431, { error: 'the name is too long for a URL' });
   const unexpected = { error: `unexpected answer with status ${response.status}`, ...outcome };
   throw new RequestError(response.status, typeof body?.error === 'string' ? body : unexpected);
 }

@@ -9,6 +9,8 @@ import { Cell, Store, useStore } from './store.ts';
 
 export const TRAFFIC_WINDOW_MS = 300_000;
 const VISIBLE_MAX = 200;
+/** The member closes the stream on a request above 1 MiB, and a character can take six bytes. */
+const VISIBLE_CHARACTERS_MAX = 150_000;
 
 export type Connection = 'connecting' | 'connected' | 'disconnected';
 export type TrafficSample = Pick<ClusterView, 'at' | 'traffic'>;
@@ -32,7 +34,7 @@ class Live extends Store {
   #incoming: { readonly revision: number; readonly parts: (readonly Lock[])[] } | undefined;
   /** Whether lock events were skipped. The next cluster view supplies the time of the note. */
   #hasGap = false;
-  #visible: readonly LockId[] = [];
+  #visible: LockId[] = [];
 
   start(): void {
     this.stop();
@@ -62,7 +64,13 @@ class Live extends Store {
 
   /** Names the locks whose leases the member reports every second. */
   setVisible(locks: readonly LockId[]): void {
-    this.#visible = locks.slice(0, VISIBLE_MAX).map(({ protocol, name }) => ({ protocol, name }));
+    let characters = 0;
+    this.#visible = [];
+    for (const { protocol, name } of locks.slice(0, VISIBLE_MAX)) {
+      if (characters + name.length > VISIBLE_CHARACTERS_MAX) continue;
+      characters += name.length;
+      this.#visible.push({ protocol, name });
+    }
     this.#stream?.send({ type: 'visible', locks: this.#visible });
   }
 

@@ -34,7 +34,8 @@ export function KeyHistory({ protocol, name: key, current, onChanged }: Props): 
   const versions = data?.versions ?? [];
   const from = revisionOf(params.from) ?? versions[before === undefined ? 1 : 0]?.revision;
   const to = revisionOf(params.to) ?? current?.modRevision ?? versions[0]?.revision;
-  const [older, newer] = [useValueAt(protocol, key, from), useValueAt(protocol, key, to)];
+  const older = useValueAt(protocol, key, from);
+  const newer = useValueAt(protocol, key, from === undefined ? undefined : to);
   const failure = error ?? older.error ?? newer.error;
   const choices = new Set([to, current?.modRevision, ...versions.map(({ revision }) => revision)]);
   const turnTo = (next: number | undefined): void => {
