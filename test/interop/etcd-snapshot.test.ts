@@ -142,7 +142,7 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot of etcd', 
       const [there, here] = await Promise.all([theirs.range(everything), ours.range(everything)]);
       expect(here.kvs).toEqual(there.kvs);
       expect(here.count).toBe(200);
-      expect(here.header?.revision).toBeGreaterThan(2 ** 32);
+      expect(here.header?.revision).toBeGreaterThan(Number(there.header?.revision) + 2 ** 32);
       expect((await ours.timeToLive(lease)).grantedTTL).toBe(500);
       const endpoint = `127.0.0.1:${cluster.members[0]!.ports.etcd}`;
       expect(showReader(endpoint)).toBe(showReader(reference.endpoints));

@@ -2,9 +2,10 @@ import { createHash } from 'node:crypto';
 import { Metadata } from '@grpc/grpc-js';
 import { LeaseKind } from '@lockstep/model';
 import { createLocalReplica } from '@lockstep/replica';
-import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
+import { createStateMachine, revisionFloor, type StateMachine } from '@lockstep/state-machine';
 import { afterEach, describe, expect, it } from 'vitest';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
+import { steppedRevision } from '../../state-machine/src/system/revision-floor.ts';
 import { BoltFormatError, BoltReader } from '../src/backup/bolt-reader.ts';
 import { BoltWriter, type PageSink } from '../src/backup/bolt-writer.ts';
 import { importCommands } from '../src/backup/etcd-import.ts';
@@ -17,14 +18,14 @@ import { AUTH, KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 
-type Buckets = Record<string, [string, string][]>;
+type Buckets = Record<string, [string | Buffer, string | Buffer][]>;
 
 function writeBolt(buckets: Buckets): Buffer {
   const write = (pages: number, sink: PageSink): number => {
     const writer = new BoltWriter(sink, pages);
     for (const [name, rows] of Object.entries(buckets)) {
       const bucket = writer.bucket(name);
-      for (const [key, value] of rows) bucket.add(b(key), b(value));
+      for (const [key, value] of rows) bucket.add(Buffer.from(key), Buffer.from(value));
       bucket.finish();
     }
     return writer.finish();
@@ -60,6 +61,39 @@ function imported(file: BoltReader): StateMachine {
   replica.close();
   return stateMachine;
 }
+
+describe("etcd's last revision", () => {
+  const revisionKey = (revision: bigint, mark = '') => {
+    const key = Buffer.from(`${'\0'.repeat(8)}_${'\0'.repeat(8)}${mark}`);
+    key.writeBigUInt64BE(revision);
+    return key;
+  };
+  /** No live key has it: it belongs to a deletion, or to a compaction that removed that too. */
+  const filesAt = (revision: bigint) => {
+    const deletion = Buffer.from(
+      encodeMessage(KeyValue, { ...KeyValue.decode(b('')), key: b('k') }),
+    );
+    return [
+      writeBolt({ key: [[revisionKey(revision, 't'), deletion]] }),
+      writeBolt({ meta: [['scheduledCompactRev', revisionKey(revision)]] }),
+    ].map(readerOf);
+  };
+
+  it.each([77, 2 ** 40, 2 ** 52])('is passed after a restore, whatever the clock: %d', (last) => {
+    for (const file of filesAt(BigInt(last))) {
+      const state = imported(file);
+      expect(state.revision).toBe(last);
+      const revision = steppedRevision(state.revision, { floorFollows: true });
+      for (const nowMs of [0, Date.UTC(2030, 0), Date.UTC(2099, 0)]) {
+        expect(revisionFloor({ revision, wall: 0 }, nowMs).revision).toBeGreaterThan(last);
+      }
+    }
+  });
+
+  it.each([2n ** 53n - 1n, 2n ** 53n + 1n, 2n ** 62n])('is refused if too high: %d', (last) => {
+    for (const file of filesAt(last)) expect(() => imported(file)).toThrow('cannot be represented');
+  });
+});
 
 describe('a bbolt file', () => {
   it('gives back what was written, through several levels and over large values', () => {

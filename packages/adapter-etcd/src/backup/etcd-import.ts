@@ -49,8 +49,8 @@ function findNewest(file: BoltReader): Newest {
   let place = 0;
   let revision = revisionOf(file, 'scheduledCompactRev');
   for (const [version, value] of file.rows('key')) {
+    revision = Math.max(revision, readRevision(version));
     const key = toByteString(KeyValue.decode(value).key);
-    revision = Math.max(revision, Number(version.readBigUInt64BE()));
     // The empty key marks a revision, in files of ours and of etcdutl's `--bump-revision`.
     if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
     else newest.set(key, place);
@@ -62,9 +62,20 @@ function findNewest(file: BoltReader): Newest {
 /** A revision in the bucket `meta`; 1 when there is none. */
 function revisionOf(file: BoltReader, name: string): Revision {
   for (const [key, value] of file.rows('meta')) {
-    if (key.toString() === name) return Number(value.readBigUInt64BE());
+    if (key.toString() === name) return readRevision(value);
   }
   return 1;
+}
+
+/** Revisions are exact below 2^53, and a restore adds its floor and `--bump-revision`. */
+const REVISION_MAX = 2n ** 53n - 2n ** 48n;
+
+function readRevision(bytes: Buffer): Revision {
+  const revision = bytes.readBigUInt64BE();
+  if (revision <= REVISION_MAX) return Number(revision);
+  throw new Error(
+    `the snapshot's revision ${revision} cannot be represented; the highest is ${REVISION_MAX}`,
+  );
 }
 
 /**
