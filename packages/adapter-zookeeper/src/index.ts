@@ -1,6 +1,15 @@
 export { zookeeperAdapter } from './adapter.ts';
 export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
 export { ZooKeeperDoorCore } from './core.ts';
+export type { Finding } from './import/findings.ts';
+export { type CopyPhase, type CopyReport, copyTree } from './import/live-copy.ts';
+export { SourceConnection, SourceError } from './import/source-connection.ts';
+export {
+  BATCH_BYTES_MAX as IMPORT_BATCH_BYTES_MAX,
+  ImportRefusal,
+  type ImportTarget,
+  ReplicaImportTarget,
+} from './import/target.ts';
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
@@ -20,13 +29,17 @@ export {
   openSessionCommand,
   type SessionResult,
 } from './procedures/sessions.ts';
+export type { DataDirectories } from './restore/data-files.ts';
+export { readNodeTypes } from './restore/node-types.ts';
+export { readZooKeeperData, type ZooKeeperData } from './restore/zookeeper-data.ts';
 export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
 export type { Ensemble } from './state/cluster-config.ts';
 export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
+export { formatZxid } from './state/imported-node.ts';
 export { listZookeeperLocks, type RecipeRow } from './state/locks.ts';
 export type { OperationResult, TreeOperation } from './state/operations.ts';
 export { enforceQuota } from './state/quotas.ts';
-export { NodeMode, type TreeValue, ZOOKEEPER_KEYSPACE } from './state/tree.ts';
+export { NodeMode, nodeCount, type TreeValue, ZOOKEEPER_KEYSPACE } from './state/tree.ts';
 export { ErrorCode } from './wire/errors.ts';
 export { FrameAssembler } from './wire/frame-assembler.ts';
 export { FrameWriter, JuteReader } from './wire/jute.ts';

@@ -2,6 +2,7 @@ import type { AnyProcedure } from '@lockstep/state-machine';
 import { adminWrite } from './admin-write.ts';
 import { CHANGE_PROCEDURES } from './changes.ts';
 import { forcedRelease } from './forced-release.ts';
+import { IMPORT_PROCEDURES } from './import.ts';
 import { attachSession, closeSession, openSession } from './sessions.ts';
 
 /** Everything this door may put into the log. */
@@ -12,4 +13,5 @@ export const ZOOKEEPER_PROCEDURES: readonly AnyProcedure[] = [
   ...CHANGE_PROCEDURES,
   adminWrite,
   forcedRelease,
+  ...IMPORT_PROCEDURES,
 ];

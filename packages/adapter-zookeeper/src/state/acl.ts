@@ -40,7 +40,7 @@ export function identityBytes(list: readonly Identity[]): number {
 }
 
 /** The shared object when the entries are those of an open ACL, the given list otherwise. */
-function internAcl(acl: Acl): Acl {
+export function internAcl(acl: Acl): Acl {
   const first = acl[0];
   const open =
     acl.length === 1 &&

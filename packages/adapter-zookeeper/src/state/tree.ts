@@ -98,7 +98,7 @@ const DATA_WITHIN = 8;
 const NULL_WITHIN = 16;
 
 /** A record more costs several times this in memory; a parent's data is written with each child. */
-const DATA_WITHIN_BYTES_MAX = 512;
+export const DATA_WITHIN_BYTES_MAX = 512;
 /** Members of the level before know data in records of its own alone. */
 const DATA_WITHIN_LEVEL = 2;
 
