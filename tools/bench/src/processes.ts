@@ -94,7 +94,9 @@ export function waitForPort(port: number, withinMs = 30_000): Promise<void> {
   });
 }
 
-const LOCKSTEP = fileURLToPath(new URL('../../../apps/lockstep/dist/main.js', import.meta.url));
+export const LOCKSTEP = fileURLToPath(
+  new URL('../../../apps/lockstep/dist/main.js', import.meta.url),
+);
 
 export interface LockstepServers extends Servers {
   readonly etcd: readonly number[];
@@ -196,6 +198,23 @@ export async function startZooKeeper(base: number): Promise<Servers> {
   await Promise.all(ports.map((each) => waitForPort(each)));
   await new Promise((resolve) => setTimeout(resolve, 4000));
   return { name: 'zookeeper', ports, cpuMs: () => group.cpuMs(), stop: () => group.stop() };
+}
+
+/** One server with room for a million znodes, as the source of an import. */
+export async function startStandaloneZooKeeper(
+  port: number,
+): Promise<Servers & { readonly dataDirectory: string }> {
+  const group = new ServerGroup();
+  const dataDirectory = join(group.directory, 'data');
+  const config = join(group.directory, 'zoo.cfg');
+  const lines = [`dataDir=${dataDirectory}`, `clientPort=${port}`, 'clientPortAddress=127.0.0.1'];
+  writeFileSync(config, `${[...lines, 'admin.enableServer=false'].join('\n')}\n`);
+  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
+  group.start('java', ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config]);
+  await waitForPort(port, 120_000);
+  await new Promise((resolve) => setTimeout(resolve, 4000));
+  const cpuMs = (): number => group.cpuMs();
+  return { name: 'zookeeper', ports: [port], dataDirectory, cpuMs, stop: () => group.stop() };
 }
 
 /** One server that syncs every write, the nearest Redis has to a durable lock. */

@@ -1,0 +1,105 @@
+// Compares `lockstep import zookeeper` and `snapshot restore` with creating the same znodes through
+// the wire protocol. Usage: npm run bench:import -- [--nodes N] [--value BYTES]
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { LOCKSTEP, startLockstep, startStandaloneZooKeeper } from './processes.ts';
+import { ZooKeeperConnection } from './zookeeper-client.ts';
+
+const BASE_PORT = 24_300;
+const CHILDREN = 1000;
+/** As many as one connection may have in flight. */
+const IN_FLIGHT = 1000;
+/** An import may take this many times as long as the load. */
+const RATIO_MAX = 2;
+
+const { values } = parseArgs({
+  options: {
+    nodes: { type: 'string', default: '1000000' },
+    value: { type: 'string', default: '100' },
+  },
+});
+const [nodes, valueBytes] = [Number(values.nodes), Number(values.value)];
+if (!Number.isInteger(nodes) || !Number.isInteger(valueBytes) || nodes < 1 || valueBytes < 0) {
+  console.error('bench: --nodes and --value take whole numbers');
+  process.exit(2);
+}
+
+/** Creates the tree with pipelined requests of one session. */
+function load(port: number): Promise<void> {
+  const connection = new ZooKeeperConnection(port);
+  const data = Buffer.alloc(valueBytes, 'x');
+  let sent = 0;
+  let done = 0;
+  return new Promise((resolve, reject) => {
+    const send = (): void => {
+      const [parent, child] = [Math.floor(sent / CHILDREN), sent++ % CHILDREN];
+      connection.create(
+        `/parent-${parent}${child === 0 ? '' : `/node-${child}`}`,
+        data,
+        (error) => {
+          if (error !== 0) reject(new Error(`create failed with ${error}`));
+          else if (++done === nodes) connection.end(() => resolve());
+          else if (sent < nodes) send();
+        },
+      );
+    };
+    while (sent < Math.min(nodes, IN_FLIGHT)) send();
+  });
+}
+
+/** Runs a command of `lockstep`. Resolves to its peak resident memory in MiB, known on Linux. */
+function lockstep(...args: string[]): Promise<number> {
+  const child = spawn(process.execPath, [LOCKSTEP, ...args], { stdio: 'inherit' });
+  let peakMiB = Number.NaN;
+  const sampling = setInterval(() => {
+    try {
+      const kB = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1];
+      if (kB !== undefined) peakMiB = Math.round(Number(kB) / 1024);
+    } catch {
+      clearInterval(sampling);
+    }
+  }, 100);
+  return new Promise<number>((resolve, reject) => {
+    child.once('exit', (code) =>
+      code === 0 ? resolve(peakMiB) : reject(new Error(`${args[0]} exited with ${code}`)),
+    );
+  }).finally(() => clearInterval(sampling));
+}
+
+interface Row {
+  readonly seconds: number;
+  readonly 'members, CPU s': number | undefined;
+  readonly 'command, peak MiB': number | undefined;
+}
+
+async function measure(work: () => Promise<unknown>, cpuMs?: () => number): Promise<Row> {
+  const [startMs, cpuBefore] = [performance.now(), cpuMs?.() ?? 0];
+  const peakMiB = await work();
+  return {
+    seconds: Math.round((performance.now() - startMs) / 100) / 10,
+    'members, CPU s': cpuMs && Math.round((cpuMs() - cpuBefore) / 100) / 10,
+    'command, peak MiB': typeof peakMiB === 'number' ? peakMiB : undefined,
+  };
+}
+
+const loaded = await startLockstep(BASE_PORT, []);
+const wire = await measure(() => load(loaded.zookeeper[0]!), loaded.cpuMs);
+await loaded.stop();
+
+const source = await startStandaloneZooKeeper(BASE_PORT + 50);
+await load(source.ports[0]!);
+const target = await startLockstep(BASE_PORT, []);
+const addresses = [`127.0.0.1:${source.ports[0]}`, '--admin', `127.0.0.1:${target.admin[0]}`];
+const live = await measure(() => lockstep('import', 'zookeeper', ...addresses), target.cpuMs);
+await target.stop();
+
+const into = ['--data-dir', join(source.dataDirectory, 'restored')];
+const restore = await measure(() => lockstep('snapshot', 'restore', source.dataDirectory, ...into));
+await source.stop();
+
+console.table({ 'wire protocol': wire, 'import zookeeper': live, 'snapshot restore': restore });
+const ratio = live.seconds / wire.seconds;
+console.log(`${nodes} znodes: import / load = ${ratio.toFixed(2)}; target below ${RATIO_MAX}`);
+process.exitCode = ratio < RATIO_MAX ? 0 : 1;
