@@ -243,7 +243,7 @@ describe('a member on this machine', () => {
 
 it.each([
   ['member/snap', '--data-dir', /found etcd data at .*member.*lockstep snapshot restore/],
-  ['version-2', '--data-dir', /found ZooKeeper data at .*version-2.*cannot import/],
+  ['version-2', '--data-dir', /found ZooKeeper data at .*version-2.*snapshot restore/],
   ['version-2', 'dataDir', /found ZooKeeper data/],
   ['appendonlydir', '--data-dir', /found Redis data.*lockstep import redis/],
 ])('a first start on %s, named by %s, is refused and writes nothing', (entry, by, message) => {

@@ -38,32 +38,44 @@ export const COMMAND_LINES = [
   { version: '3.9', isThere: hasJavaClients, command: ZKCLI_39 },
 ];
 
+export interface ServerOptions {
+  /** Further lines of zoo.cfg. ZooKeeper turns unknown keys into system properties. */
+  readonly lines?: readonly string[];
+  /** Jars that take precedence over those of the version. */
+  readonly jars?: string | undefined;
+}
+
 /** An Apache ZooKeeper on loopback, its data in a temporary directory. */
 export class RealZooKeeper {
   readonly address: string;
-  readonly #directory: string;
-  readonly #child: ChildProcess;
-  readonly #exited: Promise<void>;
+  /** Has `zoo.cfg` and `data`. */
+  readonly directory: string;
+  readonly #args: readonly string[];
+  #child: ChildProcess | undefined;
+  #exited: Promise<void> | undefined;
 
-  private constructor(address: string, directory: string, child: ChildProcess) {
+  private constructor(address: string, directory: string, args: readonly string[]) {
     this.address = address;
-    this.#directory = directory;
-    this.#child = child;
-    this.#exited = new Promise((resolve) => child.once('exit', () => resolve()));
+    this.directory = directory;
+    this.#args = args;
   }
 
-  static async start(version: ZooKeeperVersion, heap = '256m'): Promise<RealZooKeeper> {
-    return RealZooKeeper.#launch(version, heap, await freePort());
+  static async start(
+    version: ZooKeeperVersion,
+    heap = '256m',
+    options: ServerOptions = {},
+  ): Promise<RealZooKeeper> {
+    return RealZooKeeper.#launch(version, heap, await freePort(), options);
   }
 
   /** Three that have found their leader. */
-  static async ensemble(version: ZooKeeperVersion): Promise<RealZooKeeper[]> {
+  static async ensemble(version: ZooKeeperVersion, more: string[] = []): Promise<RealZooKeeper[]> {
     const ports = await freePorts(9);
     const clientPorts = ports.slice(0, 3);
     const servers = clientPorts.map(
       (port, i) => `server.${i + 1}=127.0.0.1:${ports[3 + i]}:${ports[6 + i]};127.0.0.1:${port}`,
     );
-    const lines = ['initLimit=120', 'syncLimit=120', ...servers];
+    const lines = ['initLimit=120', 'syncLimit=120', ...servers, ...more];
     return Promise.all(
       clientPorts.map((port, i) =>
         RealZooKeeper.#launch(version, '256m', port, { id: i + 1, lines }),
@@ -75,11 +87,11 @@ export class RealZooKeeper {
     version: ZooKeeperVersion,
     heap: string,
     port: number,
-    peer?: { readonly id: number; readonly lines: readonly string[] },
+    options: ServerOptions & { readonly id?: number },
   ): Promise<RealZooKeeper> {
     const directory = mkdtempSync(join(tmpdir(), 'zookeeper-'));
     mkdirSync(join(directory, 'data'));
-    if (peer !== undefined) writeFileSync(join(directory, 'data', 'myid'), String(peer.id));
+    if (options.id) writeFileSync(join(directory, 'data', 'myid'), String(options.id));
     const configuration = join(directory, 'zoo.cfg');
     const lines = [
       'tickTime=500',
@@ -90,20 +102,28 @@ export class RealZooKeeper {
       '4lw.commands.whitelist=*',
       'extendedTypesEnabled=true',
       'enforceQuota=true',
-      ...(peer?.lines ?? []),
+      ...(options.lines ?? []),
     ];
     writeFileSync(configuration, `${lines.join('\n')}\n`);
     const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
     const args = [`-Xmx${heap}`, `-Dzookeeper.log.dir=${directory}`, '-cp'];
-    const what = [CLASS_PATHS[version], main, configuration];
-    const child = spawnTied('/usr/bin/java', [...args, ...what], { stdio: 'ignore' });
-    const server = new RealZooKeeper(`127.0.0.1:${port}`, directory, child);
-    await server.#untilReady();
+    const classPath = [options.jars ?? [], CLASS_PATHS[version]].flat().join(':');
+    const what = [classPath, main, configuration];
+    const server = new RealZooKeeper(`127.0.0.1:${port}`, directory, [...args, ...what]);
+    await server.run();
     return server;
   }
 
+  /** Starts the process, also after `halt`. */
+  async run(): Promise<void> {
+    const child = spawnTied('/usr/bin/java', this.#args, { stdio: 'ignore' });
+    this.#child = child;
+    this.#exited = new Promise((resolve) => child.once('exit', () => resolve()));
+    await this.#untilReady();
+  }
+
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#child?.pid ?? 0;
   }
 
   /** The port opens some seconds after the process starts; nothing announces it. */
@@ -123,9 +143,14 @@ export class RealZooKeeper {
     throw new Error('ZooKeeper did not start');
   }
 
-  async stop(): Promise<void> {
-    this.#child.kill('SIGKILL');
+  /** Kills the process and keeps its files. */
+  async halt(): Promise<void> {
+    this.#child?.kill('SIGKILL');
     await this.#exited;
-    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async stop(): Promise<void> {
+    await this.halt();
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

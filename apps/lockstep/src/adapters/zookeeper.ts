@@ -10,12 +10,14 @@ import type { Settings } from '../settings/settings.ts';
 import { type Port, plainAddress, portOf, publishedPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
+import { importRoutes } from './zookeeper-import.ts';
 
 export const zookeeper: Registration = {
   adapter: zookeeperAdapter,
   ports: (settings) => [publishedPortOf(settings, 'zookeeper'), securePort(settings)],
   requiresAuthentication: (_settings, _state, zoo) =>
     zoo?.door.authentication?.requiredSchemes !== undefined,
+  routes: ({ replica }) => importRoutes(replica),
   prepare,
 };
 

@@ -1,6 +1,7 @@
 import { type Command, Option as Flag } from 'commander';
 import { OPTIONS, type Option } from '../settings/options.ts';
 import { expandHome } from '../settings/text-file.ts';
+import { sourceLogOption } from './import-zookeeper.ts';
 import { givenFlags } from './serve.ts';
 import {
   type AdminFlags,
@@ -40,9 +41,14 @@ export function declareSnapshot(program: Command): void {
 
   snapshot
     .command('status <file>')
-    .description('Verify a Lockstep or etcd snapshot and show what it contains.')
+    .description(
+      "Verify a Lockstep or etcd snapshot, or ZooKeeper's dataDir, and show what it contains.",
+    )
+    .addOption(sourceLogOption())
     .addOption(outputOption())
-    .action(async (file: string, { json }: OutputFlags) => {
+    .action(async (file: string, { json, sourceLogDir }: RestoreFlags) => {
+      const { isDirectory, printZooKeeperData } = await import('../commands/restore-zookeeper.ts');
+      if (isDirectory(file)) return printZooKeeperData(file, sourceLogDir, json === true);
       const { printSnapshot } = await import('../commands/snapshot.ts');
       printSnapshot(file, json === true);
     });
@@ -50,9 +56,15 @@ export function declareSnapshot(program: Command): void {
   const restoring = snapshot
     .command('restore <file>')
     .description(
-      "Create the data directory of a new cluster's member from a Lockstep or etcd snapshot.",
+      "Create the data directory of a new cluster's member from a Lockstep or etcd snapshot, " +
+        "or from a stopped ZooKeeper's dataDir.",
     )
-    .option('--skip-hash-check', "Accept a copy of etcd's database file, which has no hash.")
+    .option(
+      '--skip-hash-check',
+      "Accept a copy of etcd's database file, which has no hash, or ZooKeeper data that does not " +
+        'match its digest.',
+    )
+    .addOption(sourceLogOption())
     .addOption(bumpOption())
     .option('--config <file>', "The member's YAML file, as for `serve`.")
     .option('--zoo-cfg <file>', "The member's zoo.cfg, as for `serve`.")
@@ -66,19 +78,22 @@ export function declareSnapshot(program: Command): void {
     const given = Object.entries(givenFlags(command)).filter(([name]) =>
       [...FORMING, 'config', 'zoo-cfg'].includes(name),
     );
-    const { settings } = readServeSettings(Object.fromEntries(given), process.env);
+    const { settings, zoo } = readServeSettings(Object.fromEntries(given), process.env);
     return restoreSnapshot(
       file,
       settings,
       flags.skipHashCheck === true,
       flags.bumpRevision,
       flags.json,
+      { logDirectory: flags.sourceLogDir, zoo, zooCfg: flags.zooCfg },
     );
   });
 }
 
 interface RestoreFlags extends OutputFlags {
   readonly skipHashCheck?: true;
+  readonly sourceLogDir?: string;
+  readonly zooCfg?: string;
   readonly bumpRevision?: number;
 }
 

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
+import { declareImportZooKeeper } from './import-zookeeper.ts';
 import { type OutputFlags, outputOption, passwordOption, redisOption } from './shared-flags.ts';
 import { redisOf, wholeNumber } from './values.ts';
 
@@ -35,6 +36,8 @@ export function declareImport(program: Command): void {
         json: flags.json,
       });
     });
+
+  declareImportZooKeeper(importing);
 }
 
 interface ImportFlags extends OutputFlags {

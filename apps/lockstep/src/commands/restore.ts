@@ -21,6 +21,8 @@ import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { describeFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
+import type { RestoreSource } from './restore-source.ts';
+import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 const IMAGE = 'image-1';
@@ -28,8 +30,9 @@ const LOG = 'wal';
 
 /**
  * `lockstep snapshot restore`: makes the data directory of one founding member of a new cluster out
- * of a snapshot, ours or etcd's. Each founding member does it for itself, with the same file and
- * the same `--initial-cluster`. The identity file comes last: before it the directory is nobody's.
+ * of a snapshot, ours or etcd's, or out of ZooKeeper's files. Each founding member does it for
+ * itself, with the same file and the same `--initial-cluster`. The identity file comes last: before
+ * it the directory is nobody's.
  */
 export async function restoreSnapshot(
   path: string,
@@ -37,6 +40,7 @@ export async function restoreSnapshot(
   skipHashCheck: boolean,
   bump = 0,
   json = false,
+  zookeeper: ZooKeeperSettings = {},
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
@@ -44,15 +48,16 @@ export async function restoreSnapshot(
     throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
   }
   const given = formationOf(settings);
-  const file = new SnapshotFile(path);
-  if (!file.isOwn && !skipHashCheck) checkHash(file, path);
+  const file = isDirectory(path)
+    ? await openZooKeeperData(path, zookeeper, skipHashCheck)
+    : openFile(path, skipHashCheck);
   const created = mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
   await whileLocked(directory, async () => {
     const undo = (): void => removePartial(directory, created);
     const dismiss = onInterrupt(undo);
     try {
       rmSync(join(directory, LOG), { recursive: true, force: true });
-      await restoreLocked(path, file, directory, given, bump, json);
+      await restoreLocked(file, directory, given, bump, json);
     } catch (error) {
       undo();
       throw error;
@@ -73,6 +78,17 @@ function removePartial(directory: string, created: string | undefined): void {
   if (created !== undefined) remove(resolve(created) === resolve(images) ? images : directory);
 }
 
+function openFile(path: string, skipHashCheck: boolean): RestoreSource {
+  const file = new SnapshotFile(path);
+  if (!file.isOwn && !skipHashCheck) checkHash(file, path);
+  return {
+    fingerprint: file.fingerprint,
+    sizeBytes: file.sizeBytes,
+    fill: (founding, progress) => fill(founding, file, path, progress),
+    close: () => file.close(),
+  };
+}
+
 function checkHash(file: SnapshotFile, path: string): void {
   if (!file.hasHash) {
     throw new Error(`${path} has no hash; for a copy of etcd's db file, pass --skip-hash-check`);
@@ -81,8 +97,7 @@ function checkHash(file: SnapshotFile, path: string): void {
 }
 
 async function restoreLocked(
-  path: string,
-  file: SnapshotFile,
+  file: RestoreSource,
   directory: string,
   given: Formation,
   bump: number,
@@ -109,7 +124,7 @@ async function restoreLocked(
     clock: nodeClock,
     cluster: hex64(clusterId),
     openLog: openWal(fileSystem, { scheduler: nodeScheduler, clock: nodeClock, directory: LOG }),
-    fill: (founding) => fill(founding, file, path, progress).finally(() => progress.finish()),
+    fill: (founding) => file.fill(founding, progress).finally(() => progress.finish()),
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
       const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
@@ -132,8 +147,9 @@ async function restoreLocked(
       error === undefined ? resolve() : reject(new Error(`${directory}: ${error.message}`)),
     ),
   );
-  if (json) printJson({ name, dataDir: directory, cluster: identity.cluster, ...made });
-  else console.log(conclusion(given, directory, identity.cluster, made));
+  if (json)
+    printJson({ name, dataDir: directory, cluster: identity.cluster, ...made, ...file.json });
+  else console.log(conclusion(given, directory, identity.cluster, made, file));
 }
 
 async function fill(
@@ -160,15 +176,18 @@ function conclusion(
   directory: string,
   cluster: string,
   made: Restored,
+  source: RestoreSource,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
-  const repeat = `restore ${others.join(', ')} from the same file, each with its own --name. Then `;
+  const from = source.noun ?? 'file';
+  const repeat = `restore ${others.join(', ')} from the same ${from}, each with its own --name`;
   const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
+    ...(source.summary ?? []),
     ...describeFloor(made, nodeClock.wallMs()),
-    `Next: ${others.length === 0 ? '' : repeat}start this member,`,
+    `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member,`,
     'adding your other --listen-* and TLS flags:',
-    `  ${start} --listen-peer ${self.dialAddress}`,
+    `  ${start} ${source.serveFlags ?? `--listen-peer ${self.dialAddress}`}`,
   ].join('\n');
 }

@@ -7,6 +7,7 @@ import type { Progress } from '../client/progress.ts';
 const HASH_BYTES = 32;
 /** etcd's files are whole sectors, and a hash behind them. */
 const SECTOR_BYTES = 512;
+const ZOOKEEPER_FILE = /\b(snapshot|log)\.[0-9a-f]+(\.gz|\.snappy)?$/;
 const PIECE_BYTES = 1024 * 1024;
 
 /** A snapshot, ours or etcd's, open for reading at any place. */
@@ -26,7 +27,8 @@ export class SnapshotFile {
       new BoltReader(this.read);
     } catch {
       this.close();
-      throw new Error(`${path} is not a Lockstep or etcd snapshot`);
+      const advice = ZOOKEEPER_FILE.test(path) ? '; for ZooKeeper, name its dataDir instead' : '';
+      throw new Error(`${path} is not a Lockstep or etcd snapshot${advice}`);
     }
   }
 

@@ -24,8 +24,9 @@ const ZOOKEEPER: ForeignServer = {
   name: 'ZooKeeper',
   entry: /^(version-2|(snapshot|log)\.[0-9a-f]+)$/,
   migration:
-    'Lockstep cannot import ZooKeeper data yet, so start it with another --data-dir and copy the ' +
-    'znodes that you need from the running ZooKeeper with a client',
+    'to migrate it, stop ZooKeeper and run `lockstep snapshot restore DATADIR` with the ' +
+    '--zoo-cfg or a new --data-dir of this member; or start with another --data-dir and run ' +
+    '`lockstep import zookeeper HOST:PORT` against the running ZooKeeper',
 };
 
 const REDIS: ForeignServer = {

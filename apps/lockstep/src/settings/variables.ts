@@ -11,6 +11,7 @@ const KNOWN = [
     'ADMIN',
     'ADMIN_TOKEN',
     'ADMIN_TOKEN_FILE',
+    'SOURCE_PASSWORD',
     'CACERT',
     'CERT',
     'KEY',

@@ -1,0 +1,19 @@
+import type { Founding } from '@lockstep/replica';
+import type { Progress } from '../client/progress.ts';
+
+/** What `snapshot restore` builds a member's state from. */
+export interface RestoreSource {
+  /** Members that restore different fingerprints belong to different clusters. */
+  readonly fingerprint: string;
+  /** The total that `fill` reports progress against. */
+  readonly sizeBytes: number;
+  fill(founding: Founding, progress: Progress): Promise<void>;
+  close(): void;
+  /** Further lines for the command's output, and further fields for its JSON. */
+  readonly summary?: readonly string[];
+  readonly json?: object;
+  /** What the output calls it. Left out: `file`. */
+  readonly noun?: string;
+  /** Flags for `serve` that replace --listen-peer in the output. */
+  readonly serveFlags?: string | undefined;
+}
