@@ -17,7 +17,8 @@ describe('metrics', () => {
         leader: 1,
       };
     };
-    const replica = { status, state: { revision: 1, liveBytes: 0 } } as unknown as Replica;
+    const state = { revision: 1, liveBytes: 0, option: () => 0 };
+    const replica = { status, state } as unknown as Replica;
     const metrics = new Metrics(replica);
     const first = metrics.text();
     expect(metrics.text()).toBe(first);
