@@ -6,7 +6,8 @@ export const EXIT_CODES = {
   failure: {
     code: 1,
     command: 'all',
-    meaning: 'The command failed, `status` found a problem, or `import` left keys behind.',
+    meaning:
+      'The command failed, `status` or `doctor` found an error, or `import` left keys behind.',
   },
   usage: { code: 2, command: 'all', meaning: 'A flag, variable or configuration file is invalid.' },
   notAMember: {
@@ -14,6 +15,7 @@ export const EXIT_CODES = {
     command: 'serve',
     meaning: 'The member was removed, or its directory is not the current one. Do not restart it.',
   },
+  warning: { code: 4, command: 'doctor', meaning: 'There are warnings, but no errors.' },
   fatal: {
     code: 70,
     command: 'serve',

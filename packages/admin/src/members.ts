@@ -18,7 +18,7 @@ export interface MemberRow {
   readonly id: MemberId;
   /** 64-bit id of the etcd door, in hex as etcdctl prints it. */
   readonly etcdId: string;
-  /** '' before it has started. */
+  /** '' before it has started, unless it was added with a name. */
   readonly name: string;
   readonly peerAddress: string;
   readonly started: boolean;
@@ -40,7 +40,13 @@ export interface MemberTable {
 
 /** Body of `POST /members`. `reason` goes to the audit log. */
 export type MemberAction = { readonly reason?: string | undefined } & (
-  | { readonly action: 'add'; readonly peerAddress: string; readonly learner: boolean }
+  | {
+      readonly action: 'add';
+      readonly peerAddress: string;
+      readonly learner: boolean;
+      /** Lets the member be named in commands before it has started. */
+      readonly name?: string;
+    }
   | { readonly action: 'promote' | 'remove'; readonly member: MemberId }
   | { readonly action: 'update'; readonly member: MemberId; readonly peerAddress: string }
   /** Without `member`: to the most suitable other voter. `changed` is the new leader. */
@@ -160,11 +166,12 @@ function changeOf(
   body: Readonly<Record<string, unknown>>,
   random: Random,
 ): MembershipChange | undefined {
-  const { action: kind, member, peerAddress, learner } = body;
+  const { action: kind, member, peerAddress, learner, name = '' } = body;
   const isMember = Number.isSafeInteger(member);
   const isAddress = typeof peerAddress === 'string' && isPeerAddress(peerAddress);
-  if (kind === 'add' && isAddress && typeof learner === 'boolean') {
-    return { kind, etcdId: newEtcdId(random), peerAddress, learner };
+  const isName = typeof name === 'string' && /^[\w.-]{0,64}$/.test(name);
+  if (kind === 'add' && isAddress && typeof learner === 'boolean' && isName) {
+    return { kind, etcdId: newEtcdId(random), peerAddress, learner, name };
   }
   if (kind === 'update' && isMember && isAddress) {
     return { kind, member: member as MemberId, peerAddress };

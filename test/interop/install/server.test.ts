@@ -56,8 +56,12 @@ describe('the tarball, installed offline in an empty project', () => {
   });
 
   it('can load every command, also those that are imported on demand', async () => {
-    const app = join(installed, 'dist/node_modules/lockstep/dist');
-    const imports = readFileSync(join(app, 'main.js'), 'utf8').match(/await import\(.*?\)/g) ?? [];
+    const app = join(installed, 'dist/node_modules/lockstep/dist/cli');
+    const imports = readdirSync(app)
+      .filter((file) => file.endsWith('.js'))
+      .flatMap((file) => readFileSync(join(app, file), 'utf8').match(/import\('.*?'\)/g) ?? [])
+      .concat("import('../commands/tour.js')", "import('@lockstep/fencing')")
+      .map((call) => `await ${call}`);
     expect(imports.length).toBeGreaterThan(5);
     await run(app, process.execPath, '--input-type=module', '-e', imports.join(';'));
   });

@@ -16,7 +16,7 @@ async function helpOf(path: readonly string[]): Promise<string[]> {
   // An empty environment keeps colours and the caller's settings out of the page.
   const args = [MAIN, ...path, '--help'];
   const { stdout } = await promisify(execFile)(process.execPath, args, { env: {} });
-  const listed = stdout.split('\nCommands:\n')[1] ?? '';
+  const listed = stdout.split(/\n(?:Commands|Run):\n/)[1] ?? '';
   const names = [...listed.matchAll(/^ {2}([a-z][\w-]*)/gm)].map((match) => match[1]!);
   const documented = names.filter((name) => name !== 'help' && name !== 'serve');
   const below = await Promise.all(documented.map((name) => helpOf([...path, name])));

@@ -110,12 +110,14 @@ export function declareRecover(program: Command): void {
     )
     .addOption(bumpOption())
     .option('--yes', 'Do not ask for confirmation.')
+    .addOption(outputOption())
     .action(
       async (flags: {
         dataDir: string;
         advertisePeer?: string;
         bumpRevision?: number;
         yes?: true;
+        json?: true;
       }) => {
         const { recoverMember } = await import('../commands/recover.ts');
         await recoverMember({ ...flags, yes: flags.yes === true });

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { parseList } from '../settings/option-value.ts';
 import { expandHome } from '../settings/text-file.ts';
+import { type OutputFlags, outputOption } from './shared-flags.ts';
 
 export function declareCerts(program: Command): void {
   program
@@ -19,8 +20,9 @@ export function declareCerts(program: Command): void {
       '127.0.0.1',
       '::1',
     ])
-    .action(async (clients: string[], flags: { dir: string; host: string[] }) => {
+    .addOption(outputOption())
+    .action(async (clients: string[], flags: OutputFlags & { dir: string; host: string[] }) => {
       const { makeCertificates } = await import('../commands/certs.ts');
-      await makeCertificates(flags.dir, flags.host, clients);
+      await makeCertificates(flags.dir, flags.host, clients, flags.json);
     });
 }

@@ -19,7 +19,11 @@ export function declareDemo(program: Command): void {
       'First of five consecutive ports for each member. Defaults to the standard ports.',
       wholeNumber(1, DEMO_BASE_PORT_MAX),
     )
-    .action((flags: { members: number; dir?: string; basePort?: number }) =>
-      runDemo(flags.members, flags.dir, flags.basePort),
+    .option(
+      '--tour',
+      'Show in a minute how a token stops a paused holder, and a lock outlives the leader.',
+    )
+    .action((flags: { tour?: true; members: number; dir?: string; basePort?: number }) =>
+      runDemo(flags.members, flags.dir, flags.basePort, flags.tour),
     );
 }

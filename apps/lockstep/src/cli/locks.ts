@@ -6,6 +6,8 @@ import {
   adminOption,
   outputOption,
   passwordOption,
+  protocolOption,
+  reasonOption,
   redisOption,
 } from './shared-flags.ts';
 import { durationOf, wholeNumber } from './values.ts';
@@ -28,6 +30,7 @@ out, or 76 when the lock was lost.`,
     )
     .passThroughOptions()
     .addOption(redisOption())
+    .option('--user <name>', 'Redis ACL user. Defaults to the default user.')
     .addOption(passwordOption())
     .addOption(
       new Flag(
@@ -49,6 +52,7 @@ out, or 76 when the lock was lost.`,
         command: string[],
         flags: {
           redis: RedisAddress[];
+          user?: string;
           password?: string;
           ttl: number;
           wait: number;
@@ -63,6 +67,7 @@ out, or 76 when the lock was lost.`,
         const { runLocked } = await import('../commands/lock.ts');
         const code = await runLocked(name, words, {
           addresses: flags.redis,
+          user: flags.user,
           password: flags.password ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
           ttlMs: flags.ttl,
           waitMs: flags.wait,
@@ -74,14 +79,68 @@ out, or 76 when the lock was lost.`,
     );
 
   program
-    .command('locks')
+    .command('locks [prefix]')
     .description('List the locks of all protocols with holder, token, remaining lease and waiters.')
     .addOption(adminOption())
+    .option('--all', 'Also list plain keys that merely have a TTL. JSON always lists them.')
+    .option('-w, --watch', 'Refresh the list every second until Ctrl-C.')
     .addOption(outputOption())
-    .action(async ({ admin, json }: AdminFlags) => {
-      const { printLocks } = await import('../commands/locks.ts');
-      await printLocks(admin, json === true);
+    .action(
+      async (prefix: string | undefined, flags: AdminFlags & { all?: true; watch?: true }) => {
+        const { printLocks, watchLocks } = await import('../commands/locks.ts');
+        const show = flags.watch ? watchLocks : printLocks;
+        await show(flags.admin, flags.json === true, { prefix, all: flags.all });
+      },
+    );
+
+  program
+    .command('inspect <name>')
+    .description('Show the holders, the queue and the recent history of a lock.')
+    .addOption(adminOption())
+    .addOption(protocolOption('Protocol of the lock. Defaults to all.'))
+    .addOption(outputOption())
+    .action(async (name: string, { admin, protocol, json }: ProtocolFlags) => {
+      const { inspectLock } = await import('../commands/inspect.ts');
+      await inspectLock(admin, name, protocol, json === true);
     });
+
+  program
+    .command('unlock <name>')
+    .description('Take a lock from its holder. The first waiter gets it with a higher token.')
+    .addOption(adminOption())
+    .option(
+      '--token <n>',
+      'Release the lock only if this token holds it.',
+      wholeNumber(0, Number.MAX_SAFE_INTEGER),
+    )
+    .addOption(new Flag('--force', 'Release the lock from any holder.').conflicts('token'))
+    .addOption(protocolOption('Protocol of the lock, if several have one with this name.'))
+    .addOption(reasonOption())
+    .addOption(outputOption())
+    .addHelpText(
+      'after',
+      '\nThe holder may still be running. Only a fenced resource refuses its later writes.',
+    )
+    .action(async (name: string, flags: ProtocolFlags & { token?: number; force?: true }) => {
+      const { unlock } = await import('../commands/unlock.ts');
+      const { admin, json, ...request } = flags;
+      await unlock(admin, { ...request, name }, json === true);
+    });
+
+  program
+    .command('leases')
+    .description('List the leases and sessions of all protocols with their remaining time.')
+    .addOption(adminOption())
+    .addOption(protocolOption('List only this protocol.'))
+    .addOption(outputOption())
+    .action(async ({ admin, protocol, json }: ProtocolFlags) => {
+      const { printLeases } = await import('../commands/leases.ts');
+      await printLeases(admin, protocol, json === true);
+    });
+}
+
+interface ProtocolFlags extends AdminFlags {
+  readonly protocol?: string;
 }
 
 function timeToLive(text: string): number {

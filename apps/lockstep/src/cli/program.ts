@@ -6,25 +6,24 @@ import { VERSION } from '../version.ts';
 import { declareRecover, declareSnapshot } from './backup.ts';
 import { declareCerts } from './certs.ts';
 import { declareCluster } from './cluster.ts';
+import { declareCompletion } from './completion.ts';
 import { declareDemo } from './demo.ts';
 import { declareImport } from './import.ts';
+import { declareKeys } from './keys.ts';
 import { declareLocks } from './locks.ts';
 import { declareMember } from './member.ts';
-import { declareServe } from './serve.ts';
+import { declareConfig, declareServe } from './serve.ts';
 import { completeSharedFlags } from './shared-flags.ts';
 
-/** In the order of `--help`. */
-const GROUPS: readonly ((program: Command) => void)[] = [
-  declareServe,
-  declareDemo,
-  declareLocks,
-  declareCluster,
-  declareMember,
-  declareSnapshot,
-  declareRecover,
-  declareImport,
-  declareCerts,
-];
+/** In the order of `--help`, under its headings. */
+const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
+  'Run:': [declareServe, declareDemo, declareConfig, declareCerts],
+  'Locks:': [declareLocks],
+  'Keys:': [declareKeys],
+  'Cluster:': [declareCluster, declareMember],
+  'Backup and migration:': [declareSnapshot, declareRecover, declareImport],
+  'Other:': [declareCompletion],
+};
 
 export function createProgram(): Command {
   const program = new Command('lockstep')
@@ -35,7 +34,11 @@ export function createProgram(): Command {
     .helpCommand('help [command]', 'Show help for a command.')
     .showSuggestionAfterError()
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : EXIT_CODES.usage.code));
-  for (const declare of GROUPS) declare(program);
+  for (const [heading, group] of Object.entries(GROUPS)) {
+    program.commandsGroup(heading);
+    for (const declare of group) declare(program);
+  }
+  program.helpCommand('help [command]', 'Show help for a command.');
   completeSharedFlags(program);
   return program;
 }

@@ -3,6 +3,7 @@ import { handleSignals } from '../member/signals.ts';
 import { ETCD_NAMES } from '../settings/etcd-flags.ts';
 import { accepted } from '../settings/option-value.ts';
 import { HEADINGS, OPTIONS, type Option } from '../settings/options.ts';
+import { type OutputFlags, outputOption } from './shared-flags.ts';
 
 /** Kinds of values that need no more words. */
 const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
@@ -31,6 +32,22 @@ configuration file work too. Settings that have no effect are logged at startup.
     const { serve } = await import('../commands/serve.ts');
     const { settings, warnings, zoo } = readServeSettings(givenFlags(command), process.env);
     return serve(settings, warnings, zoo);
+  });
+}
+
+export function declareConfig(program: Command): void {
+  const showing = program
+    .command('config')
+    .description('Show the settings that `serve` would use, each with its source. Hides secrets.')
+    .addHelpText('after', '\nIt takes the same flags, variables and files as `lockstep serve`.');
+  addMemberFlags(showing);
+  for (const option of showing.options) {
+    if (option.long !== '--config' && option.long !== '--zoo-cfg') option.hideHelp();
+  }
+  showing.addOption(outputOption()).action(async ({ json }: OutputFlags, command: Command) => {
+    const { printConfig } = await import('../commands/config.ts');
+    const { json: _, output: __, ...flags } = givenFlags(command);
+    printConfig(flags, json === true);
   });
 }
 

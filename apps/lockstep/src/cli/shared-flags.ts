@@ -5,6 +5,7 @@ import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { Credentials } from '../client/credentials.ts';
 import { DEFAULT_ADMIN, DEFAULT_REDIS } from '../client/default-addresses.ts';
 import { formatAddress, parseList } from '../settings/option-value.ts';
+import { PROTOCOLS } from '../settings/options.ts';
 import { addressOf, redisOf } from './values.ts';
 
 export interface OutputFlags {
@@ -30,6 +31,9 @@ export const outputOption = (): Flag =>
     'table',
     'json',
   ]);
+
+export const protocolOption = (description: string): Flag =>
+  new Flag('--protocol <name>', description).choices(PROTOCOLS);
 
 export const reasonOption = (): Flag =>
   new Flag('--reason <text>', "Why you do this, for the member's audit log.");
@@ -68,7 +72,7 @@ export function completeSharedFlags(program: Command): void {
   for (const option of credentialOptions()) program.addOption(option);
   for (const command of commandsBelow(program)) {
     if (has(command, '--output')) {
-      command.addOption(new Flag('--json').hideHelp());
+      command.addOption(new Flag('--json', 'Print JSON.').hideHelp());
       command.on('option:output', (format: string) =>
         command.setOptionValue('json', format === 'json' || undefined),
       );
@@ -96,6 +100,19 @@ export function completeSharedFlags(program: Command): void {
     const { trustMembers, useAdminToken } = await import('../client/credentials.ts');
     trustMembers(given);
     if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
+  });
+}
+
+/** The address and credential flags that the user typed, as flag and value. */
+export function typedConnectionFlags(command: Command): [flag: string, value: string][] {
+  const given = command.optsWithGlobals<Record<string, string | undefined>>();
+  const flags = [
+    ...(command.getOptionValueSource('admin') === 'cli' ? [adminOption()] : []),
+    ...credentialOptions(),
+  ];
+  return flags.flatMap((flag): [string, string][] => {
+    const value = given[flag.attributeName()];
+    return value === undefined ? [] : [[flag.long!, String(value)]];
   });
 }
 

@@ -7,6 +7,7 @@ import {
   FAILURE_KINDS,
   failureOfAnswer,
   failureOfConnection,
+  failureOfPlainPort,
   wrongPort,
 } from './admin-failure.ts';
 import { adminTokenFor, memberSecurity } from './credentials.ts';
@@ -60,11 +61,11 @@ export async function openAny(
   addresses: readonly string[],
   path: string,
   withinMs = ANSWER_MS_MAX,
-): Promise<IncomingMessage> {
+): Promise<Opened> {
   const failures: AdminFailure[] = [];
   const opened = await openFirst(addresses, path, withinMs, failures);
   if (opened === undefined) throw await summarize(failures);
-  return opened.response;
+  return opened;
 }
 
 /** Sends a change to a member that has a quorum. Never repeats one whose outcome is unknown. */
@@ -112,7 +113,7 @@ async function findAnswering(
   return opened?.address;
 }
 
-interface Opened {
+export interface Opened {
   readonly address: string;
   readonly response: IncomingMessage;
 }
@@ -179,7 +180,9 @@ async function openOne(
       throw wrongPort(address);
     });
   } catch (error) {
-    throw failureOfConnection(address, error);
+    const failure = failureOfConnection(address, error);
+    const wasCut = failure.kind === 'tls' && !address.startsWith('https://') && body === undefined;
+    throw wasCut ? await failureOfPlainPort(address) : failure;
   }
 }
 
@@ -255,3 +258,15 @@ export const askMembers = (addresses: readonly string[]) =>
   askAny<MemberTable>(addresses, '/members');
 export const askOptions = (addresses: readonly string[]) =>
   askAny<OptionTable>(addresses, '/options');
+
+/** A path with its query. Parameters that are undefined are left out. */
+export function pathWith(
+  path: string,
+  query: Readonly<Record<string, string | number | undefined>>,
+): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined);
+  const text = new URLSearchParams(
+    given.map(([name, value]): [string, string] => [name, String(value)]),
+  );
+  return given.length === 0 ? path : `${path}?${text}`;
+}

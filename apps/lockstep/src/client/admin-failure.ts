@@ -1,5 +1,7 @@
 // Why one member did not serve a request on its admin port.
+import { connect } from 'node:tls';
 import type { ApiFailure } from '@lockstep/admin/api';
+import { parseAddress } from '../settings/option-value.ts';
 import { explainFailure, isTlsFailure } from './connection-failure.ts';
 import { adminTokenFor } from './credentials.ts';
 
@@ -41,6 +43,7 @@ export class AdminFailure extends Error {
   }
 }
 
+export const TOO_OLD = 'this member is too old for this command (0.2.0 or earlier); upgrade it';
 const NOT_ADMIN = 'this is not a Lockstep admin port (the default is 7070)';
 
 export const wrongPort = (address: string): AdminFailure =>
@@ -57,6 +60,27 @@ export function failureOfConnection(address: string, error: unknown): AdminFailu
   return new AdminFailure(kind, address, why, neverSent);
 }
 
+const HANDSHAKE_MS_MAX = 2000;
+
+/**
+ * Why a port closed a plain request without an answer: it uses TLS, it serves another protocol,
+ * or its member has just stopped. A handshake tells which. Nothing is sent after the handshake.
+ */
+export async function failureOfPlainPort(address: string): Promise<AdminFailure> {
+  const socket = connect({ ...parseAddress(address)!, timeout: HANDSHAKE_MS_MAX });
+  const code = await new Promise<string>((resolve) => {
+    socket.on('secureConnect', () => resolve('TLS')).on('timeout', () => resolve('ETIMEDOUT'));
+    socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? ''));
+  });
+  socket.destroy();
+  if (/^TLS$|CERT|UNABLE_TO|ALERT/.test(code)) {
+    return new AdminFailure('tls', address, 'the port uses TLS: begin the address with https://');
+  }
+  return code === 'ECONNREFUSED'
+    ? new AdminFailure('unreachable', address, code)
+    : wrongPort(address);
+}
+
 export function failureOfAnswer(address: string, status: number, text: string): AdminFailure {
   const body = parseFailure(text);
   if (body === undefined) return wrongPort(address);
@@ -64,8 +88,7 @@ export function failureOfAnswer(address: string, status: number, text: string): 
   const failure = (kind: FailureKind, message: string, notApplied = true): AdminFailure =>
     new AdminFailure(kind, address, message, notApplied, status);
   if (status === 405 || (status === 404 && NO_SUCH_ROUTE.test(body.error))) {
-    const why = 'this member is too old for this command (0.2.0 or earlier); upgrade it';
-    return failure('too-old', why);
+    return failure('too-old', TOO_OLD);
   }
   if (status === 401 || status === 403) {
     const sent = adminTokenFor(address) !== undefined;

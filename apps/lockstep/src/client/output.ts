@@ -11,3 +11,28 @@ export function forTerminal<T>(answer: T): T {
     typeof value === 'string' ? printable(value) : value;
   return JSON.parse(JSON.stringify(answer), escaped) as T;
 }
+
+/** Prints the result of a command as JSON, or as one line of text that is safe in a terminal. */
+export function printResult(json: boolean | undefined, value: unknown, line: string): void {
+  if (json) printJson(value);
+  else console.log(printable(line));
+}
+
+/** `4.2 s`, `3 min 20 s`, `5 h 12 min`. */
+export function formatMs(ms: number): string {
+  if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;
+  const minutes = Math.floor(ms / 60_000);
+  if (minutes < 120) return `${minutes} min ${Math.floor(ms / 1000) % 60} s`;
+  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** One word of a command that the user may paste into a shell. */
+export const shellWord = (text: string): string =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+/** For a command that prints until it is stopped: ends it when its reader, such as `head`, ends. */
+export function exitWhenOutputCloses(): void {
+  process.stdout.on('error', ({ code }: NodeJS.ErrnoException) =>
+    process.exit(code === 'EPIPE' ? 0 : 1),
+  );
+}

@@ -23,8 +23,19 @@ export function describeFailure(address: RedisAddress, error: unknown): string {
   return `${formatAddress(address)}: ${explainFailure(error, address.secure, 'rediss://')}`;
 }
 
-export const noMemberAnswered = (failures: Iterable<string>): Error =>
-  new Error(`no member answered (${[...failures].join('; ')}); name one with --redis HOST:PORT`);
+/** A failure with no known cause: only an error code, or silence. */
+const NO_ANSWER = /: (E[A-Z_]+|no answer in \d+ ms)$/;
+
+export function noMemberAnswered(failures: Iterable<string>): Error {
+  const all = [...failures];
+  const causes = all.filter((failure) => !NO_ANSWER.test(failure));
+  if (causes.length === 0) {
+    return new Error(`no member answered (${all.join('; ')}); name one with --redis HOST:PORT`);
+  }
+  const isDown = causes.some((cause) => cause.includes('CLUSTERDOWN'));
+  const list = causes.join('; ');
+  return new Error(isDown ? `the cluster has no quorum (${list}); run \`lockstep doctor\`` : list);
+}
 
 /** Connects to the first member that accepts. Throws one line that names all that were tried. */
 export async function openAny(
@@ -47,7 +58,9 @@ export const isFinal = (error: unknown): error is ErrorReply =>
   error instanceof ErrorReply && !/^(CLUSTERDOWN|LOADING|TRYAGAIN)\b/.test(error.message);
 
 export interface Login {
-  /** Empty: no AUTH. */
+  /** Left out: the default user. */
+  readonly user?: string | undefined;
+  /** Empty, and no user: no AUTH. */
   readonly password: string;
   readonly database: number;
 }
@@ -96,8 +109,9 @@ export class RedisMember {
   async #connect(): Promise<RespClient> {
     const client = await connectTo(this.address, 'utf8');
     this.#client = client;
-    const { password, database } = this.#login;
-    if (password !== '') await client.call('AUTH', password);
+    const { user, password, database } = this.#login;
+    if (user !== undefined) await client.call('AUTH', user, password);
+    else if (password !== '') await client.call('AUTH', password);
     if (database !== 0) await client.call('SELECT', String(database));
     return client;
   }

@@ -1,4 +1,5 @@
 import { LockstepError } from '@lockstep/model';
+import { printJson } from '../client/output.ts';
 import { issueCertificate, openAuthority } from './certificates.ts';
 
 const CLIENT = 'client';
@@ -8,6 +9,7 @@ export async function makeCertificates(
   directory: string,
   hosts: readonly string[],
   clients: readonly string[],
+  json = false,
 ): Promise<void> {
   const names = clients.length > 0 ? clients : [CLIENT];
   for (const name of names) {
@@ -20,6 +22,10 @@ export async function makeCertificates(
   const issued = [];
   for (const name of names) issued.push(await issueCertificate(directory, authority, name));
   const ca = `${directory}/ca.pem`;
+  if (json) {
+    printJson({ ca, member, clients: issued.map((files, i) => ({ name: names[i], ...files })) });
+    return;
+  }
   const lines = [
     `written to ${directory}: ca, member (for ${hosts.join(', ')}), ${names.join(', ')}`,
     '',

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { LockstepError } from '@lockstep/model';
 import colors from 'picocolors';
 import { EXIT_NOT_A_MEMBER } from '../exit-code.ts';
 
@@ -43,7 +44,12 @@ export async function runDemo(
   count: number,
   directory: string | undefined,
   basePort?: number,
+  tour = false,
 ): Promise<void> {
+  if (tour && count < 3) {
+    const why = '--tour kills a member, so it needs at least 3';
+    throw new LockstepError('INVALID_OPTION', '--members', `'${count}'`, why);
+  }
   const allPorts = portsOf(count, basePort);
   const dir = directory ?? mkdtempSync(join(tmpdir(), 'lockstep-demo-'));
   const cluster = allPorts.map((ports, i) => `n${i + 1}=127.0.0.1:${ports.peer}`).join(',');
@@ -61,23 +67,46 @@ export async function runDemo(
   const startedAt = Date.now();
   console.log(`starting ${count} ${count === 1 ? 'member' : 'members'}; data in ${dir}`);
 
+  // The tour shows the members' logs only when something fails.
+  const heldBack: string[] = [];
+  const log = tour ? (line: string) => heldBack.push(line) : console.log;
+  const showTour = async (): Promise<void> => {
+    const { runTour } = await import('./tour.ts');
+    console.log(`Watch it in the console: ${consoleOf(allPorts)}`);
+    try {
+      await runTour({
+        admin: allPorts.map(({ admin }) => `127.0.0.1:${admin}`),
+        redisPorts: allPorts.map(({ redis }) => redis),
+        directory: dir,
+        kill: (name) => members.find((member) => member.name === name)?.process?.kill('SIGKILL'),
+      });
+      stop(0);
+    } catch (error) {
+      if (stopping) return;
+      console.error([...heldBack, `the tour failed: ${(error as Error).message}`].join('\n'));
+      stop(1);
+    }
+  };
+
   const start = (member: DemoMember): void => {
     const main = fileURLToPath(new URL('../main.js', import.meta.url));
     const child = spawn(process.execPath, [main, ...member.args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     member.process = child;
-    prefixLines(child, member.name, () => {
+    prefixLines(child, member.name, log, () => {
       member.ready = true;
       if (announced || !members.every((each) => each.ready)) return;
       announced = true;
-      announce(members, allPorts, Date.now() - startedAt);
+      if (tour) void showTour();
+      else announce(members, allPorts, Date.now() - startedAt);
     });
     child.on('exit', (code, signal) => {
       member.ready = false;
       member.process = undefined;
       if (stopping) return;
       if (code === 2 || !announced) {
+        for (const line of heldBack) console.error(line);
         console.error(`${member.name} could not start (exit code ${code ?? signal})`);
         if (!stopping)
           console.error('the lines above say why; if a port is in use, try --base-port');
@@ -88,7 +117,7 @@ export async function runDemo(
         console.log(colors.yellow(`${member.name} is no longer a member and stays down`));
         return;
       }
-      console.log(
+      log(
         colors.yellow(`${member.name} is gone (${signal ?? code}); the others keep serving. `) +
           `It starts again in ${RESTART_MS / 1000} s.`,
       );
@@ -119,14 +148,19 @@ export async function runDemo(
 }
 
 /** Passes a member's lines on with its name before them; calls back at its ready line. */
-function prefixLines(child: ChildProcess, name: string, ready: () => void): void {
+function prefixLines(
+  child: ChildProcess,
+  name: string,
+  log: (line: string) => void,
+  ready: () => void,
+): void {
   for (const stream of [child.stdout, child.stderr]) {
     let rest = '';
     stream?.setEncoding('utf8').on('data', (text: string) => {
       const lines = (rest + text).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) {
-        console.log(`${colors.dim(`${name} |`)} ${line}`);
+        log(`${colors.dim(`${name} |`)} ${line}`);
         if (line.includes('is ready')) ready();
       }
     });
@@ -138,7 +172,7 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
   // Under npm the command is not on the PATH. A bare `npx lockstep` could download another package.
   const lockstep = process.env.npm_command === undefined ? 'lockstep' : 'npx --no-install lockstep';
   const flag = (name: 'admin' | 'redis'): string =>
-    ports[0] === PORTS[0]
+    ports[0] === PORTS[0] && !process.env.LOCKSTEP_ADMIN
       ? ''
       : ` --${name} ${ports.map((each) => `127.0.0.1:${each[name]}`).join(',')}`;
   const seconds = (ms / 1000).toFixed(1);
@@ -150,6 +184,9 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
     colors.bold(
       `${membersAre(count)} up after ${seconds} s. Paste in a second terminal, same directory:`,
     ),
+    '',
+    colors.dim('  # The console, in a browser: locks, waiters, keys and the cluster'),
+    `  ${consoleOf(ports)}`,
     '',
     colors.dim('  # etcd: take a lock, look at its key and token (create_revision)'),
     `  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${endpoints}`,
@@ -174,5 +211,7 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
   ];
   console.log(lines.join('\n'));
 }
+
+const consoleOf = (ports: readonly Ports[]): string => `http://127.0.0.1:${ports[0]?.admin}/`;
 
 const membersAre = (count: number) => (count === 1 ? '1 member is' : `${count} members are`);

@@ -1,43 +1,136 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecipeRow } from '@lockstep/adapter-zookeeper';
+import type { Lock, LockList } from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
-import { askLocks } from '../client/admin-client.ts';
-import { printJson } from '../client/output.ts';
-import { printTable } from '../client/table.ts';
+import { askAny, askLocks, pathWith } from '../client/admin-client.ts';
+import { AdminFailure } from '../client/admin-failure.ts';
+import { exitWhenOutputCloses, formatMs, printJson } from '../client/output.ts';
+import { renderTable } from '../client/table.ts';
+
+export interface LockFilter {
+  readonly prefix?: string | undefined;
+  /** Also list plain keys that merely have a TTL. JSON always lists them. */
+  readonly all?: boolean | undefined;
+}
+
+type ListedLock = Lock & Partial<Pick<RecipeRow, 'sharers' | 'queue'>>;
 
 /** Prints the locks of all protocols in one list. */
-export async function printLocks(addresses: readonly string[], json: boolean): Promise<void> {
+export async function printLocks(
+  addresses: readonly string[],
+  json: boolean,
+  filter: LockFilter = {},
+): Promise<void> {
+  if (json) printJson({ locks: await readRows(addresses, filter) });
+  else console.log(renderLocks(await readLocks(addresses, filter), filter));
+}
+
+/** The rows of `/locks`, which every release has. */
+async function readRows(
+  addresses: readonly string[],
+  { prefix = '' }: LockFilter,
+): Promise<LockRow[]> {
   const { locks } = await askLocks(addresses);
-  if (json) {
-    printJson({ locks });
-    return;
+  return locks.filter(({ name }) => name.startsWith(prefix));
+}
+
+async function readLocks(
+  addresses: readonly string[],
+  filter: LockFilter,
+): Promise<readonly ListedLock[]> {
+  const path = pathWith('/api/locks', { prefix: filter.prefix, all: filter.all ? 1 : undefined });
+  try {
+    return (await askAny<LockList>(addresses, path)).locks;
+  } catch (error) {
+    if (!(error instanceof AdminFailure) || error.kind !== 'too-old') throw error;
+    const rows = await readRows(addresses, filter);
+    return rows.map((row) => ({ ...row, protocol: row.door }) as ListedLock);
   }
-  if (locks.length === 0) {
-    console.log('no locks are held');
-    return;
+}
+
+function renderLocks(locks: readonly ListedLock[], { prefix, all }: LockFilter): string {
+  if (locks.length > 0) {
+    const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
+    return renderTable(head, locks.flatMap(linesOf));
   }
-  const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
-  printTable(head, locks.flatMap(linesOf));
+  const where = prefix ? ` under '${printable(prefix)}'` : '';
+  return `no locks are held${where}${all ? '' : '; --all also lists plain keys with a TTL'}`;
 }
 
 /** `--json` lists the rest of a longer queue. */
 const WAITERS_SHOWN = 10;
 
-/** A lock, then its other holders and its waiters, if its protocol reports them. */
-function linesOf(lock: LockRow & Partial<RecipeRow>): string[][] {
-  const { name, door, closed, waiters, sharers = [], queue = [] } = lock;
-  const left = (ms?: number): string => (ms === undefined ? 'none' : `${(ms / 1000).toFixed(1)} s`);
+export const formatLeft = (ms: number | undefined): string =>
+  ms === undefined ? 'none' : formatMs(ms);
+
+/** A lock, then its other holders and its waiters, if the member reports them. */
+function linesOf(lock: ListedLock): string[][] {
+  const { name, protocol, closed, waiters, sharers = [], queue = [] } = lock;
   const below = (what: string, { token, holder, leaseMsLeft }: RecipeRow['queue'][number]) => [
     `  ${what}`,
     '',
     String(token),
     holder,
-    left(leaseMsLeft),
+    formatLeft(leaseMsLeft),
     '',
   ];
   const [token, holder] = closed ? ['', '(closed)'] : [String(lock.token), lock.holder];
   return [
-    [name, door, token, holder, left(lock.leaseMsLeft), String(waiters)],
+    [name, protocol, token, holder, formatLeft(lock.leaseMsLeft), String(waiters)],
     ...sharers.map((one) => below('holds too', one)),
     ...queue.slice(0, WAITERS_SHOWN).map((one) => below('waits', one)),
   ];
+}
+
+const REFRESH_MS = 1000;
+/** A long list is read less often, so that the member spends most of its time on other work. */
+const IDLE_FACTOR = 10;
+const IDLE_MS_MAX = 30_000;
+const CLEAR_SCREEN = '\x1b[H\x1b[J';
+/** The heading, the frame of the table and the line of the cursor. */
+const LINES_RESERVED = 6;
+
+/**
+ * Reads the list once a second until Ctrl-C. A terminal is redrawn; other output gets the list
+ * again whenever a lock has changed. An outage is reported and waited out.
+ */
+export async function watchLocks(
+  addresses: readonly string[],
+  json: boolean,
+  filter: LockFilter,
+): Promise<never> {
+  exitWhenOutputCloses();
+  const redraws = !json && process.stdout.isTTY;
+  let shown: string | undefined;
+  for (;;) {
+    let idleMs = REFRESH_MS;
+    try {
+      const startedAt = performance.now();
+      const locks = await (json ? readRows : readLocks)(addresses, filter);
+      idleMs = Math.min(
+        IDLE_MS_MAX,
+        Math.max(idleMs, IDLE_FACTOR * (performance.now() - startedAt)),
+      );
+      const state = JSON.stringify(locks, (key, value) => (key === 'leaseMsLeft' ? 0 : value));
+      if (redraws) redraw(locks as ListedLock[], filter);
+      else if (state !== shown && json) printJson({ locks });
+      else if (state !== shown) {
+        console.log(`${new Date().toISOString()}\n${renderLocks(locks as ListedLock[], filter)}`);
+      }
+      shown = state;
+    } catch (error) {
+      if (shown === undefined || !(error instanceof AdminFailure)) throw error;
+      if (shown !== error.message) console.error(printable(`lockstep: ${error.message}`));
+      shown = error.message;
+    }
+    await sleep(idleMs);
+  }
+}
+
+function redraw(locks: readonly ListedLock[], filter: LockFilter): void {
+  const fitting = locks.slice(0, Math.max(1, (process.stdout.rows || 24) - LINES_RESERVED));
+  const part = fitting.length < locks.length ? `the first ${fitting.length} of ` : '';
+  const heading = `${new Date().toLocaleTimeString()}  locks: ${part}${locks.length}  (Ctrl-C ends)`;
+  console.log(`${CLEAR_SCREEN}${heading}\n${renderLocks(fitting, filter)}`);
 }

@@ -1,13 +1,20 @@
 import type { MemberAction, MemberRow, MemberTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import { askMembers, sendAny } from '../client/admin-client.ts';
-import { forTerminal, printJson } from '../client/output.ts';
+import { AdminFailure, TOO_OLD } from '../client/admin-failure.ts';
+import { forTerminal, printJson, printResult } from '../client/output.ts';
 import { type Cell, green, printTable } from '../client/table.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
 import { PROTOCOLS } from '../settings/options.ts';
+import { awaitCatchUp } from './catch-up.ts';
 
-/** A change is answered when it is in force, which may take as long as members wait for it. */
-const CHANGE_MS_MAX = 20_000;
+export interface ChangeFlags {
+  readonly admin: readonly string[];
+  readonly json?: true;
+  readonly reason?: string;
+  /** Wait for a member that is not running yet. */
+  readonly wait?: true;
+}
 
 /** Prints the members of the cluster and their parts in it. */
 export async function printMembers(addresses: readonly string[], json: boolean): Promise<void> {
@@ -38,23 +45,20 @@ const CERTIFICATES = [
 
 /** Adds a member that is not running yet and prints how to start it. */
 export async function addMember(
-  addresses: readonly string[],
   name: string,
   peer: string,
   learner: boolean,
+  flags: ChangeFlags,
 ): Promise<void> {
   // The one that is to start with this name would be refused.
   checkValue('name', { kind: 'name' }, name);
   const peerAddress = addressOf('--peer', peer);
-  const before = await askMembers(addresses);
+  const before = await askMembers(flags.admin);
   if (before.members.some((member) => member.name === name)) {
     throw new LockstepError('INVALID_OPTION', 'name', `'${name}'`, 'another member has it');
   }
-  const { members, changed, secured } = await change(addresses, {
-    action: 'add',
-    peerAddress,
-    learner,
-  });
+  const table = await change({ action: 'add', name, peerAddress, learner }, flags);
+  const { members, changed, secured } = forTerminal(table);
   const added = members.find(({ id }) => id === changed);
   const others = members.filter(({ id, started }) => id !== changed && started);
   const cluster = [...others, { name, peerAddress }]
@@ -75,51 +79,68 @@ export async function addMember(
       ? `When it has caught up: lockstep member promote ${name}`
       : 'It is promoted automatically when it has caught up.',
   ];
-  console.log(lines.join('\n'));
+  if (flags.json) printJson({ ...table, initialCluster: cluster });
+  else console.log(lines.join('\n'));
+  if (!flags.wait) return;
+  await awaitCatchUp(flags.admin, changed!, true);
+  if (!flags.json) console.log(`${name} has caught up${learner ? '' : ' and votes'}`);
 }
 
-/** Gives a learner its vote. */
-export async function promoteMember(addresses: readonly string[], which: string): Promise<void> {
-  const member = await find(addresses, which);
-  await change(addresses, { action: 'promote', member: member.id });
-  console.log(`${nameOf(member)} votes`);
+/** Gives a learner its vote. A running learner that is still behind is waited for. */
+export async function promoteMember(which: string, flags: ChangeFlags): Promise<void> {
+  const member = await find(flags.admin, which);
+  if (member.role === 'learner') await awaitCatchUp(flags.admin, member.id, flags.wait === true);
+  const table = await change({ action: 'promote', member: member.id }, flags);
+  printResult(flags.json, table, `${nameOf(member)} votes`);
 }
 
 /** Takes a member out of the cluster for good; if it runs, it stops by itself. */
-export async function removeMember(addresses: readonly string[], which: string): Promise<void> {
-  const member = await find(addresses, which);
-  await change(addresses, { action: 'remove', member: member.id });
-  console.log(`${nameOf(member)} is removed; its data directory cannot be reused`);
+export async function removeMember(which: string, flags: ChangeFlags): Promise<void> {
+  const member = await find(flags.admin, which);
+  const table = await change({ action: 'remove', member: member.id }, flags);
+  const directory = member.started ? '; its data directory cannot be reused' : '';
+  printResult(flags.json, table, `${nameOf(member)} is removed${directory}`);
 }
 
 /** Tells the others where a member listens for them now. */
-export async function updateMember(
-  addresses: readonly string[],
-  which: string,
-  peer: string,
-): Promise<void> {
+export async function updateMember(which: string, peer: string, flags: ChangeFlags): Promise<void> {
   const peerAddress = addressOf('--peer', peer);
-  const member = await find(addresses, which);
-  await change(addresses, { action: 'update', member: member.id, peerAddress });
-  console.log(
-    `${nameOf(member)} now has the peer address ${peerAddress}; it was ${member.peerAddress}`,
-  );
+  const member = await find(flags.admin, which);
+  const table = await change({ action: 'update', member: member.id, peerAddress }, flags);
+  const line = `${nameOf(member)} now has the peer address ${peerAddress}`;
+  printResult(flags.json, table, `${line}; it was ${member.peerAddress}`);
 }
 
-const change = (addresses: readonly string[], action: MemberAction): Promise<MemberTable> =>
-  sendAny<MemberTable>(addresses, '/members', action, CHANGE_MS_MAX).then(forTerminal);
+/** Without `which`, the cluster chooses the new leader. */
+export async function transferLeader(which: string | undefined, flags: ChangeFlags): Promise<void> {
+  const target = which === undefined ? {} : { member: (await find(flags.admin, which)).id };
+  const table = await change({ action: 'transfer-leader', ...target }, flags).catch((error) => {
+    // The request is well-formed, so only a member that lacks the action calls it bad.
+    const isOld =
+      error instanceof AdminFailure && error.status === 400 && !/reason/.test(error.message);
+    throw isOld ? new Error(`${error.address}: ${TOO_OLD}`) : error;
+  });
+  const leader = table.members.find(({ id }) => id === table.changed);
+  printResult(flags.json, table, `${leader?.name ?? 'another member'} is the leader`);
+}
 
-/** By name, by id as listed, or by peer address: one that has not started has no name yet. */
+const change = (action: MemberAction, { admin, reason }: ChangeFlags): Promise<MemberTable> =>
+  sendAny<MemberTable>(admin, '/members', { ...action, reason });
+
+/** By name, id or peer address. One that another tool added has no name until it starts. */
 async function find(addresses: readonly string[], which: string): Promise<MemberRow> {
-  const { members } = forTerminal(await askMembers(addresses));
+  const { members } = await askMembers(addresses);
   const found = members.find(
     ({ name, etcdId, peerAddress }) => [name, etcdId, peerAddress].includes(which) && which !== '',
   );
   if (found !== undefined) return found;
-  const names = members.map(nameOf).join(', ');
-  const unnamed = members.some(({ name }) => name === '');
-  const note = unnamed ? '; name a member that has not started by its id or peer address' : '';
-  throw new LockstepError('INVALID_OPTION', 'member', `'${which}'`, `there are ${names}${note}`);
+  const names = members.map(({ name, peerAddress }) => name || `${peerAddress} (not started)`);
+  throw new LockstepError(
+    'INVALID_OPTION',
+    'member',
+    `'${which}'`,
+    `there are ${names.join(', ')}`,
+  );
 }
 
 const nameOf = ({ name, peerAddress }: MemberRow): string => name || `(at ${peerAddress})`;

@@ -2,7 +2,7 @@ import type { OptionRow } from '@lockstep/admin';
 import { LockstepError, printable } from '@lockstep/model';
 import { acceptsOption } from '@lockstep/state-machine';
 import { askOptions, sendAny } from '../client/admin-client.ts';
-import { printJson } from '../client/output.ts';
+import { printJson, printResult } from '../client/output.ts';
 import { printTable } from '../client/table.ts';
 import { parseSwitch, parseWholeNumber, type Unit } from '../settings/option-value.ts';
 import { suggestion } from '../settings/suggestion.ts';
@@ -46,12 +46,17 @@ export async function changeOption(
   addresses: readonly string[],
   name: string,
   text: string,
+  { json, reason }: { readonly json?: true; readonly reason?: string } = {},
 ): Promise<void> {
   const { options } = await askOptions(addresses);
   const row = findOption(options, name);
   const value = parseOptionValue(row, text);
-  const set = await sendAny<OptionRow>(addresses, '/options', { name, value });
-  console.log(printable(`${set.name} is ${set.value}; it was ${row.value}`));
+  const set = await sendAny<OptionRow>(addresses, '/options', { name, value, reason });
+  printResult(
+    json,
+    { ...set, previous: row.value },
+    `${set.name} is ${set.value}; it was ${row.value}`,
+  );
 }
 
 function findOption(options: readonly OptionRow[], name: string): OptionRow {

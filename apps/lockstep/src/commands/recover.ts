@@ -13,6 +13,7 @@ import {
   openWal,
 } from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
+import { printJson } from '../client/output.ts';
 import {
   configurationOf,
   formationFrom,
@@ -30,6 +31,7 @@ export interface RecoverFlags {
   /** Where later members reach this one; left out: as on record. */
   readonly advertisePeer?: string | undefined;
   readonly yes: boolean;
+  readonly json?: boolean | undefined;
   /** Added to the revision. */
   readonly bumpRevision?: number | undefined;
 }
@@ -55,7 +57,8 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
 }
 
 async function recoverLocked(flags: RecoverFlags): Promise<void> {
-  const { dataDir, yes } = flags;
+  const { dataDir, yes, json } = flags;
+  const say = json ? console.error : console.log;
   const fileSystem = new NodeFileSystem(dataDir);
   const directory = await new Promise<DataDirectory>((resolve, reject) =>
     DataDirectory.open(fileSystem, (error, found) =>
@@ -64,9 +67,9 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   );
   const { identity } = directory;
   const others = firstMembers(identity.formation, identity.name);
-  console.log(introduction(identity.name, identity.cluster, dataDir, others));
-  if (!yes && !(await agrees())) {
-    console.log('nothing was changed; pass --yes to go on');
+  say(introduction(identity.name, identity.cluster, dataDir, others));
+  if (!yes && !(await agrees(json ? process.stderr : process.stdout))) {
+    say('nothing was changed; pass --yes to go on');
     process.exitCode = 1;
     return;
   }
@@ -127,7 +130,9 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   await new Promise<void>((resolve, reject) =>
     directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),
   );
-  console.log(conclusion(identity, { ...made, cluster, address }, directory.image));
+  const { revisionBefore, revision } = made;
+  if (json) printJson({ name: identity.name, dataDir, cluster, address, revisionBefore, revision });
+  else console.log(conclusion(identity, { ...made, cluster, address }, directory.image));
 }
 
 const backupName = (cluster: string): string => `identity.json.before-${cluster}`;
@@ -187,9 +192,9 @@ function conclusion(
   ].join('\n');
 }
 
-async function agrees(): Promise<boolean> {
+async function agrees(output: NodeJS.WriteStream): Promise<boolean> {
   if (!process.stdin.isTTY) return false;
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
+  const terminal = createInterface({ input: process.stdin, output });
   const answer = await terminal.question('Go on? Type yes: ');
   terminal.close();
   return answer.trim() === 'yes';

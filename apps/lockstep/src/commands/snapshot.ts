@@ -7,7 +7,7 @@ import { printable } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { EXTENSIONS } from '../adapters/registry.ts';
-import { chooseMember, openAny } from '../client/admin-client.ts';
+import { chooseMember, openAny, pathWith } from '../client/admin-client.ts';
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
@@ -57,8 +57,11 @@ async function download(
   reason: string | undefined,
 ): Promise<void> {
   const { address, quorum } = await chooseMember(addresses);
-  const query = reason === undefined ? '' : `?${new URLSearchParams({ reason })}`;
-  const body = await openAny([address], `/snapshot${query}`, START_MS_MAX);
+  const { response: body } = await openAny(
+    [address],
+    pathWith('/snapshot', { reason }),
+    START_MS_MAX,
+  );
   if (!quorum) console.error('lockstep: no quorum; the snapshot may lack the latest writes');
   const progress = new Progress('Saving', { unit: 'bytes' });
   const saved = pipeline(body, createWriteStream(path, { mode: 0o600 }));

@@ -36,8 +36,8 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   const lines = members.map((member, i) => {
     const row = rows[i];
     const version = member.version === '' ? '-' : `${member.version} (${member.featureLevel})`;
-    // One that has not started yet has no name.
-    const name = member.name || `member ${member.id}, not started`;
+    const unstarted = member.version === '' ? ', not started' : '';
+    const name = `${member.name || `member ${member.id}`}${unstarted}`;
     const role = member.learner ? 'learner' : (row?.role ?? '');
     return row === undefined ? silentRow(name, version) : statusRow(row, version, role);
   });

@@ -16,8 +16,8 @@ type Given = ReadonlyMap<string, readonly [text: string, place: string]>;
 /**
  * A flag takes precedence over a variable, a variable over the file, and the file over the default.
  * etcd's names are understood in each; `ETCD_*` variables rank below our own. `say` receives
- * warnings, and `places` names the line of each key of `file`. Throws INVALID_OPTION with the
- * place.
+ * warnings, and `places` names the line of each key of `file`. `origins` receives the place of
+ * each setting that is not a default. Throws INVALID_OPTION with the place.
  */
 export function resolveSettings(
   flags: Source,
@@ -25,6 +25,7 @@ export function resolveSettings(
   file: Readonly<Record<string, string>>,
   say: (text: string) => void = () => {},
   places: Source = {},
+  origins: Map<string, string> = new Map(),
 ): Settings {
   const options: readonly Option[] = OPTIONS;
   const names = options.map(({ name }) => name);
@@ -56,18 +57,23 @@ export function resolveSettings(
     const [text, place] = source?.get(option.name) ?? [option.default, option.name];
     const value = checkValue(place, option.type, text);
     settings[option.name] = value;
+    if (source !== undefined) origins.set(option.name, place);
     if (option.type.kind === 'path' && /^~\//.test(value)) {
       say(`${place}: using the existing directory ./${value}, not the home directory.`);
     }
   }
-  settings['redis-password'] = redisPassword(sources, say);
+  settings['redis-password'] = redisPassword(sources, say, origins);
   checkTiming(settings as Settings);
   checkSentinel(settings as Settings);
   return settings as Settings;
 }
 
 /** From the first source that gives a password or a password file. */
-function redisPassword(sources: readonly Given[], say: (text: string) => void): string {
+function redisPassword(
+  sources: readonly Given[],
+  say: (text: string) => void,
+  origins: Map<string, string>,
+): string {
   for (const source of sources) {
     const typed = source.get('redis-password');
     const [path = '', filePlace = ''] = source.get('redis-password-file') ?? [];
@@ -80,6 +86,7 @@ function redisPassword(sources: readonly Given[], say: (text: string) => void): 
       path === '' ? typed! : [readPasswordFile(filePlace, path), `The password in ${path}`];
     const warning = passwordWarning(place, password);
     if (warning !== undefined) say(warning);
+    origins.set('redis-password', path === '' ? place : filePlace);
     return password;
   }
   return '';

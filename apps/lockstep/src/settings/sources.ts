@@ -7,6 +7,8 @@ import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
 export interface ServeSettings {
   readonly settings: Settings;
   readonly zoo: ZooCfg | undefined;
+  /** Where each setting that is not a default was given. */
+  readonly origins: ReadonlyMap<string, string>;
   /** For the member's log. */
   readonly warnings: readonly string[];
 }
@@ -27,12 +29,14 @@ export function readServeSettings(
     ...(file?.warnings ?? []),
     ...(zoo?.notes ?? []),
   ];
+  const origins = new Map<string, string>();
   const settings = resolveSettings(
     given,
     environment,
     { ...zoo?.options, ...file?.values },
     (text) => warnings.push(text),
     { ...zoo?.places, ...file?.places },
+    origins,
   );
-  return { settings, zoo, warnings };
+  return { settings, origins, zoo, warnings };
 }

@@ -43,7 +43,7 @@ const changed = (member: MemberId): MembershipOutcome => ({ kind: 'changed', mem
 
 /** A member to be added; its id comes from the replicated counter and is in the outcome. */
 export interface AddMember {
-  /** '' until its first hello. */
+  /** May be ''. Its first hello replaces it. */
   readonly name: string;
   readonly etcdId: bigint;
   readonly peerAddress: string;

@@ -1,0 +1,107 @@
+// `lockstep doctor` asks every member that it can reach. `diagnosis.ts` judges the answers.
+import type { ClusterStatus } from '@lockstep/admin';
+import type { Alarm, ClusterView } from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
+import colors from 'picocolors';
+import { askOne } from '../client/admin-client.ts';
+import { type AdminFailure, wrongPort } from '../client/admin-failure.ts';
+import { printJson, shellWord } from '../client/output.ts';
+import { EXIT_CODES } from '../exit-code.ts';
+import { diagnose, type Observation } from './diagnosis.ts';
+
+export interface DoctorOptions {
+  readonly admin: readonly string[];
+  /** The user named no address, so the ones that nobody listens on are no finding. */
+  readonly guessed: boolean;
+  /** The user's connection flags, to be repeated in suggested commands. */
+  readonly connectionFlags: readonly (readonly [flag: string, value: string])[];
+  readonly json: boolean;
+}
+
+/** Prints the findings and returns the exit code. */
+export async function runDoctor({
+  admin,
+  guessed,
+  connectionFlags,
+  json,
+}: DoctorOptions): Promise<number> {
+  const observations = await observeCluster(admin, guessed);
+  const findings = diagnose(observations).map((finding) => ({
+    ...finding,
+    command: withFlags(finding.command, connectionFlags),
+  }));
+  const checked = [
+    ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
+  ].sort();
+  const health = findings[0]?.level ?? 'ok';
+  if (json) printJson({ health, checked, findings });
+  else {
+    for (const finding of findings) console.log(describe(finding));
+    const errors = findings.filter(({ level }) => level === 'error').length;
+    const counts = `${count(errors, 'error')}, ${count(findings.length - errors, 'warning')}`;
+    const who =
+      checked.length === 0 ? 'No member could be checked' : `Checked ${checked.join(', ')}`;
+    console.log(printable(`${who}: ${health === 'ok' ? 'no problems found' : counts}.`));
+  }
+  return { ok: EXIT_CODES.success, warning: EXIT_CODES.warning, error: EXIT_CODES.failure }[health]
+    .code;
+}
+
+/** Makes a suggested command reach the same cluster as this one did. */
+function withFlags(command: string, flags: DoctorOptions['connectionFlags']): string {
+  if (!/^lockstep (?!serve|recover|config|certs)/.test(command)) return command;
+  const missing = flags.filter(([flag]) => !command.includes(` ${flag} `));
+  return [command, ...missing.flat().map(shellWord)].join(' ');
+}
+
+const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
+
+function describe({ id, level, reason, remedy, command }: Alarm): string {
+  const label = level === 'error' ? colors.red('error  ') : colors.yellow('warning');
+  const lines = [`${reason} [${id}]`, remedy, `$ ${command}`].map(printable);
+  return `${label}  ${lines.join('\n         ')}\n`;
+}
+
+/** Asks the given addresses, and then the members that those know and that have not answered. */
+async function observeCluster(
+  addresses: readonly string[],
+  guessed: boolean,
+): Promise<Observation[]> {
+  const given = await Promise.all(addresses.map((address) => observe(address)));
+  const answered = given.flatMap(({ status }) => status ?? []);
+  const hasAnswered = (cluster: string, id: number): boolean =>
+    answered.some(({ self }) => self.clusterId === cluster && self.id === id);
+  const names = new Map<string, string>();
+  for (const { self, members } of answered) {
+    for (const { id, admin, name } of members) {
+      if (admin !== '' && !hasAnswered(self.clusterId, id)) names.set(admin, name);
+    }
+  }
+  const others = [...names.keys()].filter((address) => !addresses.includes(address));
+  const all = [...given, ...(await Promise.all(others.map((address) => observe(address))))];
+  const named = all.map((one) => ({
+    ...one,
+    member: one.status?.self.name ?? names.get(one.address),
+  }));
+  if (!guessed) return named;
+  const relevant = named.filter(
+    ({ member, failure }) => member !== undefined || failure?.kind !== 'unreachable',
+  );
+  return relevant.length > 0 ? relevant : named.slice(0, 1);
+}
+
+async function observe(address: string): Promise<Observation> {
+  let status: ClusterStatus | undefined;
+  try {
+    const answer = await askOne<ClusterStatus>(address, '/status');
+    if (answer?.self === undefined) throw wrongPort(address);
+    status = answer;
+    const sentAt = Date.now();
+    const view = await askOne<ClusterView>(address, '/api/cluster');
+    // The member read its clock at some time between the request and the answer.
+    const aheadMs = Math.max(0, view.at - Date.now()) + Math.min(0, view.at - sentAt);
+    return { address, status, alarms: view.alarms, aheadMs };
+  } catch (error) {
+    return { address, status, failure: error as AdminFailure };
+  }
+}

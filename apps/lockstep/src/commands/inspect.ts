@@ -1,0 +1,77 @@
+import type { Contender, LockDetail, LockEvent, ProtocolList } from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
+import { askAny, pathWith } from '../client/admin-client.ts';
+import { formatMs, printJson, shellWord } from '../client/output.ts';
+import { printTable } from '../client/table.ts';
+import { formatLeft } from './locks.ts';
+
+/** Prints the holders, the queue and the history of a lock, in each protocol that knows it. */
+export async function inspectLock(
+  addresses: readonly string[],
+  name: string,
+  protocol: string | undefined,
+  json: boolean,
+): Promise<void> {
+  const protocols = protocol === undefined ? await protocolNames(addresses) : [protocol];
+  const details = await Promise.all(
+    protocols.map((each) =>
+      askAny<LockDetail>(addresses, pathWith('/api/lock', { protocol: each, name })),
+    ),
+  );
+  const locks = details.filter(
+    ({ holders, waiters, history }) => holders.length + waiters + history.length > 0,
+  );
+  if (json) printJson({ locks });
+  else if (locks.length === 0)
+    console.log(printable(`'${name}' is not held and has no recent history`));
+  else locks.forEach(printDetail);
+}
+
+async function protocolNames(addresses: readonly string[]): Promise<string[]> {
+  const { protocols } = await askAny<ProtocolList>(addresses, '/api/protocols');
+  return protocols.map(({ name }) => name);
+}
+
+function printDetail(lock: LockDetail, index: number): void {
+  const { name, protocol, holders, queue, waiters, history } = lock;
+  if (index > 0) console.log('');
+  const state = holders.length === 0 ? 'has no holder' : 'is held';
+  console.log(printable(`${protocol} lock '${name}' ${state}; ${waiters} waiting`));
+  const rows = [
+    ...holders.map((one) => contenderRow('holds', one)),
+    ...queue.map((one, i) => contenderRow(`waits (${i + 1})`, one)),
+  ];
+  if (rows.length > 0) printTable(['state', 'owner', 'token', 'for', 'lease', 'lease left'], rows);
+  if (history.length > 0)
+    printTable(['time', 'event', 'owner', 'token', 'detail'], history.map(eventRow));
+  const token = holders[0]?.token;
+  if (token === undefined) return;
+  const words = name.startsWith('-') ? `-- ${shellWord(name)}` : shellWord(name);
+  console.log(
+    printable(`To release it: lockstep unlock --protocol ${protocol} --token ${token} ${words}`),
+  );
+}
+
+function contenderRow(
+  state: string,
+  { owner, token, ageMs, lease, leaseMsLeft }: Contender,
+): string[] {
+  const age = ageMs === undefined ? '-' : formatMs(ageMs);
+  return [state, owner, String(token ?? '-'), age, lease ?? '-', formatLeft(leaseMsLeft)];
+}
+
+function eventRow({ at, kind, owner, token, waitedMs, heldMs, by, reason }: LockEvent): string[] {
+  const details = [
+    waitedMs !== undefined && `waited ${formatMs(waitedMs)}`,
+    heldMs !== undefined && `held ${formatMs(heldMs)}`,
+    by && `by ${by}`,
+    reason && `reason: ${reason}`,
+  ];
+  return [
+    new Date(at).toISOString(),
+    kind,
+    owner,
+    String(token ?? '-'),
+    details.filter(Boolean).join(', '),
+  ];
+}
