@@ -15,12 +15,16 @@ import { restoreSnapshot } from '../src/commands/restore.ts';
 import { printSnapshot } from '../src/commands/snapshot.ts';
 import { openSecurity } from '../src/settings/security.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
+import { lockstep } from './run-command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
 const authority = await openAuthority(directory);
 const member = await issueCertificate(directory, authority, 'member', ['127.0.0.1']);
 const ada = await issueCertificate(directory, authority, 'ada');
 const cacert = join(directory, 'ca.pem');
+const other = join(directory, 'other');
+const stranger = await issueCertificate(other, await openAuthority(other), 'eve');
+const otherCa = join(other, 'ca.pem');
 const text = join(directory, 'notes.txt');
 writeFileSync(text, 'neither a certificate nor a snapshot');
 
@@ -49,18 +53,37 @@ const answering = (answer: string) =>
     ),
   );
 const redisPort = await answering('-ERR unknown command\r\n');
+const closingPort = await answering('');
 const httpPort = await answering('HTTP/1.1 400 Bad Request\r\n\r\n');
 
 describe('a command that cannot connect names the next step', () => {
   it.each([
     [`https://127.0.0.1:${tlsPort}`, {}, 'pass its CA with --cacert'],
     [`https://127.0.0.1:${tlsPort}`, { cacert }, 'requires a client certificate'],
-    [`127.0.0.1:${tlsPort}`, {}, 'if the port uses TLS'],
+    [`127.0.0.1:${tlsPort}`, {}, 'the port uses TLS: begin the address with https://'],
+    [`127.0.0.1:${closingPort}`, {}, 'not a Lockstep admin port'],
+    [`https://127.0.0.1:${tlsPort}`, { cacert, ...stranger }, 'signed by another CA'],
+    [`https://127.0.0.1:${tlsPort}`, { cacert: otherCa }, 'not signed by the CA in --cacert'],
+    [`https://localhost:${tlsPort}`, { cacert, ...ada }, 'is for another host'],
     [`https://127.0.0.1:${httpPort}`, {}, 'does not use TLS'],
     [`127.0.0.1:${redisPort}`, {}, 'not a Lockstep admin port'],
   ])('admin case %#', async (address, files, expected) => {
     trustMembers(files);
-    await expect(askStatus([address])).rejects.toThrow(expected);
+    const { message } = await askStatus(['127.0.0.1:1', address]).catch((error) => error);
+    expect(message).toContain(expected);
+    expect(message).not.toMatch(/no member answered|start one/);
+  });
+
+  it("doctor names the operator's wrong certificate", async () => {
+    const tls = ['--cacert', cacert, '--cert', stranger.cert, '--key', stranger.key];
+    const { out, code } = await lockstep(
+      'doctor',
+      '--admin',
+      `https://127.0.0.1:${tlsPort}`,
+      ...tls,
+    );
+    expect(out).toMatch(/refused --cert, which is signed by another CA.*\n.*\n.*\$ openssl/);
+    expect(code).toBe(1);
   });
 
   it('refuses a client certificate without its own key', () => {

@@ -91,9 +91,7 @@ export function completeSharedFlags(program: Command): void {
       cert: env.LOCKSTEP_CERT || undefined,
       key: env.LOCKSTEP_KEY || undefined,
       adminToken: env.LOCKSTEP_ADMIN_TOKEN || undefined,
-      adminTokenFile: env.LOCKSTEP_ADMIN_TOKEN
-        ? undefined
-        : env.LOCKSTEP_ADMIN_TOKEN_FILE || undefined,
+      adminTokenFile: env.LOCKSTEP_ADMIN_TOKEN_FILE || undefined,
       ...program.opts(),
       ...command.opts(),
     };

@@ -91,11 +91,9 @@ export function failureOfAnswer(address: string, status: number, text: string): 
     return failure('too-old', TOO_OLD);
   }
   if (status === 401 || status === 403) {
-    const sent = adminTokenFor(address) !== undefined;
-    const token = sent ? 'the admin token was not accepted: ' : '';
-    const asksForToken = !sent && /token/.test(why) && !why.includes('--admin-token-file');
-    const next = asksForToken ? '; pass --admin-token-file or set LOCKSTEP_ADMIN_TOKEN' : '';
-    return failure('denied', token + why + next);
+    const hasToken = adminTokenFor(address) !== undefined;
+    const next = `${hasToken ? 'check' : 'pass it with'} --admin-token-file or LOCKSTEP_ADMIN_TOKEN`;
+    return failure('denied', status === 401 ? `${body.error}; ${next}` : why);
   }
   if (status === 421 || status === 429) return failure('denied', why);
   if (status < 500) return failure('rejected', why);

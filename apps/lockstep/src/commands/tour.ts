@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import type { LockRow } from '@lockstep/state-machine';
 import colors from 'picocolors';
 import { askLocks, askMembers } from '../client/admin-client.ts';
+import { useAdminToken } from '../client/credentials.ts';
 import { formatMs } from '../client/output.ts';
 import { printLocks } from './locks.ts';
 import type { WorkerOrder, WorkerPlan, WorkerReport } from './tour-worker.ts';
@@ -31,6 +32,9 @@ const READING_MS = 5000;
 
 export async function runTour(cluster: TourCluster): Promise<void> {
   const { admin } = cluster;
+  // The members have inherited these variables.
+  const { LOCKSTEP_ADMIN_TOKEN: adminToken, LOCKSTEP_ADMIN_TOKEN_FILE: file } = process.env;
+  useAdminToken({ adminToken: adminToken || undefined, adminTokenFile: file || undefined }, admin);
   const directory = mkdtempSync(join(cluster.directory, 'tour-'));
   const first = new Worker('worker-1', SHORT_LEASE_MS, cluster, directory);
   const second = new Worker('worker-2', LONG_LEASE_MS, cluster, directory);
