@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { lockstep, lockstepJson } from '../../apps/lockstep/test/run-command.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
-import { Etcd, LEASE } from '../support/etcd.ts';
+import { Etcd } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
@@ -110,10 +110,10 @@ describe('locks', () => {
     expect(refused.err).toContain('NOPERM');
 
     const etcd = new Etcd(cluster.members[0]!.ports.etcd);
-    await etcd.call(LEASE.leaseGrant, { ID: 0xabcn, TTL: 600n });
+    const id = (await etcd.grant(600)).toString(16);
     etcd.close();
     expect((await lockstep('leases', '--protocol', 'etcd')).out).toMatch(
-      /abc .* etcd .* 10 min 0 s/,
+      new RegExp(`${id} .* etcd .* 10 min 0 s`),
     );
     expect((await lockstepJson('leases', '--protocol', 'zookeeper')).leases).toEqual([]);
   });

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RecipeRow } from '@lockstep/adapter-zookeeper';
-import type { Lock, LockList } from '@lockstep/admin/api';
+import type { Contender, Lock, LockDetail, LockList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
 import { askAny, askLocks, pathWith } from '../client/admin-client.ts';
@@ -14,7 +13,12 @@ export interface LockFilter {
   readonly all?: boolean | undefined;
 }
 
-type ListedLock = Lock & Partial<Pick<RecipeRow, 'sharers' | 'queue'>>;
+type Other = Omit<Contender, 'owner'> & { readonly holder: string };
+
+interface ListedLock extends Lock {
+  readonly sharers?: readonly Other[];
+  readonly queue?: readonly Other[];
+}
 
 /** Prints the locks of all protocols in one list. */
 export async function printLocks(
@@ -23,7 +27,35 @@ export async function printLocks(
   filter: LockFilter = {},
 ): Promise<void> {
   if (json) printJson({ locks: await readRows(addresses, filter) });
-  else console.log(renderLocks(await readLocks(addresses, filter), filter));
+  else {
+    const locks = await readLocks(addresses, filter);
+    console.log(renderLocks(await withContenders(addresses, locks), filter));
+  }
+}
+
+/** Each costs a request. In a longer list, only the first locks with waiters get their details. */
+const DETAILED_LOCKS_MAX = 20;
+
+/** Adds the other holders and the waiters. */
+async function withContenders(
+  addresses: readonly string[],
+  locks: readonly ListedLock[],
+): Promise<ListedLock[]> {
+  const wanted =
+    locks.length <= DETAILED_LOCKS_MAX ? locks : locks.filter((one) => one.waiters > 0);
+  const detailed = new Map<ListedLock, ListedLock>();
+  const add = async (lock: ListedLock): Promise<void> => {
+    const path = pathWith('/api/lock', { protocol: lock.protocol, name: lock.name });
+    const detail = await askAny<LockDetail>(addresses, path).catch(() => undefined);
+    // The lock may have changed hands since it was listed.
+    if (detail === undefined || detail.holders[0]?.token !== lock.token) return;
+    const [sharers, queue] = [detail.holders.slice(1), detail.queue].map((list) =>
+      list.map((one) => ({ ...one, holder: one.owner })),
+    );
+    detailed.set(lock, { ...lock, sharers: sharers!, queue: queue! });
+  };
+  await Promise.all(wanted.slice(0, DETAILED_LOCKS_MAX).map(add));
+  return locks.map((lock) => detailed.get(lock) ?? lock);
 }
 
 /** The rows of `/locks`, which every release has. */
@@ -58,7 +90,7 @@ function renderLocks(locks: readonly ListedLock[], { prefix, all }: LockFilter):
   return `no locks are held${where}${all ? '' : '; --all also lists plain keys with a TTL'}`;
 }
 
-/** `--json` lists the rest of a longer queue. */
+/** `inspect` lists the rest of a longer queue. */
 const WAITERS_SHOWN = 10;
 
 export const formatLeft = (ms: number | undefined): string =>
@@ -67,10 +99,10 @@ export const formatLeft = (ms: number | undefined): string =>
 /** A lock, then its other holders and its waiters, if the member reports them. */
 function linesOf(lock: ListedLock): string[][] {
   const { name, protocol, closed, waiters, sharers = [], queue = [] } = lock;
-  const below = (what: string, { token, holder, leaseMsLeft }: RecipeRow['queue'][number]) => [
+  const below = (what: string, { token, holder, leaseMsLeft }: Other) => [
     `  ${what}`,
     '',
-    String(token),
+    String(token ?? ''),
     holder,
     formatLeft(leaseMsLeft),
     '',
