@@ -11,6 +11,7 @@ import { Etcd } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
+import { isLong } from '../support/rounds.ts';
 
 const [authority, foreign] = [new TestAuthority(), new TestAuthority()];
 const fileOf = (name: string) => join(authority.directory, name);
@@ -224,20 +225,24 @@ describe('doctor diagnoses', () => {
   });
 });
 
-it('the tour refuses the late write, and the lock outlives the leader', async () => {
-  let ports: number[];
-  do ports = await freePorts(15);
-  while (ports.some((port, i) => port !== ports[0]! + i));
-  const words = ['demo', '--tour', '--base-port', String(ports[0])];
-  const tour = spawnTied(process.execPath, [MAIN, ...words], { env: memberEnvironment() });
-  const [out, err] = await Promise.all([text(tour.stdout!), text(tour.stderr!)]);
-  expect(err).toBe('');
-  expect(out).toContain(`http://127.0.0.1:${ports[4]}/`);
-  const [, old, current] =
-    /token (\d+): refused: Stale token \1 .* highest is (\d+)/.exec(out) ?? [];
-  expect(out).toContain(`worker-2 still holds the lock with token ${current}.`);
-  expect(out.match(/written by .*/g)).toEqual([
-    `written by worker-1 with token ${old}`,
-    ...Array(2).fill(`written by worker-2 with token ${current}`),
-  ]);
-}, 300_000);
+it.skipIf(!isLong)(
+  'the tour refuses the late write, and the lock outlives the leader',
+  async () => {
+    let ports: number[];
+    do ports = await freePorts(15);
+    while (ports.some((port, i) => port !== ports[0]! + i));
+    const words = ['demo', '--tour', '--base-port', String(ports[0])];
+    const tour = spawnTied(process.execPath, [MAIN, ...words], { env: memberEnvironment() });
+    const [out, err] = await Promise.all([text(tour.stdout!), text(tour.stderr!)]);
+    expect(err).toBe('');
+    expect(out).toContain(`http://127.0.0.1:${ports[4]}/`);
+    const [, old, current] =
+      /token (\d+): refused: Stale token \1 .* highest is (\d+)/.exec(out) ?? [];
+    expect(out).toContain(`worker-2 still holds the lock with token ${current}.`);
+    expect(out.match(/written by .*/g)).toEqual([
+      `written by worker-1 with token ${old}`,
+      ...Array(2).fill(`written by worker-2 with token ${current}`),
+    ]);
+  },
+  300_000,
+);

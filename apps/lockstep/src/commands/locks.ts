@@ -81,10 +81,15 @@ async function readLocks(
   }
 }
 
+/** In a pipe, the columns of a longer list are separated by tabs. Scripts rely on that. */
+const FRAMED_LINES_MAX = 1000;
+
 function renderLocks(locks: readonly ListedLock[], { prefix, all }: LockFilter): string {
   if (locks.length > 0) {
     const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
-    return renderTable(head, locks.flatMap(linesOf));
+    const lines = locks.flatMap(linesOf);
+    if (process.stdout.isTTY || lines.length <= FRAMED_LINES_MAX) return renderTable(head, lines);
+    return [head, ...lines].map((cells) => cells.map(printable).join('\t')).join('\n');
   }
   const where = prefix ? ` under '${printable(prefix)}'` : '';
   return `no locks are held${where}${all ? '' : '; --all also lists plain keys with a TTL'}`;
