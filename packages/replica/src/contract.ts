@@ -146,6 +146,8 @@ export interface ReplicaStatus {
     readonly caughtUp: boolean;
     readonly match: Index;
     readonly state: 'probe' | 'replicate' | 'snapshot' | 'unknown';
+    /** While this member sends it a snapshot: the bytes sent so far. */
+    readonly snapshotBytes?: number | undefined;
   }[];
 }
 

@@ -79,7 +79,8 @@ function bashScript(all: readonly Completion[]): string {
   const offer = (words: string): string => `COMPREPLY=($(compgen -W "${words}" -- "$current"))`;
   const branches = all.map(({ path, words, flags }) => {
     const names = quoted(words.map(({ word }) => word).join(' '));
-    return `    ${quoted(path)}) names=${names}; flags=${quoted(flags.flatMap(spellings).join(' '))} ;;`;
+    const spelled = quoted(flags.flatMap(spellings).join(' '));
+    return `    ${quoted(path)}) names=${names}; flags=${spelled} ;;`;
   });
   return `_lockstep() {
   local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD-1]}

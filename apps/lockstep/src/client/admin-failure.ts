@@ -92,7 +92,7 @@ export function failureOfAnswer(address: string, status: number, text: string): 
   }
   if (status === 401 || status === 403) {
     const hasToken = adminTokenFor(address) !== undefined;
-    const next = `${hasToken ? 'check' : 'pass it with'} --admin-token-file or LOCKSTEP_ADMIN_TOKEN`;
+    const next = `${hasToken ? 'check' : 'give'} --admin-token-file or LOCKSTEP_ADMIN_TOKEN`;
     return failure('denied', status === 401 ? `${body.error}; ${next}` : why);
   }
   if (status === 421 || status === 429) return failure('denied', why);

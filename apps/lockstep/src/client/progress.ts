@@ -81,9 +81,10 @@ export class Progress {
       this.#unit === 'bytes' ? formatBytes(count) : `${formatCount(count)} ${this.#unit}`;
     const rate = this.#done / seconds;
     const total = this.#total;
-    if (!total) return `${this.#label}: ${amount(this.#done)}, ${amount(rate)}/s`;
-    // A total may be an estimate.
-    const done = Math.min(this.#done, total);
+    // A total may be an estimate that proves too low.
+    if (!total || this.#done > total)
+      return `${this.#label}: ${amount(this.#done)}, ${amount(rate)}/s`;
+    const done = this.#done;
     const part = this.#unit === 'bytes' ? formatBytes(done) : formatCount(done);
     const share = `${part} of ${amount(total)} (${Math.floor((100 * done) / total)}%)`;
     const left = rate > 0 ? `, ${formatSeconds((total - done) / rate)} left` : '';

@@ -1,14 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MemberRow } from '@lockstep/admin';
+import type { ClusterStatus, MemberRow } from '@lockstep/admin';
 import type { ClusterView, MemberView } from '@lockstep/admin/api';
-import { askAny, askMembers } from '../client/admin-client.ts';
+import { printable } from '@lockstep/model';
+import { askAny, askMembers, askOne } from '../client/admin-client.ts';
 import { Progress } from '../client/progress.ts';
 
 const POLL_MS = 500;
 
 /**
- * Waits until a new member has caught up, or votes if it was added as a voter, and shows how many
- * log entries it still lacks. Unless `patient`, it stops waiting when the member is not running.
+ * Waits until a new member has caught up, or votes if it was added as a voter. Shows how much of
+ * the snapshot or the log it has. Unless `patient`, it stops when the member is not running.
  */
 export async function awaitCatchUp(
   addresses: readonly string[],
@@ -16,26 +17,48 @@ export async function awaitCatchUp(
   patient: boolean,
 ): Promise<void> {
   let progress: Progress | undefined;
-  let total = 0;
-  let announced = false;
+  let unit = '';
+  let entries = 0;
+  const show = (label: string, nextUnit: string, done: number, total: number): void => {
+    if (unit !== nextUnit) {
+      progress?.finish();
+      [progress, unit] = [new Progress(label, { unit: nextUnit }), nextUnit];
+    }
+    progress?.set(done, total);
+  };
   try {
-    for (; ; await sleep(POLL_MS)) {
-      const member = (await askMembers(addresses)).members.find((one) => one.id === id);
+    for (let round = 0; ; round++, await sleep(POLL_MS)) {
+      const { members } = await askMembers(addresses);
+      const member = members.find((one) => one.id === id);
       if (member === undefined) throw new Error('the member was removed while it was catching up');
       if (hasCaughtUp(member)) return;
-      const view = await viewOf(addresses, id);
       const name = member.name || member.peerAddress;
-      if (view?.reachable) {
-        progress ??= new Progress(`${name} is catching up`, { unit: 'entries' });
-        total = Math.max(total, view.lag ?? 0);
-        progress.set(total - (view.lag ?? total), total);
+      const [view, sent] = await Promise.all([viewOf(addresses, id), snapshotSent(members, id)]);
+      if (sent !== undefined)
+        show(`Sending a snapshot to ${name}`, 'bytes', sent.bytes, sent.total);
+      else if (view?.reachable) {
+        entries = Math.max(entries, view.lag ?? 0);
+        show(`${name} is catching up`, 'entries', entries - (view.lag ?? entries), entries);
       } else if (!patient) return;
-      else if (!announced) console.error(`waiting for the member at ${member.peerAddress}`);
-      announced = true;
+      else if (round === 0) console.error(printable(`waiting for ${name} to start`));
     }
   } finally {
     progress?.finish();
   }
+}
+
+/** Only the leader knows this. The total is an estimate. */
+async function snapshotSent(
+  members: readonly MemberRow[],
+  id: number,
+): Promise<{ bytes: number; total: number } | undefined> {
+  const admin = members.find(({ role }) => role === 'leader')?.addresses.admin;
+  const status = admin
+    ? await askOne<ClusterStatus>(admin, '/status').catch(() => undefined)
+    : undefined;
+  const peer = status?.self.peers.find((one) => one.id === id && one.connected);
+  if (status === undefined || peer?.snapshotBytes === undefined) return undefined;
+  return { bytes: peer.snapshotBytes, total: status.self.liveBytes };
 }
 
 const hasCaughtUp = ({ role, caughtUp }: MemberRow): boolean =>

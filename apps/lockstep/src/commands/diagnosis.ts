@@ -159,8 +159,7 @@ function clusterFindings(observations: readonly Observation[]): Alarm[] {
       id: 'different-clusters',
       level: 'error',
       reason: `The addresses belong to different clusters: ${list.join(', ')}.`,
-      remedy:
-        'Correct the addresses. If clients use them together, their locks do not exclude each other.',
+      remedy: 'Correct the addresses. Locks of different clusters do not exclude each other.',
       command: `lockstep member list --admin ${shellWord(clusters[1]![1][0]!.address)}`,
     },
   ];
@@ -172,7 +171,8 @@ function hashFindings(selves: readonly MemberStatus[]): Alarm[] {
   return peers.flatMap(([, members]): Alarm[] => {
     const hashes = groupBy(members, ({ stateHash }) => stateHash);
     if (hashes.length <= 1) return [];
-    const reason = `The state hashes differ at index ${members[0]!.appliedIndex}: ${listGroups(hashes)}.`;
+    const { appliedIndex } = members[0]!;
+    const reason = `The state hashes differ at index ${appliedIndex}: ${listGroups(hashes)}.`;
     const remedy =
       'If this lasts, replace the member in the minority (docs/operations/membership.md).';
     return [{ id: 'different-state', level: 'error', reason, remedy, command: STATUS }];

@@ -168,6 +168,6 @@ export async function watchLocks(
 function redraw(locks: readonly ListedLock[], filter: LockFilter): void {
   const fitting = locks.slice(0, Math.max(1, (process.stdout.rows || 24) - LINES_RESERVED));
   const part = fitting.length < locks.length ? `the first ${fitting.length} of ` : '';
-  const heading = `${new Date().toLocaleTimeString()}  locks: ${part}${locks.length}  (Ctrl-C ends)`;
+  const heading = `${new Date().toLocaleTimeString()}  locks: ${part}${locks.length}`;
   console.log(`${CLEAR_SCREEN}${heading}\n${renderLocks(fitting, filter)}`);
 }

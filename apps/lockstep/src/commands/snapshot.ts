@@ -7,7 +7,7 @@ import { printable } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { EXTENSIONS } from '../adapters/registry.ts';
-import { chooseMember, openAny, pathWith } from '../client/admin-client.ts';
+import { askStatus, chooseMember, openAny, pathWith } from '../client/admin-client.ts';
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
@@ -57,13 +57,15 @@ async function download(
   reason: string | undefined,
 ): Promise<void> {
   const { address, quorum } = await chooseMember(addresses);
+  // The size is not known in advance; the size of the live data is close to it.
+  const total = (await askStatus([address]).catch(() => undefined))?.self.liveBytes;
   const { response: body } = await openAny(
     [address],
     pathWith('/snapshot', { reason }),
     START_MS_MAX,
   );
   if (!quorum) console.error('lockstep: no quorum; the snapshot may lack the latest writes');
-  const progress = new Progress('Saving', { unit: 'bytes' });
+  const progress = new Progress('Saving', { unit: 'bytes', total });
   const saved = pipeline(body, createWriteStream(path, { mode: 0o600 }));
   body.on('data', (chunk: Buffer) => progress.add(chunk.length));
   try {

@@ -35,6 +35,7 @@ export function statusOf(loop: Loop): ReplicaStatus {
       caughtUp: loop.membership.catchUp.has(id),
       match: progress.get(id)?.match ?? 0,
       state: progress.get(id)?.state ?? 'unknown',
+      snapshotBytes: loop.snapshots?.sentBytes(id),
     })),
   };
 }

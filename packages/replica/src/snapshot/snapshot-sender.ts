@@ -39,6 +39,7 @@ export class SnapshotSender {
   #left = 0;
   #resentMs: number;
   #sent = 0;
+  #sentBytes = 0;
   #acknowledged = 0;
   #crc = 0;
   #reading = false;
@@ -58,6 +59,10 @@ export class SnapshotSender {
 
   get stream(): number {
     return this.#options.stream;
+  }
+
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** The follower's log will go on behind this index. */
@@ -143,6 +148,7 @@ export class SnapshotSender {
       const bytes = encodeChunk(records);
       this.#crc = checksum(bytes, this.#crc);
       const number = ++this.#sent;
+      this.#sentBytes += bytes.length;
       this.#push({ kind: 'snapshot-chunk', stream, number, crc: checksum(bytes), bytes });
       this.#readMore();
     });

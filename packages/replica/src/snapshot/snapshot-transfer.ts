@@ -130,6 +130,11 @@ export class SnapshotTransfer {
     else sender.end(false, `refused: ${message.reason}`);
   }
 
+  /** How much of a snapshot has been sent to this member; undefined if none is being sent. */
+  sentBytes(member: MemberId): number | undefined {
+    return this.#senders.get(member)?.sentBytes;
+  }
+
   /** A stream outlives a lost link, but not the life of its sender or receiver. */
   linkUp({ member, incarnation }: LinkInfo): void {
     this.#senders.get(member)?.resend(this.#loop.nowMs);
