@@ -6,10 +6,12 @@ import { askAny, askMembers, askOne } from '../client/admin-client.ts';
 import { Progress } from '../client/progress.ts';
 
 const POLL_MS = 500;
+const STALLED_MS = 30_000;
 
 /**
  * Waits until a new member has caught up, or votes if it was added as a voter. Shows how much of
- * the snapshot or the log it has. Unless `patient`, it stops when the member is not running.
+ * the snapshot or the log it has. Unless `patient`, it stops when the member is not running or
+ * makes no progress.
  */
 export async function awaitCatchUp(
   addresses: readonly string[],
@@ -19,11 +21,15 @@ export async function awaitCatchUp(
   let progress: Progress | undefined;
   let unit = '';
   let entries = 0;
+  let furthest = -1;
+  let movedAt = performance.now();
   const show = (label: string, nextUnit: string, done: number, total: number): void => {
     if (unit !== nextUnit) {
       progress?.finish();
       [progress, unit] = [new Progress(label, { unit: nextUnit }), nextUnit];
+      furthest = -1;
     }
+    if (done > furthest) [furthest, movedAt] = [done, performance.now()];
     progress?.set(done, total);
   };
   try {
@@ -31,7 +37,7 @@ export async function awaitCatchUp(
       const { members } = await askMembers(addresses);
       const member = members.find((one) => one.id === id);
       if (member === undefined) throw new Error('the member was removed while it was catching up');
-      if (hasCaughtUp(member)) return;
+      if (hasCaughtUp(member) || (!patient && performance.now() - movedAt > STALLED_MS)) return;
       const name = member.name || member.peerAddress;
       const [view, sent] = await Promise.all([viewOf(addresses, id), snapshotSent(members, id)]);
       if (sent !== undefined)
