@@ -1,7 +1,7 @@
 import { etcdExtension } from '@lockstep/adapter-etcd';
 import { redisExtension } from '@lockstep/adapter-redis';
 import { zookeeperExtension } from '@lockstep/adapter-zookeeper';
-import type { FileError, FileSystem } from '@lockstep/model';
+import type { FileError, FileSystem, Random } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import {
   isLedByAnother,
@@ -317,7 +317,7 @@ export class SimNode {
       peers: members.map((id) => ({ id, address: `n${id}:2380` })),
       clock,
       scheduler,
-      random: world.stream(`member:${this.id}:${this.starts}`),
+      random: randomOf(world, `${this.id}:${this.starts}`),
       network: defects.network?.(network, this.id) ?? network,
       openLog: observer.log(this, life, defects.log?.(wal, this.id) ?? wal),
       images: this.disk.images.mount(),
@@ -356,4 +356,10 @@ export class SimNode {
       log: (text) => world.trace(() => `n${this.id} says: ${text}`),
     };
   }
+}
+
+/** Bytes come from a stream of their own, so that drawing them moves no timeout. */
+function randomOf(world: World, life: string): Random {
+  const [numbers, bytes] = [world.stream(`member:${life}`), world.stream(`bytes:${life}`)];
+  return { u32: () => numbers.u32(), fill: (into) => bytes.fill(into) };
 }

@@ -110,7 +110,7 @@ export class Loop implements NetworkHandler {
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
     this.outbox = new PeerOutbox(options.network);
-    this.positions = new PositionChecks(this, recovered.logState, options.clock.wallMs());
+    this.positions = new PositionChecks(this, recovered.logState, options.random);
     this.progress = new ProgressWatch(settings);
     this.membership = new MembershipKeeper(this);
     this.#proposer = new Proposer(member, this.forwarder);

@@ -8,6 +8,7 @@ import {
   LockstepError,
   type MemberId,
   mark,
+  type Random,
 } from '@lockstep/model';
 import type { Contradiction, HardState, Raft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
@@ -82,7 +83,7 @@ const NO_ENTRY: EntryId = { index: 0, term: 0, time: 0, wall: 0 };
  */
 export class PositionChecks {
   readonly #host: PositionHost;
-  readonly #startedMs: number;
+  readonly #processId: number;
   /** What this process found on disk. */
   readonly #found: { incarnation: Incarnation; hardState: HardState; lastIndex: Index };
   /** A damaged log is known to lack promises, and the member abstains until it has caught up. */
@@ -91,9 +92,11 @@ export class PositionChecks {
   readonly #connections = new Map<MemberId, Connection>();
   #applied = NO_ENTRY;
 
-  constructor(host: PositionHost, logState: LogState, wallMs: number) {
+  constructor(host: PositionHost, logState: LogState, random: Random) {
     this.#host = host;
-    this.#startedMs = wallMs;
+    const bytes = Buffer.alloc(6);
+    random.fill(bytes);
+    this.#processId = bytes.readUIntBE(0, bytes.length);
     this.#wasDamaged = logState.health === 'damaged';
     this.#found = {
       incarnation: host.forwarder.incarnation,
@@ -209,7 +212,7 @@ export class PositionChecks {
     }
     const { term, vote } = log.initialState().hardState;
     const { incarnation } = forwarder;
-    return { startedMs: this.#startedMs, incarnation, term, vote, applied: this.#applied };
+    return { processId: this.#processId, incarnation, term, vote, applied: this.#applied };
   }
 
   #remember(peer: MemberId, position: Position): void {
@@ -239,7 +242,7 @@ export class PositionChecks {
   #forgotten(earlier: Position): string | undefined {
     const { incarnation, hardState, lastIndex } = this.#found;
     if (earlier.incarnation >= incarnation) {
-      if (earlier.startedMs === this.#startedMs) return undefined;
+      if (earlier.processId === this.#processId) return undefined;
       return `in incarnation ${earlier.incarnation}, the directory ends at ${incarnation - 1}`;
     }
     if (this.#wasDamaged) return undefined;

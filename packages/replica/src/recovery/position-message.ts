@@ -22,8 +22,8 @@ export interface EntryId {
 
 /** What a member has on disk. */
 export interface Position {
-  /** Wall clock at the start of the process: a copy of a directory may repeat an incarnation. */
-  readonly startedMs: number;
+  /** Random: a copy of a directory may repeat an incarnation, and a copy of a machine its clock. */
+  readonly processId: number;
   readonly incarnation: Incarnation;
   readonly term: Term;
   readonly vote: MemberId;
@@ -38,8 +38,8 @@ export interface Remembered {
 }
 
 function writePosition(writer: BinaryWriter, position: Position): BinaryWriter {
-  const { startedMs, incarnation, term, vote, applied } = position;
-  writer.f64(startedMs).varint(incarnation).varint(term).varint(vote);
+  const { processId, incarnation, term, vote, applied } = position;
+  writer.f64(processId).varint(incarnation).varint(term).varint(vote);
   return writer.varint(applied.index).varint(applied.term).f64(applied.time).f64(applied.wall);
 }
 
@@ -50,7 +50,7 @@ export function encodePosition(position: Position): Uint8Array {
 /** Throws BinaryFormatError when malformed. */
 export function readPosition(reader: BinaryReader): Position {
   return {
-    startedMs: reader.f64(),
+    processId: reader.f64(),
     incarnation: reader.varint(),
     term: reader.varint(),
     vote: reader.varint(),
