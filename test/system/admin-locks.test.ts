@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
-import { LOCK } from '../../packages/adapter-etcd/src/wire/api.ts';
+import { KV, LOCK } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { LockStreamClient } from '../support/lock-stream.ts';
@@ -185,14 +185,17 @@ describe('locks at the admin port', () => {
         ['PEXPIRE', 'k:nx', HOUR],
         ['SETNX', 'k:setnx', 'a'],
         ['EXPIRE', 'k:setnx', 3600],
-        ['EVAL', redlock, 1, 'k:script', 'a', HOUR],
+        ['EVAL', redlock, 1, 'k:script', REDISSON, HOUR],
+        ['EVAL', redlock, 1, 'k:latch', 1, HOUR],
       ]),
     );
     expect(await names('k:')).toEqual(['k:nx', 'k:script', 'k:setnx']);
     expect(await names('k:', { all: 1 })).toEqual(
-      ['cache', 'cache-setex', 'counter', 'limiter', 'nx', 'script', 'setnx'].map((k) => `k:${k}`),
+      ['cache', 'cache-setex', 'counter', 'latch', 'limiter', 'nx', 'script', 'setnx'].map(
+        (k) => `k:${k}`,
+      ),
     );
-    expect(await story('redis', 'k:cache')).toEqual([]);
+    for (const key of ['k:cache', 'k:limiter']) expect(await story('redis', key)).toEqual([]);
     expect(await story('redis', 'k:nx')).toEqual(['granted']);
     expect(await unlock({ name: 'k:data', force: true })).toMatchObject({ status: 404 });
     expect(await metric('lockstep_locks_held', 'redis')).toBe(
@@ -230,6 +233,18 @@ describe('locks at the admin port', () => {
     const give = "redis.call('hincrby', KEYS[1], ARGV[1], -1) redis.call('del', KEYS[1])";
     await redis.call('EVAL', give, 1, 'orders', `${REDISSON}:2`);
     expect(await story('redis', 'orders')).toEqual(['granted', 'unlock', 'granted', 'released']);
+  });
+
+  it("follows the readers of Redisson's read-write lock", async () => {
+    const run = (script, reader) => redis.call('EVAL', script, 1, 'read', `${REDISSON}:${reader}`);
+    const take = `redis.call('hset', KEYS[1], 'mode', 'read', ARGV[1], 1)
+      redis.call('pexpire', KEYS[1], ${HOUR})`;
+    const give = `redis.call('hdel', KEYS[1], ARGV[1])
+      if redis.call('hlen', KEYS[1]) == 1 then redis.call('del', KEYS[1]) end`;
+    for (const reader of [1, 2]) await run(take, reader);
+    expect((await get('lock', { protocol: 'redis', name: 'read' })).holders).toHaveLength(2);
+    for (const reader of [1, 2]) await run(give, reader);
+    expect(await story('redis', 'read')).toEqual(['granted', 'granted', 'released', 'released']);
   });
 
   it('shows each holder of a shared lock', async () => {
@@ -304,11 +319,18 @@ describe('locks at the admin port', () => {
     for (const key of ['end:del', 'end:set']) await redis.call('SET', key, 'a', 'NX', 'PX', HOUR);
     await redis.call('DEL', 'end:del');
     await redis.call('SET', 'end:set', 'b');
-    await live.until(() => live.events.length === 10);
+    const long = await etcd.grant(3600);
+    for (const name of ['put', 'range'])
+      await etcd.put(`end:${name}/${long.toString(16)}`, '', undefined, long);
+    await etcd.put(`end:put/${long.toString(16)}`, '');
+    await etcd.call(KV.deleteRange, { key: Buffer.from('end:r'), rangeEnd: Buffer.from('end:s') });
+    await live.until(() => live.events.length === 14);
     const ends = live.events.filter(({ kind }) => kind !== 'granted');
     expect(ends.map(({ name, kind, cause }) => [name, kind, cause]).sort()).toEqual([
       ['end:del', 'forced', 'delete'],
       ['end:lease', 'expired', undefined],
+      ['end:put', 'forced', 'overwrite'],
+      ['end:range', 'forced', 'delete'],
       ['end:session', 'expired', 'disconnect'],
       ['end:set', 'forced', 'overwrite'],
       ['end:ttl', 'expired', undefined],

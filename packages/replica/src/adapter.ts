@@ -21,7 +21,7 @@ export interface Adapter<Options> {
    * adapter that can have many locks is a generator and yields after each record.
    */
   listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
-  /** Shows its locks in the console, the lock routes and the metrics. Left out: they are not. */
+  /** Adds lock events, metrics and forced release. Left out: the admin port only lists locks. */
   readonly inspectLocks?: InspectLocks;
 }
 

@@ -82,9 +82,14 @@ class FirstValue<V> extends FirstRecord<V> {
 /** Of a lock its owner. */
 class FirstText<V> extends FirstRecord<V> {
   readonly text: ByteString;
-  readonly plain: Plain<V>;
+  readonly plain: Pick<Plain<V>, 'valueOf'>;
 
-  constructor(text: ByteString, plain: Plain<V>, revision: Revision, deadline: ClusterTimeMs) {
+  constructor(
+    text: ByteString,
+    plain: Pick<Plain<V>, 'valueOf'>,
+    revision: Revision,
+    deadline: ClusterTimeMs,
+  ) {
     super(revision, deadline);
     this.text = text;
     this.plain = plain;
@@ -113,7 +118,7 @@ export function makeRecord<V>(
     const text = plain?.textOf(value);
     return text === undefined
       ? new FirstValue(value, createRevision, deadline)
-      : new FirstText(text, plain!, createRevision, deadline);
+      : new FirstText(text, plain!.variantOf?.(value) ?? plain!, createRevision, deadline);
   }
   return new StoredRecord(value, createRevision, modRevision, version, token, lease, deadline);
 }

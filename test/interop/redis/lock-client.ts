@@ -33,7 +33,7 @@ interface Traits {
 /** Has redis-py. */
 export const PYTHON = join(TOOLS, 'redis-py', 'bin', 'python');
 const GO = join(TOOLS, 'go-redis-locks');
-const REDISSON = join(TOOLS, 'redisson');
+export const REDISSON = join(TOOLS, 'redisson');
 const JAVA = join(TOOLS, 'java-locks');
 
 const libraries = [

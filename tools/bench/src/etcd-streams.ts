@@ -23,6 +23,22 @@ export async function grantLeases(ports: readonly number[], count: number): Prom
   connections.close();
 }
 
+/** Takes and releases a lock of its own in turn, with lease 1: each is an operation. */
+export function etcdLockClient(connections: EtcdConnections, id: number): LoadClient {
+  const { lock, unlock } = etcdApi.LOCK;
+  const name = `bench/lock/${id}`;
+  const take = grpcFrame(encodeMessage(lock.request, { name: Buffer.from(name), lease: 1n }));
+  const release = grpcFrame(encodeMessage(unlock.request, { key: Buffer.from(`${name}/1`) }));
+  let held = false;
+  return {
+    next(done) {
+      connections.of(id).unary(held ? unlock.path : lock.path, held ? release : take, done);
+      held = !held;
+    },
+    close: () => undefined,
+  };
+}
+
 /** Renews its share of the leases in turn, on a stream of its own. */
 export function keepAliveClient(
   connections: EtcdConnections,

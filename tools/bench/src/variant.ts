@@ -2,6 +2,7 @@
 // short turns, so that a machine whose speed drifts affects both alike.
 import { parseArgs } from 'node:util';
 import { EtcdConnections } from './etcd-client.ts';
+import { etcdLockClient, grantLeases } from './etcd-streams.ts';
 import { drive, type LoadClient, type LoadResult } from './load.ts';
 import { type LockstepServers, startLockstep } from './processes.ts';
 import { loadReleaseScript, redisLockClient } from './redis-client.ts';
@@ -28,6 +29,11 @@ const WORKLOADS: Readonly<Record<string, (servers: LockstepServers) => Promise<C
   'etcd put': async ({ etcd }) => {
     const connections = new EtcdConnections(etcd, 30);
     const clients = spread(etcd, (_, id) => connections.client(id, 'put', VALUE));
+    return { clients, close: () => connections.close() };
+  },
+  'etcd lock': async ({ etcd }) => {
+    const connections = new EtcdConnections(etcd, 30);
+    const clients = spread(etcd, (_, id) => etcdLockClient(connections, id));
     return { clients, close: () => connections.close() };
   },
   'ZooKeeper set': async ({ zookeeper }) => ({
@@ -74,6 +80,7 @@ const sides = await Promise.all([
 ]);
 const rows = [];
 try {
+  for (const side of sides) await grantLeases(side.etcd, 1);
   for (const workload of Object.keys(WORKLOADS).filter((name) => name.includes(values.only))) {
     for (const side of sides) await turn(workload, side, WARM_UP_MS);
     const pairs: LoadResult[][] = [];

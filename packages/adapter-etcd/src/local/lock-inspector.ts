@@ -2,6 +2,7 @@ import { ascending, type ByteString, LeaseKind, type Sliced } from '@lockstep/mo
 import {
   type Contender,
   commonEnding,
+  type LockEnding,
   type LockInspector,
   type LockObserver,
   LockQueues,
@@ -12,12 +13,24 @@ import { encodeForcedRelease, type StateView } from '@lockstep/state-machine';
 import { ProcedureId } from '../procedures/outcome.ts';
 import { ETCD, type EtcdRecord, valueLeaseId } from '../state/keyspace.ts';
 import { leaseHex, mayBeLockKey } from '../state/locks.ts';
+import type { DeleteOperation } from '../state/operation.ts';
 
 const RULES: QueueRules<Contender> = {
   holdersOf: (contenders) => [contenders[0]!],
   compare: (a, b) => ascending(a.key, b.key),
   leaseText: leaseHex,
 };
+
+const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
+const OVERWRITTEN = forced('overwrite', "the holder's key was put without its lease");
+const RANGE_DELETED = forced('delete', "a range with the holder's key was deleted");
+
+/** A delete of the one key does not show who sent it, so it counts as the holder's. */
+function endingOf(args: unknown, record: unknown): LockEnding {
+  if (record !== undefined) return OVERWRITTEN;
+  const operation = args as Partial<DeleteOperation>;
+  return operation.kind === 'delete' && operation.rangeEnd ? RANGE_DELETED : RELEASED;
+}
 
 /** Mutexes, elections and the Lock service: keys `NAME/LEASE`, of which the oldest holds. */
 export function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
@@ -52,7 +65,7 @@ export function inspectEtcdLocks(state: StateView, observer: LockObserver): Lock
         const { key, record, previous } = event;
         if ((record?.lease ?? 0) === (previous?.lease ?? 0)) continue;
         if (previous !== undefined && previous.lease !== 0 && mayBeLockKey(key)) {
-          const ending = commonEnding(transaction) ?? RELEASED;
+          const ending = commonEnding(transaction) ?? endingOf(transaction.args, record);
           queues.leave(key.slice(0, key.lastIndexOf('/')), key, previous.token, ending);
         }
         if (record !== undefined) join(key, record as EtcdRecord, transaction.time);

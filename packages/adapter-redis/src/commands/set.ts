@@ -122,10 +122,12 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
 
 /** A longer value is data, not the name of an owner. */
 const OWNER_BYTES_MAX = 1024;
+/** A random owner, unlike the counters, times and flags that scripts store. */
+const isRandomOwner = (text: ByteString): boolean => text.length >= 8 && /[^\d.:-]/.test(text);
 
 /**
- * Whether a write takes or renews a lock. A script that creates an expiring key counts like NX:
- * Redlock's scripts test with EXISTS first.
+ * Whether a write takes or renews a lock. NX with 0 starts a counter. A script that creates an
+ * expiring key counts like NX, because Redlock's scripts test with EXISTS first.
  */
 function claims(
   execution: Execution,
@@ -135,7 +137,10 @@ function claims(
   expiry: Expiry | undefined,
 ): boolean {
   if (text.length > OWNER_BYTES_MAX || execution.reader.featureLevel < CLAIMS_LEVEL) return false;
-  if (former === undefined) return isNx || (execution.inScript === true && expiry !== undefined);
+  if (former === undefined) {
+    if (isNx) return text !== '0';
+    return execution.inScript === true && expiry !== undefined && isRandomOwner(text);
+  }
   const { value } = former;
   return value.kind === 'string' && value.claimed === true && value.text === text;
 }

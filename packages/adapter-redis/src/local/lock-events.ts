@@ -122,7 +122,12 @@ export class LockEvents {
     const record = event.record as RedisRecord;
     const { previousNote: note } = event;
     if ((record.deadline === 0) !== (previous.deadline === 0)) this.#observer.changed(key);
-    if (note === undefined && !isClientLock(record)) {
+    // Redisson's last reader removes its own field before it deletes the hash.
+    const isEmptied =
+      record.value.kind === 'hash' &&
+      record.value.elements?.[0]?.name === 'mode' &&
+      record.value.elements.length === 1;
+    if (note === undefined && !isClientLock(record) && !isEmptied) {
       this.#observer.changed(key);
       return;
     }

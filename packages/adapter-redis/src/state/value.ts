@@ -136,7 +136,6 @@ const OVERHEAD_BYTES = 8;
 
 /** Memory beside the text, as the memory limit counts it. A change needs a new feature level. */
 const MEMORY = {
-  claimed: 64,
   collection: 160,
   marks: 160,
   elementIndex: 1200,
@@ -154,6 +153,8 @@ function valueMemory(value: ElementValue): number {
     MEMORY.collection,
   );
 }
+
+const CLAIMED = { valueOf: claimedValue };
 
 /** Image format of a value: kind, flags, what the kind holds, then what the flags announce; a
  * stream's marks stand between the two. */
@@ -200,10 +201,9 @@ export const valueCodec: ValueCodec<RedisValue> = {
 
   plain: {
     textOf: (value) =>
-      value.kind === 'string' && value.absolute === undefined && !value.claimed
-        ? value.text
-        : undefined,
+      value.kind === 'string' && value.absolute === undefined ? value.text : undefined,
     valueOf: stringValue,
+    variantOf: (value) => (value.kind === 'string' && value.claimed ? CLAIMED : undefined),
   },
 
   sizeBytes(value: RedisValue): number {
@@ -212,7 +212,7 @@ export const valueCodec: ValueCodec<RedisValue> = {
   },
 
   memoryBytes(value: RedisValue): number {
-    if (value.kind === 'string') return value.text.length + (value.claimed ? MEMORY.claimed : 0);
+    if (value.kind === 'string') return value.text.length;
     let bytes = value.kind === 'stream' ? MEMORY.collection + MEMORY.marks : MEMORY.collection;
     if (value.elements === undefined) return bytes + MEMORY.elementIndex;
     for (const { name, value: held } of value.elements) {

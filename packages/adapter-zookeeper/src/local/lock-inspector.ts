@@ -52,10 +52,16 @@ function permitsOf(nodes: readonly RecipeNode[]): readonly RecipeNode[] {
   return isEarly ? permits.slice(0, -1) : permits;
 }
 
+const DELETED: LockEnding = {
+  kind: 'forced',
+  cause: 'delete',
+  reason: "the holder's node was deleted through the admin port",
+};
+
 function endingOf(transaction: AppliedTransaction, node: LiveRecord, state: StateView): LockEnding {
   const { session } = transaction;
   const common = commonEnding(transaction);
-  if (common !== undefined || session === undefined) return common ?? RELEASED;
+  if (common !== undefined || session === undefined) return common ?? DELETED;
   if (session.lease === node.lease) return RELEASED;
   const by = `session ${sessionText(state.lease(session.lease)?.id ?? 0n)}`;
   return {

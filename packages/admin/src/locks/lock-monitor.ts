@@ -4,6 +4,7 @@ import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '
 import type { Adapter, Replica } from '@lockstep/replica';
 import { type AppliedTransaction, FENCED_WRITE } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
+import { listedLocks } from './listed-locks.ts';
 import { LockLog } from './lock-log.ts';
 import { lockMetrics } from './lock-metrics.ts';
 import { LockSource } from './lock-source.ts';
@@ -23,6 +24,7 @@ export class LockMonitor {
     clock: { monotonicMs: () => performance.now() },
     scheduler: { post: setImmediate },
   });
+  readonly #measured: readonly LockSource[];
   readonly #unsubscribe: () => void;
   /** Undefined once the inspectors have loaded. */
   #waiting: (() => void)[] | undefined;
@@ -30,16 +32,15 @@ export class LockMonitor {
 
   constructor(
     replica: Replica,
-    adapters: readonly Pick<Adapter<never>, 'name' | 'inspectLocks'>[],
+    adapters: readonly Pick<Adapter<never>, 'name' | 'listLocks' | 'inspectLocks'>[],
   ) {
     this.replica = replica;
     this.log = new LockLog(replica);
-    this.sources = adapters
-      .filter(({ inspectLocks }) => inspectLocks !== undefined)
-      .map(
-        ({ name, inspectLocks }, at) =>
-          new LockSource(name, at, inspectLocks!, this.log, replica.state),
-      );
+    this.sources = adapters.map((adapter, at) => {
+      const inspect = adapter.inspectLocks ?? listedLocks(adapter);
+      return new LockSource(adapter.name, at, inspect, this.log, replica.state);
+    });
+    this.#measured = this.sources.filter((_, at) => adapters[at]!.inspectLocks !== undefined);
     this.#unsubscribe = replica.subscribe({
       transaction: (transaction) => this.#applied(transaction),
       skipped: () => {
@@ -79,7 +80,7 @@ export class LockMonitor {
   }
 
   metrics(): Metric[] {
-    return lockMetrics(this.sources);
+    return lockMetrics(this.#measured);
   }
 
   close(): void {

@@ -45,6 +45,8 @@ export interface ValueCodec<V> {
     /** Undefined when there is more to the value. */
     textOf(value: V): ByteString | undefined;
     valueOf(text: ByteString): V;
+    /** For a value that `valueOf` would not make from its text: what does. */
+    variantOf?(value: V): { valueOf(text: ByteString): V } | undefined;
   };
 }
 
