@@ -42,3 +42,19 @@ it.each([
   client.close();
   await door.close();
 });
+
+it.each([
+  [2, 1],
+  [3, 2],
+])('at feature level %i, SET with and without NX leave %i states', async (level, count) => {
+  const hashes = new Set<string>();
+  for (const condition of [[], ['NX']]) {
+    const door = await openDoor({}, undefined, level);
+    const client = await RawClient.open(door.port);
+    await client.call('SET', 'lock', 'me', 'PX', '1000', ...condition);
+    hashes.add(door.replica.state.stateHash());
+    client.close();
+    await door.close();
+  }
+  expect(hashes.size).toBe(count);
+});

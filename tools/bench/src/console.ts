@@ -13,8 +13,8 @@ const BATCH = 500;
 /** Five lock cycles every 10 ms are 1,000 events a second. */
 const CYCLES_PER_TICK = 5;
 const TICK_MS = 10;
-const TURNS = 3;
-const TURN_MS = 8000;
+const TURNS = 2;
+const TURN_MS = 6000;
 const STALLED_MS_MAX = 60_000;
 const MIB = 1024 * 1024;
 
