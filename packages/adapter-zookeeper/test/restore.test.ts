@@ -5,11 +5,13 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
 import { readNodeTypes } from '../src/restore/node-types.ts';
 import { ReplayedTree } from '../src/restore/replayed-tree.ts';
-import type { StoredNode } from '../src/restore/stored-node.ts';
+import { CONTAINER_OWNER, ownerOfTtl, type StoredNode } from '../src/restore/stored-node.ts';
 import { readTransaction } from '../src/restore/transactions.ts';
 import { readZooKeeperData } from '../src/restore/zookeeper-data.ts';
+import { childrenIndex } from '../src/state/tree.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { childPath, parentPath } from '../src/wire/paths.ts';
+import { DoorWorld } from './door-world.ts';
 import { logFile, snapshotFile, type Txn, txn, txnBytes } from './zookeeper-files.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'zookeeper-files-'));
@@ -201,5 +203,28 @@ describe("ZooKeeper's snapshot", () => {
       const fuzzy = await read({ [name]: snapshotFile(saved, live.sessions), 'log.1': log });
       expect(fuzzy.fingerprint, `round ${round}`).toBe((await read({ 'log.1': log })).fingerprint);
     }
+  });
+});
+
+describe('a restored tree', () => {
+  it('reaps its containers, and its TTL nodes when the rest of their time has passed', async () => {
+    const source = new ReplayedTree();
+    const plain = source.nodes.get('/')!;
+    source.addNode({ ...plain, path: '/emptied', owner: CONTAINER_OWNER, creates: 1 });
+    source.addNode({ ...plain, path: '/ttl', owner: ownerOfTtl(1_000_000n), mtime: 100_000 });
+    source.addNode({ ...plain, path: '/newest', mtime: 900_000 });
+    const data = directoryOf({ 'snapshot.9': snapshotFile(source.nodes.values(), new Map()) });
+    const world = new DoorWorld();
+    for (const command of (await readZooKeeperData({ data, log: data })).commands) {
+      world.replica.submit(command);
+      world.settle();
+    }
+    const namesAfter = (ms: number) => {
+      world.time.advance(ms);
+      return childrenIndex(world.machine).list('/');
+    };
+    expect(namesAfter(0)).toEqual(['emptied', 'newest', 'ttl', 'zookeeper']);
+    expect(namesAfter(190_000)).toEqual(['newest', 'ttl', 'zookeeper']);
+    expect(namesAfter(80_000)).toEqual(['newest', 'zookeeper']);
   });
 });

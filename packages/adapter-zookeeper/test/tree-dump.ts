@@ -1,6 +1,6 @@
 import { OpCode } from '../src/wire/opcodes.ts';
 import { childPath } from '../src/wire/paths.ts';
-import { type AclRow, type Body, body, readStat } from './frames.ts';
+import { type AclRow, type Body, body, readStat, requestFrame } from './frames.ts';
 import { SocketClient } from './socket-client.ts';
 
 export async function connectTo(address: string, digest?: string, timeoutMs = 600_000) {
@@ -22,22 +22,33 @@ export async function connectTo(address: string, digest?: string, timeoutMs = 60
 
 /** Every node as a client sees it, but for `/zookeeper/config`, which describes the servers. */
 export async function dumpTree(address: string, digest?: string) {
-  const { must, close } = await connectTo(address, digest);
+  const { client, close } = await connectTo(address, digest);
   const tree: Record<string, { data: unknown; acl: string[]; stat: ReturnType<typeof readStat> }> =
     {};
+  const nextBody = async (path: string) => {
+    const reply = await client.message();
+    client.received = Buffer.alloc(0);
+    if (reply.kind === 'reply' && reply.error === 0) return reply.body;
+    throw new Error(`cannot read ${path}`);
+  };
   const open = ['/'];
-  for (let path = open.pop(); path !== undefined; path = open.pop()) {
-    if (path === '/zookeeper/config') continue;
-    const data = (await must(OpCode.GetData, body.read(path))).body.string();
-    const reader = (await must(OpCode.GetAcl, body.path(path))).body;
-    const acl = Array.from({ length: reader.int() }, () =>
-      [reader.int(), reader.string(), reader.string()].join(' '),
-    );
-    const stat = readStat(reader);
-    tree[path] = { data, acl, stat };
-    if (stat.numChildren === 0) continue;
-    const names = (await must(OpCode.GetChildren, body.read(path))).body.strings();
-    for (const name of names) open.push(childPath(path, name));
+  while (open.length > 0) {
+    const paths = open.splice(-200).filter((path) => path !== '/zookeeper/config');
+    const requests = paths.flatMap((path) => [
+      requestFrame(1, OpCode.GetData, body.read(path)),
+      requestFrame(1, OpCode.GetAcl, body.path(path)),
+      requestFrame(1, OpCode.GetChildren, body.read(path)),
+    ]);
+    client.socket.write(Buffer.concat(requests));
+    for (const path of paths) {
+      const data = (await nextBody(path)).string();
+      const reader = await nextBody(path);
+      const acl = Array.from({ length: reader.int() }, () =>
+        [reader.int(), reader.string(), reader.string()].join(' '),
+      );
+      tree[path] = { data, acl, stat: readStat(reader) };
+      for (const name of (await nextBody(path)).strings()) open.push(childPath(path, name));
+    }
   }
   await close();
   return tree;

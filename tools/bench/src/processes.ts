@@ -76,7 +76,7 @@ class ServerGroup {
 }
 
 /** Resolves when something listens on the port. */
-export function waitForPort(port: number, withinMs = 30_000): Promise<void> {
+export function waitForPort(port: number, withinMs = 180_000): Promise<void> {
   const until = performance.now() + withinMs;
   return new Promise((resolve, reject) => {
     const attempt = (): void => {
@@ -148,7 +148,7 @@ async function waitForHealth(admin: readonly number[]): Promise<void> {
     for (let tries = 0; ; tries++) {
       const answer = await fetch(`http://127.0.0.1:${port}/health`).catch(() => undefined);
       if (answer?.ok) break;
-      if (tries > 100) throw new Error(`the member with admin port ${port} is not healthy`);
+      if (tries > 1000) throw new Error(`the member with admin port ${port} is not healthy`);
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
   }
@@ -211,7 +211,7 @@ export async function startStandaloneZooKeeper(
   writeFileSync(config, `${[...lines, 'admin.enableServer=false'].join('\n')}\n`);
   const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
   group.start('java', ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config]);
-  await waitForPort(port, 120_000);
+  await waitForPort(port);
   await new Promise((resolve) => setTimeout(resolve, 4000));
   const cpuMs = (): number => group.cpuMs();
   return { name: 'zookeeper', ports: [port], dataDirectory, cpuMs, stop: () => group.stop() };
