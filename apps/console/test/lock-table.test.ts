@@ -12,7 +12,11 @@ const state = fc.record({
   waiters: fc.nat(2),
 });
 const lock = fc.tuple(id, state).map(([first, second]) => ({ ...first, ...second }));
-const step = fc.record({ locks: fc.array(lock), removed: fc.array(id, { maxLength: 3 }) });
+const step = fc.record({
+  locks: fc.array(lock),
+  removed: fc.array(id, { maxLength: 3 }),
+  kind: fc.constantFrom('shown', 'shown', 'unseen', 'table'),
+});
 const view = fc.record({
   order: fc.constantFrom('waiters', 'name', 'token'),
   search: fc.constantFrom('', 'B', '2'),
@@ -20,7 +24,6 @@ const view = fc.record({
   contendedOnly: fc.boolean(),
   steps: fc.array(step, { minLength: 1 }),
 });
-const EVERYTHING = { search: '', protocol: undefined, contendedOnly: false };
 
 it('equals a table that is filtered and sorted anew after every change', () => {
   const property = fc.property(fc.array(view, { maxLength: 4 }), (views) => {
@@ -31,10 +34,14 @@ it('equals a table that is filtered and sorted anew after every change', () => {
       const key = (one) => `${rank(one)} ${one.name} ${one.protocol}`;
       const isFound = ({ name, holder, token }) =>
         ({ '': true, B: /b/i.test(name + holder), 2: token === 2 })[filter.search];
-      for (const { locks, removed } of steps) {
-        table.apply(locks, removed, 0);
+      for (const { locks, removed, kind } of steps) {
+        if (kind === 'table') {
+          table.replace(locks, 0);
+          held.clear();
+        } else table.apply(locks, removed, 0);
         for (const one of removed) held.delete(one.protocol + one.name);
         for (const one of locks) held.set(one.protocol + one.name, one);
+        if (kind === 'unseen') continue;
         const all = [...held.values()];
         const expected = all
           .filter((one) => isFound(one) && (filter.protocol ?? one.protocol) === one.protocol)
@@ -47,21 +54,6 @@ it('equals a table that is filtered and sorted anew after every change', () => {
     }
   });
   fc.assert(property, { seed: 1, numRuns: 60 });
-});
-
-it('applies a batch of thousands', () => {
-  const table = new LockTable();
-  const locks = Array.from({ length: 3000 }, (_, token) => ({
-    protocol: 'p',
-    name: `n${token}`,
-    holder: 'h',
-    token,
-    waiters: 1,
-  }));
-  table.apply(locks, [], 0);
-  table.apply([], locks.slice(2), 0);
-  expect(table.view('token', EVERYTHING).map((row) => row.lock.name)).toEqual(['n0', 'n1']);
-  expect(table.waiters).toBe(2);
 });
 
 it('notices a renewal, but not one of another grant', () => {

@@ -71,6 +71,7 @@ try {
   await measure('watch', () => pass(MEASURED_MS));
   await measure('scroll', async () => {
     const times = await page.evaluate<number[]>(FRAME_TIMES);
+    console.log(`${times.length} frames`);
     const at = (share: number) => times[Math.ceil(times.length * share) - 1]!.toFixed(0);
     console.log(`time between frames: median ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms`);
   });

@@ -1,9 +1,6 @@
-// All locks of the cluster, kept sorted and filtered as changes arrive. A change costs a binary
-// search and a splice, so the table is sorted only when it is loaded or its order changes.
+// All locks of the cluster, sorted and filtered. Changes are collected, and merged into the sorted
+// rows in one pass when the page next renders. Only a load or another order sorts everything.
 import type { Lock, LockId } from '@lockstep/admin/api';
-
-/** Above this many changes at once, sorting again is cheaper than a splice for each. */
-const SPLICES_MAX = 2000;
 
 export interface LockRow {
   readonly id: string;
@@ -39,8 +36,11 @@ const ORDERS: Readonly<Record<LockOrder, Compare>> = {
 
 export const idOf = ({ protocol, name }: LockId): string => `${protocol} ${name}`;
 
-function matcherOf({ search, protocol, contendedOnly }: LockFilter): (row: LockRow) => boolean {
+/** Returns undefined if every row matches. */
+function matcherOf(filter: LockFilter): ((row: LockRow) => boolean) | undefined {
+  const { search, protocol, contendedOnly } = filter;
   const text = search.trim().toLowerCase();
+  if (text === '' && protocol === undefined && !contendedOnly) return undefined;
   const token = /^\d+$/.test(text) ? Number(text) : undefined;
   return ({ lock }) =>
     (protocol === undefined || lock.protocol === protocol) &&
@@ -60,6 +60,31 @@ function positionOf(rows: readonly LockRow[], row: LockRow, compare: Compare): n
     else high = middle;
   }
   return low;
+}
+
+/** The sorted `rows` without `removed` and with `added`. It compares only to find their places. */
+function merge(
+  rows: readonly LockRow[],
+  removed: readonly LockRow[],
+  added: readonly LockRow[],
+  compare: Compare,
+): readonly LockRow[] {
+  if (removed.length + added.length === 0) return rows;
+  const gaps = removed.map((row) => positionOf(rows, row, compare)).sort((a, b) => a - b);
+  const merged = new Array<LockRow>(rows.length - removed.length + added.length);
+  let [from, to, gap] = [0, 0, 0];
+  const copyUpTo = (end: number): void => {
+    for (; from < end; from++) {
+      if (gap < gaps.length && from === gaps[gap]) gap++;
+      else merged[to++] = rows[from]!;
+    }
+  };
+  for (const row of added.toSorted(compare)) {
+    copyUpTo(positionOf(rows, row, compare));
+    merged[to++] = row;
+  }
+  copyUpTo(rows.length);
+  return merged;
 }
 
 function rowOf(lock: Lock, now: number, previous: LockRow | undefined): LockRow {
@@ -83,11 +108,14 @@ export class LockTable {
   contended = 0;
   waiters = 0;
   #rows = new Map<string, LockRow>();
-  #sorted: LockRow[] = [];
-  #shown: LockRow[] = [];
+  #sorted: readonly LockRow[] = [];
+  /** The matching rows. It is `#sorted` itself while there is no filter. */
+  #shown: readonly LockRow[] = [];
+  /** What `#sorted` still has but the table does not, and the reverse. */
+  #removed: LockRow[] = [];
+  readonly #added = new Set<LockRow>();
   #compare = ORDERS.waiters;
-  #filterKey = '';
-  #matches: (row: LockRow) => boolean = () => true;
+  #viewKey = '';
 
   get size(): number {
     return this.#rows.size;
@@ -97,43 +125,42 @@ export class LockTable {
     return this.#rows.get(idOf(id));
   }
 
-  /** The matching rows in order. Later changes modify the returned array. */
+  /** The matching rows in order. */
   view(order: LockOrder, filter: LockFilter): readonly LockRow[] {
-    const filterKey = JSON.stringify([order, filter]);
-    if (filterKey === this.#filterKey) return this.#shown;
-    if (this.#compare !== ORDERS[order]) this.#sorted.sort(ORDERS[order]);
+    const [removed, added] = [this.#removed.splice(0), [...this.#added]];
+    this.#added.clear();
+    this.#sorted = merge(this.#sorted, removed, added, this.#compare);
+    if (this.#compare !== ORDERS[order]) this.#sorted = this.#sorted.toSorted(ORDERS[order]);
     this.#compare = ORDERS[order];
-    this.#filterKey = filterKey;
-    this.#matches = matcherOf(filter);
-    this.#shown = this.#sorted.filter(this.#matches);
+
+    const matches = matcherOf(filter);
+    const viewKey = JSON.stringify([order, filter]);
+    if (matches === undefined) this.#shown = this.#sorted;
+    else if (viewKey !== this.#viewKey) this.#shown = this.#sorted.filter(matches);
+    else {
+      this.#shown = merge(
+        this.#shown,
+        removed.filter(matches),
+        added.filter(matches),
+        this.#compare,
+      );
+    }
+    this.#viewKey = viewKey;
     return this.#shown;
   }
 
   replace(locks: readonly Lock[], now: number): void {
     const previous = this.#rows;
     this.#rows = new Map();
-    for (const lock of locks) {
-      const row = rowOf(lock, now, previous.get(idOf(lock)));
-      this.#rows.set(row.id, row);
-    }
-    this.#rebuild();
+    [this.#sorted, this.#shown, this.#removed] = [[], [], []];
+    [this.contended, this.waiters] = [0, 0];
+    this.#added.clear();
+    for (const lock of locks) this.#put(rowOf(lock, now, previous.get(idOf(lock))));
   }
 
   apply(locks: readonly Lock[], removed: readonly LockId[], now: number): void {
-    const isLarge = locks.length + removed.length > SPLICES_MAX;
-    for (const id of removed) {
-      const row = this.get(id);
-      if (row === undefined) continue;
-      this.#rows.delete(row.id);
-      if (!isLarge) this.#move(row, undefined);
-    }
-    for (const lock of locks) {
-      const previous = this.get(lock);
-      const row = rowOf(lock, now, previous);
-      this.#rows.set(row.id, row);
-      if (!isLarge) this.#move(previous, row);
-    }
-    if (isLarge) this.#rebuild();
+    for (const id of removed) this.#remove(idOf(id));
+    for (const lock of locks) this.#put(rowOf(lock, now, this.get(lock)));
   }
 
   /** Takes only the leases: all else changes with a revision, through `apply`. */
@@ -145,35 +172,23 @@ export class LockTable {
     }
   }
 
-  #move(from: LockRow | undefined, to: LockRow | undefined): void {
-    const ifShown = (row: LockRow | undefined): LockRow | undefined =>
-      row !== undefined && this.#matches(row) ? row : undefined;
-    this.#splice(this.#sorted, from, to);
-    this.#splice(this.#shown, ifShown(from), ifShown(to));
-    if (from !== undefined) this.#count(from, -1);
-    if (to !== undefined) this.#count(to, 1);
+  #put(row: LockRow): void {
+    this.#remove(row.id);
+    this.#rows.set(row.id, row);
+    this.#added.add(row);
+    this.#count(row, 1);
   }
 
-  #splice(rows: LockRow[], from: LockRow | undefined, to: LockRow | undefined): void {
-    const compare = this.#compare;
-    if (from !== undefined && to !== undefined && compare(from, to) === 0) {
-      rows[positionOf(rows, from, compare)] = to;
-      return;
-    }
-    if (from !== undefined) rows.splice(positionOf(rows, from, compare), 1);
-    if (to !== undefined) rows.splice(positionOf(rows, to, compare), 0, to);
+  #remove(id: string): void {
+    const row = this.#rows.get(id);
+    if (row === undefined) return;
+    this.#rows.delete(id);
+    if (!this.#added.delete(row)) this.#removed.push(row);
+    this.#count(row, -1);
   }
 
   #count({ lock }: LockRow, sign: 1 | -1): void {
     this.waiters += sign * lock.waiters;
     if (lock.waiters > 0) this.contended += sign;
-  }
-
-  #rebuild(): void {
-    this.#sorted = [...this.#rows.values()].sort(this.#compare);
-    this.#shown = this.#sorted.filter(this.#matches);
-    this.contended = 0;
-    this.waiters = 0;
-    for (const row of this.#sorted) this.#count(row, 1);
   }
 }
