@@ -9,5 +9,7 @@ export default defineConfig({
     assetsInlineLimit: 0,
     modulePreload: false,
     reportCompressedSize: false,
+    // On a busy machine this check warns about every build.
+    rolldownOptions: { checks: { bundlerTimings: false } },
   },
 });

@@ -2,6 +2,9 @@ import { type Browser, chromium } from 'playwright-core';
 import type { Member } from '../../support/cluster.ts';
 import { which } from '../../support/tools.ts';
 
+/** A browser can starve the members, and one that loses its quorum drops its waiting clients. */
+export const PATIENT_MEMBERS = ['--election-timeout', '3s'];
+
 /** Starts the Chromium on the PATH, without its connections to other hosts. */
 export function launchBrowser(): Promise<Browser> {
   const executablePath = which('chromium');

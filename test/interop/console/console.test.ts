@@ -4,7 +4,7 @@ import { Cluster, type Member } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
 import { testsWith } from '../../support/tools.ts';
-import { consoleOf, launchBrowser } from './browser.ts';
+import { consoleOf, launchBrowser, PATIENT_MEMBERS } from './browser.ts';
 import { Contenders } from './contenders.ts';
 
 const TOKEN = 'the-admin-token-of-this-test';
@@ -47,7 +47,9 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
   }
 
   beforeAll(async () => {
-    cluster = await Cluster.start(3, [], { env: () => ({ LOCKSTEP_ADMIN_TOKEN: TOKEN }) });
+    cluster = await Cluster.start(3, PATIENT_MEMBERS, {
+      env: () => ({ LOCKSTEP_ADMIN_TOKEN: TOKEN }),
+    });
     member = await cluster.follower();
     contenders = new Contenders(member);
     browser = await launchBrowser();
@@ -177,6 +179,17 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await expectText(details().locator('pre'), '"size": 10');
     const { kvs } = await etcd.prefix('/config/pool').finally(() => etcd.close());
     expect(Buffer.from(kvs[0]!.value).toString()).toBe('{"size":10,"name":"main"}');
+  });
+
+  it('plots the requests of a protocol', async () => {
+    await visit('cluster');
+    const latency = page
+      .locator('.legend')
+      .last()
+      .getByRole('listitem')
+      .filter({ hasText: 'redis' });
+    const request = () => callRedis(member, 'INCR', 'plotted').then(() => latency.textContent());
+    await expect.poll(request, PATIENCE).toMatch(/\d ms$/);
   });
 
   it('notices that its member is paused, and recovers', async () => {

@@ -1,11 +1,11 @@
 // Takes screenshots of every page and state, light and dark, wide and narrow. The README shows
-// lock-wide-light.png. In a built clone:
+// lock-wide-light.png, converted to lossless WebP. In a built clone:
 //
 //   node --import tsx test/interop/console/screenshots.ts [DIRECTORY]
 import { join } from 'node:path';
 import { Cluster } from '../../support/cluster.ts';
 import { pass } from '../../support/until.ts';
-import { consoleOf, launchBrowser } from './browser.ts';
+import { consoleOf, launchBrowser, PATIENT_MEMBERS } from './browser.ts';
 import { CONFIG_KEY, STUCK_LOCK, startExampleLoad } from './example-load.ts';
 
 const TOKEN = 'the-admin-token-of-the-screenshots';
@@ -15,7 +15,9 @@ const WARM_UP_MS = 20_000;
 const SETTLE_MS = 300;
 
 const directory = process.argv[2] ?? '.results/screenshots';
-const cluster = await Cluster.start(3, [], { env: () => ({ LOCKSTEP_ADMIN_TOKEN: TOKEN }) });
+const cluster = await Cluster.start(3, PATIENT_MEMBERS, {
+  env: () => ({ LOCKSTEP_ADMIN_TOKEN: TOKEN }),
+});
 const browser = await launchBrowser();
 let stopLoad = (): void => {};
 try {
