@@ -196,6 +196,39 @@ export interface ProtocolList {
   }[];
 }
 
+/** Where one protocol's clients contend for a bridged lock. */
+export interface BridgePlace {
+  readonly protocol: string;
+  /** An etcd prefix without its slash, a ZooKeeper parent or a Redis key, written as keys are. */
+  readonly location: string;
+}
+
+/** With a final `*` in the name, each lock adds the rest of its name to each location. */
+export interface Bridge {
+  readonly name: string;
+  readonly places: readonly BridgePlace[];
+}
+
+/** `GET /api/bridges`, by name. */
+export interface BridgeList {
+  readonly bridges: readonly Bridge[];
+}
+
+/**
+ * `POST /api/bridges`. A protocol that `places` does not name gets its default place. It fails with
+ * 423 while a lock has contenders in several places: then it can be repeated.
+ */
+export type BridgeChange = { readonly name: string; readonly reason?: string } & (
+  | { readonly action: 'add'; readonly places?: readonly BridgePlace[] }
+  | { readonly action: 'remove' }
+);
+
+export interface BridgeChangeReply {
+  readonly bridge: Bridge;
+  /** False when it was bound in just this way already. */
+  readonly changed: boolean;
+}
+
 /** `GET /api/cluster`: the cluster as this member sees it. It answers without a quorum too. */
 export interface ClusterView {
   readonly at: number;

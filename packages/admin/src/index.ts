@@ -1,4 +1,5 @@
 export { type AdministrativeAct, type Audit, describeAct } from './audit.ts';
+export { bridgeRoutes } from './bridges.ts';
 export { clusterMetrics } from './cluster-metrics.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';

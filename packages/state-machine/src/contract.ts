@@ -7,6 +7,7 @@ export * from './contract/coordination.ts';
 export * from './contract/driving.ts';
 export * from './contract/event.ts';
 export * from './contract/extension.ts';
+export * from './contract/place.ts';
 export * from './contract/reading.ts';
 export * from './contract/record.ts';
 export * from './contract/writing.ts';

@@ -58,7 +58,7 @@ export class ImageLoader {
   row(keyBytes: Uint8Array, value: Uint8Array): void {
     invariant(keyBytes.length >= 2, () => `image key of ${keyBytes.length} bytes`);
     const table = keyBytes[0]! * 256 + keyBytes[1]!;
-    if (table >= Table.FirstKeyspace) {
+    if (table >= Table.FirstKeyspace || this.#store.tableById(table) !== undefined) {
       this.#keyspaceRow(table, keyBytes, value);
       return;
     }

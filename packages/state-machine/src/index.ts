@@ -1,3 +1,31 @@
+export {
+  type BoundPlace,
+  BRIDGE_LEVEL,
+  type BridgedLock,
+  bindingIndex,
+  bridgedLock,
+  hasBindings,
+} from './bridge/bindings.ts';
+export {
+  type Binding,
+  type BindOutcome,
+  BRIDGE_LIMITS,
+  bindingsOf,
+  checkBinding,
+  encodeBind,
+  encodeUnbind,
+} from './bridge/procedures.ts';
+export {
+  type Contender as BridgeContender,
+  contendersOf,
+  isMirrorKey,
+  parseQueueKey,
+  QUEUE as BRIDGE_QUEUE,
+  queuedNames,
+  Role as BridgeRole,
+  spotAtKey,
+} from './bridge/queue.ts';
+export { TURN_MS_OPTION } from './bridge/queue-writes.ts';
 export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';

@@ -18,6 +18,8 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
+import { BridgeRefusal } from './bridge/bridge-writes.ts';
+import { BRIDGE_EXTENSION } from './bridge/procedures.ts';
 import {
   type AnyProcedure,
   type ApplySink,
@@ -103,7 +105,7 @@ class Machine extends StoreReader implements StateMachine {
     const lock = { name: 'lock', keyspaces: [], procedures: [], waiters: [LOCK_WAITER] };
     const ring = new HashRing();
     const system = { name: 'system', keyspaces: [], procedures: systemProcedures(ring) };
-    const registry = new MachineRegistry([system, lock, ...options.extensions]);
+    const registry = new MachineRegistry([system, lock, BRIDGE_EXTENSION, ...options.extensions]);
     super(new Store(options));
     this.#registry = registry;
     this.#ring = ring;
@@ -245,7 +247,7 @@ class Machine extends StoreReader implements StateMachine {
       if (subject.kind === LeaseKind.Member) endIncarnation(tx, Number(subject.id));
     } else if (subject instanceof LockNoteRow) wakeQueue(tx, subject);
     else tx.waiterWrites.expire(subject);
-    tx.waiterWrites.serve();
+    tx.finish(false);
     this.#commit(0, 0);
     return true;
   }
@@ -350,11 +352,11 @@ class Machine extends StoreReader implements StateMachine {
     let result: unknown;
     try {
       result = procedure.run(tx, argument);
-      tx.waiterWrites.serve();
+      if (!procedure.readOnly) tx.finish(procedure.id >= ProcedureFamily.Lock);
     } catch (error) {
-      if (!(error instanceof BudgetExceeded)) throw error;
+      if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
       tx.undo();
-      return voided('budget');
+      return voided(error instanceof BridgeRefusal ? 'bridged' : 'budget');
     }
     if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) {
       tx.undo();

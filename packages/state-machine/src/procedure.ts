@@ -4,6 +4,7 @@ import type {
   ClusterOption,
   Extension,
   Lease,
+  PlaceKind,
   Transaction,
   WaiterKind,
 } from './contract.ts';
@@ -19,6 +20,7 @@ export class MachineRegistry {
   readonly #procedures = new Map<number, AnyProcedure>();
   readonly #waiters = new Map<string, WaiterKind>();
   readonly #leaseEnded = new Map<LeaseKind, LeaseEnded>();
+  readonly #places = new Map<number, PlaceKind>();
   readonly #options = new Map<string, ClusterOption>();
 
   constructor(extensions: readonly Extension[]) {
@@ -30,6 +32,11 @@ export class MachineRegistry {
       for (const kind of extension.waiters ?? []) {
         invariant(!this.#waiters.has(kind.name), `waiter kind ${kind.name} is defined twice`);
         this.#waiters.set(kind.name, kind);
+      }
+      for (const kind of extension.places ?? []) {
+        const { id, name } = kind.keyspace;
+        invariant(!this.#places.has(id), `keyspace ${name} has two kinds of places`);
+        this.#places.set(id, kind);
       }
       for (const [kind, hook] of extension.leaseEnded ?? []) {
         invariant(!this.#leaseEnded.has(kind), `lease kind ${kind} has two hooks`);
@@ -113,6 +120,10 @@ export class MachineRegistry {
   /** Every option, by name. */
   options(): readonly ClusterOption[] {
     return [...this.#options.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  placeKind(keyspace: number): PlaceKind | undefined {
+    return this.#places.get(keyspace);
   }
 
   leaseEnded(kind: LeaseKind): LeaseEnded | undefined {

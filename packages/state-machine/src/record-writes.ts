@@ -42,7 +42,8 @@ export class RecordWrites {
       const lease = options?.lease ?? 0;
       const deadline = options?.deadline ?? 0;
       const { plain } = keyspace.codec;
-      record = makeRecord(plain, value, revision, revision, 1, revision, lease, deadline);
+      const token = (tx.bridge.isActive && tx.bridge.ticketFor(keyspace, key)) || revision;
+      record = makeRecord(plain, value, token, revision, 1, token, lease, deadline);
     } else {
       const renewed = takesToken(keyspace, before, value, options);
       if (renewed && before.token === revision) revision = tx.anotherRevision();

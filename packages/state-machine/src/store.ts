@@ -13,6 +13,8 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
+import { BINDINGS } from './bridge/bindings.ts';
+import { QUEUE, TICKETS } from './bridge/queue.ts';
 import type { AnyKeyspace, ImageSink, StateMachineOptions } from './contract.ts';
 import { DuplicateTable } from './duplicate-table.ts';
 import { ImageWriter, SystemRow, Table } from './image.ts';
@@ -105,11 +107,13 @@ export class Store {
     this.image = new ImageWriter(sink);
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     const tables: KeyspaceTable[] = [];
-    for (const extension of options.extensions) {
+    const own: AnyKeyspace[] = [BINDINGS, QUEUE, TICKETS];
+    for (const extension of [{ keyspaces: own }, ...options.extensions]) {
       for (const definition of extension.keyspaces) {
         const { id, name } = definition;
+        const isInRange = Number.isInteger(id) && id >= Table.FirstKeyspace && id <= 65_535;
         invariant(
-          Number.isInteger(id) && id >= Table.FirstKeyspace && id <= 65_535,
+          isInRange || own.includes(definition),
           `keyspace ${name}: number ${id} is out of range`,
         );
         invariant(this.#byId[id] === undefined, `keyspace number ${id} is used twice`);

@@ -16,6 +16,7 @@ import {
   type Term,
   type Token,
 } from '@lockstep/model';
+import { BridgeWrites } from './bridge/bridge-writes.ts';
 import {
   type AnyKeyspace,
   BudgetExceeded,
@@ -75,6 +76,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   readonly records: RecordWrites;
   readonly leaseWrites: LeaseWrites;
   readonly waiterWrites: WaiterWrites;
+  readonly bridge: BridgeWrites;
   /** Revision carried by the next write; 0 until the first. */
   taken: Revision = 0;
   /** Position of the next change within that revision. */
@@ -98,6 +100,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.records = new RecordWrites(this);
     this.leaseWrites = new LeaseWrites(this);
     this.waiterWrites = new WaiterWrites(this);
+    this.bridge = new BridgeWrites(this);
   }
 
   begin(head: TransactionHead): void {
@@ -115,6 +118,13 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.sub = 0;
     this.#events = undefined;
     this.records.begin();
+    this.bridge.begin();
+  }
+
+  /** After the procedure or the expiry: hands over what it has freed. Throws BridgeRefusal. */
+  finish(mayRefuse: boolean): void {
+    if (this.bridge.isActive) this.bridge.finish(mayRefuse);
+    else this.waiterWrites.serve();
   }
 
   // ---- bookkeeping shared by the writers ----------------------------------------------------
@@ -167,8 +177,11 @@ export class MachineTransaction extends StoreReader implements Transaction {
     meta.revision = to;
     this.taken = to;
     this.sub = 0;
+    this.bridge.revisionJumped();
     this.atCommit(() => {
-      for (const table of tables) table.lastRevision = to;
+      // Older members know no row for a newer keyspace.
+      const known = tables.filter(({ definition }) => (definition.since ?? 0) <= meta.featureLevel);
+      for (const table of known) table.lastRevision = to;
       meta.sessionRevisions.fill(to);
     });
   }

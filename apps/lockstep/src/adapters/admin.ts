@@ -1,4 +1,5 @@
 import {
+  bridgeRoutes,
   clusterRoute,
   keyRoutes,
   LockMonitor,
@@ -60,6 +61,10 @@ export async function openAdmin(
       clusterRoute(member.monitor),
       ...keyRoutes(replica, protocols),
       leaseRoute(replica, protocols),
+      ...bridgeRoutes(
+        replica,
+        protocols.map(({ extension }) => extension),
+      ),
       ...lockRoutes(monitor),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),

@@ -8,6 +8,7 @@ import {
   sortSliced,
 } from '@lockstep/model';
 import {
+  BRIDGE_QUEUE,
   createStateMachine,
   type Extension,
   readVersionRow,
@@ -15,6 +16,7 @@ import {
   Table,
   type VersionRow,
 } from '@lockstep/state-machine';
+import { etcdPlace } from '../state/bridge-place.ts';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { stateBuckets } from './etcd-buckets.ts';
 import { type ImageRow, imageRows, tableOf } from './image-rows.ts';
@@ -48,9 +50,16 @@ export async function writeBuckets(
 ): Promise<void> {
   const state = await readState(view, extension);
   const keys = sink.bucket('key');
+  // Without their queue, the mirrors of bridged locks would hold those locks for ever.
+  const mirrors = new Set<string>();
+  state.scan(BRIDGE_QUEUE, (_, { value }) => {
+    for (const key of value.mirrors) if (etcdPlace.locate(key)?.isMirror) mirrors.add(key);
+    return true;
+  });
   let newest: Revision = 0;
   for await (const rows of versionPages(view, state)) {
     for (const { key, revision, sub, record } of rows) {
+      if (mirrors.has(key)) continue;
       keys.add(revisionKey(revision, sub, record === undefined), revisionValue(key, record));
       newest = revision;
     }
@@ -104,6 +113,7 @@ const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table
 async function readState(view: ImageSnapshot, extension: Extension): Promise<StateMachine> {
   const state = emptyState(extension);
   const tables = new Set(extension.keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
+  tables.add(BRIDGE_QUEUE.id);
   const wanted = (row: ImageRow): boolean => {
     const table = tableOf(row);
     if (table !== Table.Keyspaces) return SYSTEM_TABLES.includes(table) || tables.has(table);
@@ -117,7 +127,8 @@ async function readState(view: ImageSnapshot, extension: Extension): Promise<Sta
     }
   };
   await load(EMPTY_BYTES, ETCD.id);
-  if (tables.size > 0) await load(tableKey(ETCD.id + 1), Math.max(...tables) + 1);
+  const last = Math.max(...tables);
+  if (last > ETCD.id) await load(tableKey(ETCD.id + 1), last + 1);
   return state;
 }
 

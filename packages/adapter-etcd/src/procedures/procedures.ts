@@ -2,6 +2,7 @@ import { LeaseKind } from '@lockstep/model';
 import type { AnyProcedure, Extension } from '@lockstep/state-machine';
 import { ALARMS } from '../state/alarms.ts';
 import { AUTH, TOKENS } from '../state/auth/keyspaces.ts';
+import { etcdPlace } from '../state/bridge-place.ts';
 import { ETCD } from '../state/keyspace.ts';
 import type { Operation, TxnOperation } from '../state/operation.ts';
 import {
@@ -51,6 +52,7 @@ export const etcdExtension: Extension = {
   name: 'etcd',
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],
   procedures: etcdProcedures,
+  places: [etcdPlace],
   leaseKinds: [{ kind: LeaseKind.Etcd, graceAfterElection: true, endsWithIncarnation: false }],
   options: [autoCompactionRevisions, autoCompactionPeriod, downgradeTarget],
 };

@@ -1,5 +1,7 @@
 import type { ByteString } from '@lockstep/model';
+import { isMirrorKey, TURN_MS_OPTION } from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { deleteKey, setExpiry, textOf } from '../values/access.ts';
 import {
@@ -83,8 +85,17 @@ function expire(unit: ExpiryUnit, name: string) {
 function remaining(show: (execution: Execution, record: RedisRecord) => number) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const record = execution.get(argv[1]!);
-    return record === undefined ? -2 : show(execution, record);
+    if (record === undefined) return -2;
+    const { reader, db, time } = execution;
+    if (!isMirrorKey(reader, keyspaceOf(db), argv[1]!)) return show(execution, record);
+    // Redisson waits out this time before it asks again, and for ever if there is none.
+    return show(execution, withDeadline(record, time + reader.option(TURN_MS_OPTION)));
   };
+}
+
+function withDeadline(record: RedisRecord, deadline: number): RedisRecord {
+  const { value, createRevision, modRevision, version, token, lease } = record;
+  return { value, createRevision, modRevision, version, token, lease, deadline };
 }
 
 function toSeconds(ms: number): number {

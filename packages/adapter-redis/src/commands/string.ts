@@ -1,4 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
+import { bridgedOwner, bridgedValue } from '../state/bridge-place.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
@@ -19,6 +20,8 @@ const NOT_A_FLOAT = 'ERR value is not a valid float';
 const LONG_DOUBLE_LEVEL = 2;
 
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
+  const bridged = bridgedValue(execution, argv[1]!);
+  if (bridged?.kind === 'hash') return bridgedOwner(bridged);
   return getText(execution, argv[1]!) ?? null;
 }
 

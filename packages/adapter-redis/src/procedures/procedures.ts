@@ -13,6 +13,7 @@ import {
 import {
   type Extension,
   FENCED_WRITE,
+  hasBindings,
   isClosed,
   type Lease,
   type Procedure,
@@ -25,6 +26,7 @@ import { blockingSortedSetPops } from '../commands/blocking-sorted-set.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import { streamReaders } from '../commands/stream-read.ts';
 import { postSentries, sentries } from '../state/absent-watch.ts';
+import { redisPlaces } from '../state/bridge-place.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { futureTokens } from '../state/fence.ts';
@@ -52,6 +54,7 @@ import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { noteRefusedAttempt } from './bridge-attempts.ts';
 import { CommandExecution, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
@@ -232,7 +235,10 @@ const command: Procedure<CommandArguments, Reply> = {
   readOnly: false,
   decode: decodeArguments,
   run(tx, args) {
+    const { revision } = tx;
     const reply = runOne(tx, args);
+    if (tx.revision === revision && hasBindings(tx))
+      noteRefusedAttempt(tx, args.db, args.argv, reply);
     freeDropped(tx);
     return reply;
   },
@@ -281,7 +287,12 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const { time, wall, principal } = tx;
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
+    const { revision } = tx;
     const replies = runQueued(options, commands, turns);
+    if (tx.revision === revision && hasBindings(tx)) {
+      for (const [at, { db, argv }] of commands.entries())
+        noteRefusedAttempt(tx, db, argv, replies[at]!);
+    }
     freeDropped(tx);
     return replies;
   },
@@ -378,6 +389,7 @@ export const redisExtension: Extension = {
     reportedVersion,
     futureTokens,
   ],
+  places: redisPlaces,
   leaseKinds: [
     { kind: LeaseKind.RedisConnection, graceAfterElection: false, endsWithIncarnation: true },
   ],

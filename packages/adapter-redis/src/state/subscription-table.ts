@@ -91,6 +91,7 @@ class SubscriptionIndex implements KeyspaceIndex<ByteString> {
 export const subscriptionKeyspace: KeyspaceDefinition<ByteString> = {
   id: SUBSCRIPTIONS_TABLE,
   name: 'redis/subscriptions',
+  since: SUBSCRIPTIONS_LEVEL,
   unnumbered: true,
   leftByRestore: true,
   history: false,

@@ -1,11 +1,9 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { OPEN_ACL } from '../state/acl.ts';
-import type { TreeOperation } from '../state/operations.ts';
+import { adminChange, createWithParents } from '../state/admin-change.ts';
 import { findNode, NodeMode, nodeKey } from '../state/tree.ts';
-import { type Requester, TreeChange } from '../state/tree-change.ts';
+import type { TreeChange } from '../state/tree-change.ts';
 import { ErrorCode } from '../wire/errors.ts';
-import { parentPath } from '../wire/paths.ts';
 
 /** A put or delete through the admin port, which has no session and passes every ACL. */
 export interface AdminWrite {
@@ -18,25 +16,14 @@ export interface AdminWrite {
 
 const HAS_DATA = 1;
 const HAS_ZXID = 2;
-const SUPER = [{ scheme: 'super', id: '' }];
-const ADMINISTRATOR: Requester = { identities: () => SUPER, lease: 0, sessionId: () => 0n };
+const PERSISTENT = { node: NodeMode.Persistent, parents: NodeMode.Persistent };
 
-/** A new node is persistent and takes its parent's ACL. Missing parents are made too. */
-function* operationsOf(change: TreeChange, { path, data }: AdminWrite): Iterable<TreeOperation> {
-  const refusal = ErrorCode.Ok;
-  if (data === undefined) yield { kind: 'delete', path, refusal, version: -1 };
-  else if (change.find(nodeKey(path))) yield { kind: 'setData', path, refusal, version: -1, data };
-  else {
-    const missing = [path];
-    let above = parentPath(path);
-    for (; change.find(nodeKey(above)) === undefined; above = parentPath(above))
-      missing.push(above);
-    const acl = change.find(nodeKey(above))?.acl ?? OPEN_ACL;
-    const node = { mode: NodeMode.Persistent, sequential: false, nameable: true, ttlMs: 0, acl };
-    for (const one of missing.reverse()) {
-      yield { kind: 'create', path: one, refusal, ...node, data: one === path ? data : null };
-    }
-  }
+function applyWrite(change: TreeChange, { path, data }: AdminWrite): number {
+  const target = { path, refusal: ErrorCode.Ok, version: -1 };
+  if (data === undefined) return change.apply({ kind: 'delete', ...target }).error;
+  if (change.find(nodeKey(path)) === undefined)
+    return createWithParents(change, path, data, PERSISTENT);
+  return change.apply({ kind: 'setData', ...target, data }).error;
 }
 
 /** Its result is an `ErrorCode`. */
@@ -58,13 +45,10 @@ export const adminWrite: Procedure<AdminWrite, number> = {
     if (tx.outOfSpace && data !== undefined) return ErrorCode.QuotaExceeded;
     const mzxid = findNode(tx, path)?.mzxid ?? 0;
     if (ifZxid !== undefined && ifZxid !== mzxid) return ErrorCode.BadVersion;
-    const change = new TreeChange(tx, ADMINISTRATOR);
-    for (const operation of operationsOf(change, write)) {
-      const { error } = change.apply(operation);
-      if (error !== ErrorCode.Ok) return error;
-    }
-    change.commit();
-    return ErrorCode.Ok;
+    const change = adminChange(tx);
+    const error = applyWrite(change, write);
+    if (error === ErrorCode.Ok) change.commit();
+    return error;
   },
 };
 

@@ -10,6 +10,7 @@ import {
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
 import { decodeIdentities, type Identity } from '../state/acl.ts';
+import { createBridgedParent } from '../state/bridge-place.ts';
 import { isSequential } from '../state/locks.ts';
 import {
   decodeOperation,
@@ -62,6 +63,7 @@ function changeProcedure(number: number, name: string): Procedure<ChangeArgument
     run(tx, { identities, operation }): OperationResult {
       if (tx.outOfSpace && adds(operation)) return { error: ErrorCode.QuotaExceeded };
       const change = new TreeChange(tx, requesterOf(tx, identities));
+      if (operation.kind === 'create') createBridgedParent(change, operation);
       const result = change.apply(operation);
       if (result.error === ErrorCode.Ok) change.commit();
       return result;

@@ -1,5 +1,6 @@
 import { LeaseKind } from '@lockstep/model';
 import type { Extension } from '@lockstep/state-machine';
+import { zookeeperPlace } from '../state/bridge-place.ts';
 import { enforceQuota } from '../state/quotas.ts';
 import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { ZOOKEEPER_PROCEDURES } from './procedures.ts';
@@ -11,6 +12,7 @@ export const zookeeperExtension: Extension = {
   keyspaces: [ZOOKEEPER_KEYSPACE],
   procedures: ZOOKEEPER_PROCEDURES,
   options: [enforceQuota],
+  places: [zookeeperPlace],
   leaseKinds: [{ kind: LeaseKind.ZooKeeper, graceAfterElection: true, endsWithIncarnation: false }],
   leaseEnded: new Map([[LeaseKind.ZooKeeper, endSession]]),
 };

@@ -52,6 +52,7 @@ export class Pending implements CommandWaiter, BarrierWaiter {
   applied(outcome: CommandOutcome): void {
     if (outcome.kind === 'done') this.session.settle(this, outcome.result);
     else if (outcome.reason === 'no-space') this.session.settle(this, NO_SPACE);
+    else if (outcome.reason === 'bridged') this.session.settle(this, { error: ErrorCode.NoAuth });
     else if (outcome.reason === 'budget') this.session.settle(this, { error: ErrorCode.ApiError });
     else this.session.close();
   }

@@ -144,6 +144,9 @@ class Keys {
     if ('refused' in command) throw new ApiError(400, command.refused);
     const applied = await submitted(this.#replica, command);
     if (applied.kind === 'void') {
+      if (applied.reason === 'bridged') {
+        throw new ApiError(409, 'the key belongs to a bridged lock', 'use `lockstep unlock`');
+      }
       if (applied.reason !== 'no-space') throw new ApiError(503, `not applied: ${applied.reason}`);
       throw new ApiError(507, 'the store is full', 'delete keys or compact');
     }

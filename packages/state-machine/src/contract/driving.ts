@@ -32,6 +32,8 @@ export type VoidReason =
   | 'malformed'
   /** Undone, because it would have added to a full store. */
   | 'no-space'
+  /** Undone, because it breaks a rule of a bridged lock. */
+  | 'bridged'
   | 'budget';
 
 /** Where apply reports; called synchronously, in log order. */

@@ -1,5 +1,6 @@
 import type { BinaryReader, LeaseKind } from '@lockstep/model';
 import type { Lease, WaiterKind } from './coordination.ts';
+import type { PlaceKind } from './place.ts';
 import type { AnyKeyspace } from './record.ts';
 import type { Transaction } from './writing.ts';
 
@@ -67,6 +68,8 @@ export interface Extension {
   readonly procedures: readonly AnyProcedure[];
   readonly waiters?: readonly WaiterKind[];
   readonly options?: readonly ClusterOption[];
+  /** How its clients take part in bridged locks. */
+  readonly places?: readonly PlaceKind[];
   /** The kinds of leases that its procedures grant. */
   readonly leaseKinds?: readonly LeaseKindRules[];
   /**

@@ -64,6 +64,8 @@ export interface KeyspaceDefinition<V = unknown> {
   /** True for an unnumbered keyspace that holds parts of users' values: a full store refuses them
    * like keys, while it keeps a reserve for other unnumbered records. */
   readonly holdsElements?: boolean;
+  /** Feature level from which it may be written; left out: that of the first release. */
+  readonly since?: number;
   /** True when a cluster made from a backup begins without its records: logins. */
   readonly leftByRestore?: boolean;
   /** Ordered keyspaces answer `range`; the others only exact keys (and `scan`). */

@@ -15,6 +15,7 @@ import type {
 } from '@lockstep/model';
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { ClusterOption } from './extension.ts';
+import type { BridgeRequests } from './place.ts';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace, KeyspaceDefinition, LiveRecord } from './record.ts';
 
@@ -49,6 +50,8 @@ export interface Transaction extends StateReader {
   readonly entryTerm: Term;
   /** The revision that writes of this transaction carry (taken on the first of them). */
   readonly nextRevision: Revision;
+
+  readonly bridge?: BridgeRequests;
 
   put<V>(
     keyspace: KeyspaceDefinition<V>,

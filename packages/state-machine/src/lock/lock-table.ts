@@ -6,6 +6,7 @@ import {
   type Token,
   type WallTimeMs,
 } from '@lockstep/model';
+import { isMirrorKey, mayTakeBridged, spotAtKey } from '../bridge/queue.ts';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
 import { LOCK_BARGING_OPTION } from '../system/option-table.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
@@ -79,14 +80,15 @@ export function acquireLock(
   const facet = lockFacet(keyspace);
   const record = tx.get(keyspace, name);
   if (record === undefined) {
-    if (mayTake(tx, keyspace, name, request.unfair === true)) {
+    if (mayTake(tx, keyspace, name, request.unfair === true, request.wait !== undefined)) {
       const grant = request.shared === true ? shareLock : grantLock;
       const granted = grant(tx, keyspace, name, leased(request), tx.origin)!;
       return { kind: 'granted', token: granted.token, record: granted, holds: 1 };
     }
   } else {
     const owner = facet.ownerOf(record.value);
-    if (owner === undefined) return { kind: 'wrong-type' };
+    // Another library may keep the same bridged lock in another type.
+    if (owner === undefined && !spotAtKey(tx, keyspace, name)) return { kind: 'wrong-type' };
     const sharers = sharersOf(tx, keyspace, name);
     if (sharers === undefined) {
       const isHeld = owner === request.owner && !isClosed(tx, keyspace, name);
@@ -197,7 +199,10 @@ export function mayTake(
   keyspace: AnyKeyspace,
   name: ByteString,
   unfair = true,
+  canQueue = false,
 ): boolean {
+  const bridged = mayTakeBridged(reader, keyspace, name, { canQueue });
+  if (bridged !== undefined) return bridged;
   if (reader.waiterCount(keyspace, name) === 0) return true;
   // Others may wait there for a list: they want no lock.
   const queue = reader.waiters(keyspace, name);
@@ -277,7 +282,8 @@ export function forceLock(
   const record = tx.get(keyspace, name);
   const facet = lockFacet(keyspace);
   if (record === undefined || facet.ownerOf(record.value) === undefined) return 0;
-  if (delayMs === 0) tx.delete(keyspace, name);
+  if (isMirrorKey(tx, keyspace, name)) tx.bridge?.evict(keyspace, name);
+  else if (delayMs === 0) tx.delete(keyspace, name);
   else closeLock(tx, keyspace, name, facet.valueOf(''), delayMs);
   return record.token;
 }

@@ -6,6 +6,7 @@ import {
   type LeaseHandle,
   type Token,
 } from '@lockstep/model';
+import { isMirrorKey, mayTakeBridged } from '../bridge/queue.ts';
 import { type Transaction, WAITER_CANCELLED, type Waiter, type WaiterKind } from '../contract.ts';
 import { isClosed } from './closed-lock.ts';
 import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
@@ -67,6 +68,7 @@ export const LOCK_WAITER: WaiterKind = {
     const name = waiter.keys[0]!;
     const claim = decodeClaim(waiter.args);
     if (claim.lease !== 0 && tx.lease(claim.lease) === undefined) return WAITER_CANCELLED;
+    if (isMirrorKey(tx, keyspace, name)) return undefined;
     if (claim.shared === true) return serveShare(tx, waiter, claim);
     if (tx.featureLevel >= LATE_REQUESTS_LEVEL && holdsAlone(tx, waiter, claim.owner)) {
       const { token } = addLifetime(tx, keyspace, name, claim.lease, claim.ttlMs);
@@ -74,6 +76,8 @@ export const LOCK_WAITER: WaiterKind = {
       return { token };
     }
     if (tx.get(keyspace, name) !== undefined) return undefined;
+    if (mayTakeBridged(tx, keyspace, name, { claimant: claimantOf(claim) }) === false)
+      return undefined;
     return { token: grantLock(tx, keyspace, name, claim, waiter.origin).token };
   },
 };

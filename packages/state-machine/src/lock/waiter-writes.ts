@@ -54,6 +54,7 @@ export class WaiterWrites {
       store.setWaiterDeadline(waiter, 0);
       store.meta.lastWaiter--;
     });
+    tx.bridge.waiterChanged(waiter);
     return waiter;
   }
 
@@ -99,6 +100,7 @@ export class WaiterWrites {
       this.#exchange(waiter, new WaiterRow(heir.space, { ...heir, id, since }));
     }
     tx.tell({ kind: 'waiter', waiter, outcome, result });
+    tx.bridge.waiterChanged(waiter);
     // Whoever stands behind it on a key that is free already may have been waiting for it alone.
     if (tx.registry.waiterKind(waiter.kind).strict === true) {
       for (const key of waiter.keys) this.touch(waiter.space, key);

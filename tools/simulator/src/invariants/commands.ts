@@ -4,6 +4,7 @@ import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
 import type { World } from '../world.ts';
 import type { CanonicalResult, History } from './history.ts';
+import { UNDONE } from './history.ts';
 import { WatchedReplica } from './watched-replica.ts';
 
 interface Submission {
@@ -169,8 +170,7 @@ export class Commands {
 
   #acknowledge(submission: Submission, outcome: CommandOutcome): void {
     const { key, floor } = submission;
-    if (outcome.kind === 'void' && outcome.reason !== 'budget' && outcome.reason !== 'no-space')
-      return;
+    if (outcome.kind === 'void' && !UNDONE.includes(outcome.reason)) return;
     const at = this.#history.resultOf(key);
     if (at === undefined) {
       this.#world.fail('NoAckedLoss', `command ${key} is acknowledged but not applied`);

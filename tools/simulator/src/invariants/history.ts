@@ -159,8 +159,7 @@ export class History {
     entry.results += 1;
     this.#results.push(line);
     const place = { index: cursor.index, ordinal };
-    if (outcome.kind === 'done' || outcome.reason === 'budget' || outcome.reason === 'no-space')
-      this.#byKey.set(key, place);
+    if (outcome.kind === 'done' || UNDONE.includes(outcome.reason)) this.#byKey.set(key, place);
     for (const listener of this.listeners) listener.result?.(key, outcome, place);
   }
 
@@ -226,3 +225,6 @@ function digestRecord(
 function textOf(value: unknown): string {
   return JSON.stringify(value, (_key, each) => (typeof each === 'bigint' ? `${each}n` : each));
 }
+
+/** Commands that are void for these reasons ran at their place, and were undone. */
+export const UNDONE: readonly string[] = ['budget', 'no-space', 'bridged'];

@@ -1,0 +1,35 @@
+import { fromByteString, NO_LEASE, toByteString } from '@lockstep/model';
+import type { QueuePlace } from '@lockstep/state-machine';
+import { ETCD, valueBytes } from './keyspace.ts';
+
+const MIRROR = 'bridge-';
+const OWNER_BYTES_MAX = 200;
+
+/** etcd's recipe: of the keys under `NAME/`, the one with the lowest create revision holds. */
+export const etcdPlace: QueuePlace = {
+  name: 'etcd',
+  form: 'queue',
+  keyspace: ETCD,
+  defaultLocation: (name) => name,
+  normalize: (typed) => typed.replace(/\/$/, ''),
+  isLocation: () => true,
+  locate(key) {
+    const slash = key.lastIndexOf('/');
+    if (slash < 0) return undefined;
+    return { location: key.slice(0, slash), isMirror: key.startsWith(MIRROR, slash + 1) };
+  },
+  ownerOf(reader, key) {
+    const value = valueBytes(reader.get(ETCD, key)!.value).subarray(0, OWNER_BYTES_MAX);
+    return toByteString(value) || key.slice(key.lastIndexOf('/') + 1);
+  },
+  addMirror(tx, location, { ticket, owner, ownKey }) {
+    if (ownKey !== undefined) return '';
+    const key = `${location}/${MIRROR}${ticket}`;
+    tx.put(ETCD, key, fromByteString(owner), { lease: NO_LEASE });
+    return key;
+  },
+  remove(tx, key) {
+    tx.delete(ETCD, key);
+    return true;
+  },
+};

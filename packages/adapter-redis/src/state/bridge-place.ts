@@ -1,0 +1,57 @@
+import { type ByteString, NO_LEASE } from '@lockstep/model';
+import type { KeyPlace } from '@lockstep/state-machine';
+import { spotAtKey } from '@lockstep/state-machine';
+import { dropElements } from './collections.ts';
+import type { Execution } from './command.ts';
+import { DATABASES } from './keyspace-numbers.ts';
+import { keyspaceOf } from './keyspaces.ts';
+import { DOOR, type MessageEvent } from './notification.ts';
+import { type RedisValue, stringValue } from './value.ts';
+
+/** The owner of a bridged lock, whether a library keeps it in a string or, as Redisson, a hash. */
+export function bridgedOwner(value: RedisValue): ByteString {
+  return value.kind === 'string' ? value.text : (value.elements?.[0]?.name ?? '');
+}
+
+/** Libraries keep a lock in a string or a hash. On a bridged key, each may look at the other's. */
+export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisValue | undefined {
+  const keyspace = keyspaceOf(db);
+  return spotAtKey(reader, keyspace, key) && reader.get(keyspace, key)?.value;
+}
+
+/** Where Redisson's waiters listen for a release. */
+const redissonChannel = (key: ByteString): ByteString =>
+  `redisson_lock__channel:${key.includes('{') ? key : `{${key}}`}`;
+
+function placeOf(db: number): KeyPlace {
+  const keyspace = keyspaceOf(db);
+  return {
+    name: db === 0 ? 'redis' : `redis/${db}`,
+    form: 'key',
+    keyspace,
+    ...(db === 0 && { defaultLocation: (name: ByteString) => name }),
+    isLocation: () => true,
+    ownerOf: (reader, key) => bridgedOwner(reader.get(keyspace, key)!.value),
+    putMirror(tx, key, owner) {
+      tx.put(keyspace, key, stringValue(`bridge ${owner}`), { lease: NO_LEASE, deadline: 0 });
+    },
+    remove(tx, key) {
+      const removed = tx.delete(keyspace, key);
+      if (removed !== undefined) dropElements(tx, db, removed.value);
+      return true;
+    },
+    turnBegins(tx, key) {
+      const channel = redissonChannel(key);
+      tx.emit(DOOR, {
+        kind: 'message',
+        channel,
+        message: '0',
+        sharded: false,
+      } satisfies MessageEvent);
+    },
+  };
+}
+
+export const redisPlaces: readonly KeyPlace[] = Array.from({ length: DATABASES }, (_, db) =>
+  placeOf(db),
+);

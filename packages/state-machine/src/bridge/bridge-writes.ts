@@ -1,0 +1,286 @@
+import { type ByteString, mark, NameMap, type Token } from '@lockstep/model';
+import type {
+  AnyKeyspace,
+  BridgeRequests,
+  ChangeEvent,
+  LiveRecord,
+  PlaceKind,
+  Waiter,
+} from '../contract.ts';
+import { isClosed } from '../lock/closed-lock.ts';
+import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
+import type { MachineTransaction } from '../transaction.ts';
+import { BINDINGS, type BridgedLock, bindingIndex, bridgedLock, type Spot } from './bindings.ts';
+import {
+  type Claim,
+  contenderOf,
+  contendersOf,
+  headOf,
+  parseQueueKey,
+  QUEUE,
+  type QueueEntry,
+  queuedNames,
+  Role,
+  spotAtKey,
+} from './queue.ts';
+import { dequeue, enqueue, kindOf, showHead, takeOver } from './queue-writes.ts';
+
+/** Steps of the budget for each bridged lock that a cleared keyspace may concern. */
+const CLEARED_LOCK_STEPS = 40;
+
+/** The transaction breaks a rule of a bridged lock; the machine undoes it. */
+export class BridgeRefusal extends Error {
+  override name = 'BridgeRefusal';
+}
+
+/** A record at a bridged place that the transaction has changed, and what it was before. */
+interface Touched extends Spot {
+  readonly kind: PlaceKind;
+  readonly key: ByteString;
+  readonly isMirror: boolean;
+  readonly before: LiveRecord | undefined;
+}
+
+/**
+ * Brings the queues of bridged locks in line with what one transaction did to their places. See
+ * docs/internals/bridge.md.
+ */
+export class BridgeWrites implements BridgeRequests {
+  readonly #tx: MachineTransaction;
+  /** Events before this one are dealt with, or are the bridge's own. */
+  #seen = 0;
+  #mayRefuse = true;
+  /** What was asked for, in order. */
+  #requests: (() => void)[] = [];
+  /** Locks whose head may have changed. */
+  #moved = new NameMap<BridgedLock>();
+
+  /** Tickets that this transaction gave to clients' records. */
+  #given: NameMap<true> | undefined;
+
+  constructor(tx: MachineTransaction) {
+    this.#tx = tx;
+  }
+
+  begin(): void {
+    this.#seen = 0;
+    this.#given = undefined;
+    if (this.#requests.length > 0) this.#requests = [];
+  }
+
+  get isActive(): boolean {
+    return this.#tx.size(BINDINGS) !== 0;
+  }
+
+  refused(keyspace: AnyKeyspace, key: ByteString): void {
+    const spot = spotAtKey(this.#tx, keyspace, key);
+    if (spot !== undefined) this.#requests.push(() => this.#queueTurn(spot));
+  }
+
+  evict(keyspace: AnyKeyspace, key: ByteString): void {
+    const spot = spotAtKey(this.#tx, keyspace, key);
+    if (spot === undefined) return;
+    const ticket = headOf(this.#tx, spot.lock.name)?.ticket;
+    this.#requests.push(() => this.#evict(spot.lock, ticket));
+  }
+
+  /** A waiter was added to a key's queue, or has left it. */
+  waiterChanged(waiter: Waiter): void {
+    if (waiter.kind !== LOCK_WAITER_KIND) return;
+    const spot = spotAtKey(this.#tx, waiter.keyspace, waiter.keys[0]!);
+    if (spot !== undefined) this.#requests.push(() => this.#followWaiter(spot, waiter));
+  }
+
+  /** The token of a record that is about to be created, if it stands for the head of a queue. */
+  ticketFor(keyspace: AnyKeyspace, key: ByteString): Token | undefined {
+    if (this.#tx.registry.placeKind(keyspace.id)?.form !== 'key') return undefined;
+    const spot = spotAtKey(this.#tx, keyspace, key);
+    const head = spot && headOf(this.#tx, spot.lock.name);
+    if (head === undefined || head.place !== spot?.place) return head?.ticket;
+    const id = `${keyspace.id}:${head.ticket}:${key}`;
+    if (head.role === Role.Record || this.#given?.has(id)) return undefined;
+    this.#given = (this.#given ?? new NameMap<true>()).set(id, true);
+    return head.ticket;
+  }
+
+  /** After a restore, the old cluster may have granted the ticket of a turn: they all end. */
+  revisionJumped(): void {
+    if (this.isActive) this.#requests.push(() => this.#dropTurns());
+  }
+
+  /** What the transaction has done so far was done for the bridge. */
+  acceptChanges(): void {
+    this.#seen = this.#tx.events.length;
+  }
+
+  /** Serves the lock table's waiters too, each only in its turn. Throws BridgeRefusal. */
+  finish(mayRefuse: boolean): void {
+    const tx = this.#tx;
+    this.#mayRefuse = mayRefuse;
+    do {
+      this.#settle();
+      tx.waiterWrites.serve();
+    } while (this.#seen < tx.events.length || this.#requests.length > 0);
+  }
+
+  #settle(): void {
+    const tx = this.#tx;
+    if (this.#moved.size > 0) this.#moved = new NameMap();
+    const touched = new NameMap<Touched>();
+    const cleared = new Set<AnyKeyspace>();
+    for (const event of tx.events.slice(this.#seen)) {
+      if (event.kind === 'change') this.#note(event, touched);
+      else if (event.kind === 'clear') cleared.add(event.keyspace);
+    }
+    for (const keyspace of cleared) this.#cleared(keyspace);
+    const changes = [...touched.values()];
+    for (const change of changes) this.#checkMirror(change);
+    for (const change of changes) this.#leave(change);
+    for (const change of changes) this.#join(change);
+    for (const request of this.#requests.splice(0)) request();
+    for (const lock of this.#moved.values()) showHead(tx, lock);
+    this.acceptChanges();
+  }
+
+  #note({ keyspace, key, previous: before }: ChangeEvent, touched: NameMap<Touched>): void {
+    const tx = this.#tx;
+    if (keyspace === QUEUE) this.#turnExpired(key, before);
+    const kind = tx.registry.placeKind(keyspace.id);
+    const located = kind?.form === 'queue' ? kind.locate(key) : { location: key, isMirror: false };
+    if (kind === undefined || located === undefined) return;
+    const spot = bindingIndex(tx).spotAt(keyspace.id, located.location);
+    const id = `${keyspace.id}:${key}`;
+    if (spot === undefined || !kind.isLocation(located.location) || touched.has(id)) return;
+    const isMirror =
+      kind.form === 'queue'
+        ? located.isMirror
+        : before !== undefined && !contenderOf(tx, spot.lock.name, recordClaim(spot, key));
+    touched.set(id, { ...spot, kind, key, isMirror, before });
+  }
+
+  #turnExpired(key: ByteString, record: LiveRecord | undefined): void {
+    const { name, ticket } = parseQueueKey(key);
+    const lock = bridgedLock(this.#tx, name)!;
+    mark('bridged turn unused');
+    const entry = record!.value as QueueEntry;
+    dequeue(this.#tx, lock, { ...entry, ticket, deadline: 0 });
+    this.#moved.set(name, lock);
+  }
+
+  /** A keyspace of single keys was emptied: its holders leave, and its mirrors come again. */
+  #cleared(keyspace: AnyKeyspace): void {
+    const tx = this.#tx;
+    if (tx.registry.placeKind(keyspace.id) === undefined) return;
+    for (const name of [...queuedNames(tx)]) {
+      const lock = bridgedLock(tx, name)!;
+      const head = headOf(tx, name)!;
+      if (this.#mayRefuse) tx.spend(CLEARED_LOCK_STEPS);
+      const isGone = head.role === Role.Record && lock.places[head.place]!.keyspace === keyspace.id;
+      if (isGone) dequeue(tx, lock, head);
+      this.#moved.set(name, lock);
+    }
+  }
+
+  #checkMirror({ lock, isMirror }: Touched): void {
+    if (!isMirror) return;
+    this.#refuse();
+    this.#moved.set(lock.name, lock);
+  }
+
+  #leave(change: Touched): void {
+    const tx = this.#tx;
+    const { lock, kind, key, before } = change;
+    const contender = contenderOf(tx, lock.name, recordClaim(change, key));
+    if (contender === undefined) return;
+    const record = tx.get(kind.keyspace, key);
+    // A closed lock has a new token, which nobody holds.
+    if (
+      record !== undefined &&
+      (record.token === before?.token || isClosed(tx, kind.keyspace, key))
+    ) {
+      return;
+    }
+    dequeue(tx, lock, contender);
+    this.#moved.set(lock.name, lock);
+  }
+
+  #join(change: Touched): void {
+    const tx = this.#tx;
+    const { lock, kind, key, place } = change;
+    const claim = recordClaim(change, key);
+    if (change.isMirror || contenderOf(tx, lock.name, claim) !== undefined) return;
+    const record = tx.get(kind.keyspace, key);
+    const head = headOf(tx, lock.name);
+    const isItsTurn = head?.place === place && head.role !== Role.Record;
+    this.#moved.set(lock.name, lock);
+    if (record === undefined) {
+      // Taken and released within the transaction: the ticket is used up.
+      if (isItsTurn && head.role === Role.Turn && change.before === undefined)
+        dequeue(tx, lock, head);
+      return;
+    }
+    const owner = kind.ownerOf(tx, key);
+    if (tx.lockNote(kind.keyspace, key)?.sharers === undefined) {
+      if (isItsTurn && record.token === head.ticket) {
+        takeOver(tx, lock, head, key, owner);
+        return;
+      }
+      const isLast = kind.form === 'queue' ? (kind.isNewest?.(tx, key) ?? true) : !head;
+      if (isLast && enqueue(tx, lock, claim, record.token, owner)) return;
+    }
+    this.#refuse();
+    kind.remove(tx, key);
+  }
+
+  #followWaiter({ lock, place }: Spot, waiter: Waiter): void {
+    const tx = this.#tx;
+    const asked = decodeClaim(waiter.args);
+    const claim: Claim = { place, role: Role.Waiter, key: claimantOf(asked) };
+    const isWaiting = tx.lockWaiter(waiter.keyspace, waiter.keys[0]!, claim.key) !== undefined;
+    const contender = contenderOf(tx, lock.name, claim);
+    this.#moved.set(lock.name, lock);
+    if (contender !== undefined && !isWaiting) dequeue(tx, lock, contender);
+    if (contender !== undefined || !isWaiting) return;
+    if (asked.shared || !enqueue(tx, lock, claim, tx.takeRevision(), asked.owner)) this.#refuse();
+  }
+
+  #queueTurn({ lock, place }: Spot): void {
+    const tx = this.#tx;
+    const claim: Claim = { place, role: Role.Turn, key: '' };
+    if (!headOf(tx, lock.name) || contenderOf(tx, lock.name, claim) !== undefined) return;
+    // Without a turn the client is only refused, as it expects to be.
+    if (!tx.outOfSpace) enqueue(tx, lock, claim, tx.takeRevision(), '');
+  }
+
+  #dropTurns(): void {
+    const tx = this.#tx;
+    for (const name of [...queuedNames(tx)]) {
+      const lock = bridgedLock(tx, name)!;
+      for (const one of contendersOf(tx, name)) if (one.role === Role.Turn) dequeue(tx, lock, one);
+      this.#moved.set(name, lock);
+    }
+  }
+
+  #evict(lock: BridgedLock, ticket: Token | undefined): void {
+    const tx = this.#tx;
+    const head = headOf(tx, lock.name);
+    if (head === undefined || head.ticket !== ticket) return;
+    const isRemoved =
+      head.role !== Role.Record || kindOf(tx, lock, head.place).remove(tx, head.key);
+    if (isRemoved) dequeue(tx, lock, head);
+    else this.#refuse();
+    this.#moved.set(lock.name, lock);
+  }
+
+  /** Returns only where the transaction cannot be undone. */
+  #refuse(): void {
+    mark('bridged change refused');
+    if (this.#mayRefuse) throw new BridgeRefusal('the transaction breaks a rule of a bridged lock');
+  }
+}
+
+const recordClaim = ({ place }: Spot, key: ByteString): Claim => ({
+  place,
+  role: Role.Record,
+  key,
+});

@@ -1,0 +1,232 @@
+import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import type { Extension, PlaceKind, Procedure, StateReader } from '../contract.ts';
+import { LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
+import type { MachineTransaction } from '../transaction.ts';
+import {
+  BINDINGS,
+  type BoundPlace,
+  BRIDGE_LEVEL,
+  type BridgedLock,
+  bindingIndex,
+  bridgedLock,
+  isPattern,
+  readPlaces,
+  writePlaces,
+} from './bindings.ts';
+import { BridgeRefusal } from './bridge-writes.ts';
+import type { Contender } from './queue.ts';
+import { contendersOf, queuedNames, Role } from './queue.ts';
+import { dequeue, enqueue, kindOf, showHead, TURN_MS_OPTION } from './queue-writes.ts';
+
+export interface Binding {
+  /** With a final `*` for every name that begins so. */
+  readonly name: ByteString;
+  readonly places: readonly BoundPlace[];
+}
+
+export type BindOutcome =
+  | { readonly kind: 'done' | 'unchanged' | 'unknown' }
+  | { readonly kind: 'invalid'; readonly why: string }
+  | { readonly kind: 'overlaps'; readonly other: ByteString }
+  /** The lock has contenders in several places, or waiters that have no ticket. */
+  | { readonly kind: 'busy'; readonly lock: ByteString };
+
+/** Each write to a place is compared with every binding that has a `*`. */
+export const BRIDGE_LIMITS = { bindings: 10_000, patterns: 100, places: 16, bytes: 1024 } as const;
+
+export function bindingsOf(reader: StateReader): Binding[] {
+  const bindings: Binding[] = [];
+  reader.range(BINDINGS, '', undefined, (name, { value }) => {
+    bindings.push({ name, places: value });
+    return true;
+  });
+  return bindings;
+}
+
+/** Whether two names or locations, each a prefix if so flagged, have a lock in common. */
+function meet(a: ByteString, isPrefixA: boolean, b: ByteString, isPrefixB: boolean): boolean {
+  return a === b || (isPrefixA && b.startsWith(a)) || (isPrefixB && a.startsWith(b));
+}
+
+const stemOf = (name: ByteString): ByteString => (isPattern(name) ? name.slice(0, -1) : name);
+
+function overlap(a: Binding, b: Binding): boolean {
+  const [wideA, wideB] = [isPattern(a.name), isPattern(b.name)];
+  if (meet(stemOf(a.name), wideA, stemOf(b.name), wideB)) return true;
+  return a.places.some((x) =>
+    b.places.some((y) => x.keyspace === y.keyspace && meet(x.location, wideA, y.location, wideB)),
+  );
+}
+
+/** Why this binding cannot be added, apart from who contends now. Check it before proposing. */
+export function checkBinding(
+  reader: StateReader,
+  kinds: (keyspace: number) => PlaceKind | undefined,
+  binding: Binding,
+): BindOutcome | undefined {
+  const { name, places } = binding;
+  const invalid = (why: string): BindOutcome => ({ kind: 'invalid', why });
+  const isWide = isPattern(name);
+  if (stemOf(name) === '') return invalid('a name is needed');
+  if ([name, ...places.map((one) => one.location)].some((t) => t.length > BRIDGE_LIMITS.bytes)) {
+    return invalid(`a name or place can have ${BRIDGE_LIMITS.bytes} bytes`);
+  }
+  if (places.length < 1 || places.length > BRIDGE_LIMITS.places) {
+    return invalid(`a lock needs 1 to ${BRIDGE_LIMITS.places} places`);
+  }
+  for (const [at, { keyspace, location }] of places.entries()) {
+    const kind = kinds(keyspace);
+    if (kind === undefined) return invalid(`keyspace ${keyspace} has no places`);
+    if (location === '' || !kind.isLocation(isWide ? `${location}x` : location)) {
+      return invalid(`'${location}' is not a possible place for ${kind.name}`);
+    }
+    const isTwice = (other: BoundPlace) =>
+      other.keyspace === keyspace && meet(other.location, isWide, location, isWide);
+    if (places.slice(0, at).some(isTwice)) return invalid(`two places for ${kind.name} overlap`);
+  }
+  const others = bindingsOf(reader);
+  const other = others.find((one) => overlap(one, binding));
+  if (other !== undefined) {
+    return isSame(other, binding) ? { kind: 'unchanged' } : { kind: 'overlaps', other: other.name };
+  }
+  if (others.length >= BRIDGE_LIMITS.bindings) return invalid(`${others.length} names are bound`);
+  if (isWide && bindingIndex(reader).patternCount >= BRIDGE_LIMITS.patterns) {
+    return invalid(`${BRIDGE_LIMITS.patterns} names with * are bound`);
+  }
+  return undefined;
+}
+
+const isSame = (a: Binding, b: Binding): boolean =>
+  a.name === b.name &&
+  a.places.length === b.places.length &&
+  a.places.every(
+    (x, at) => x.keyspace === b.places[at]!.keyspace && x.location === b.places[at]!.location,
+  );
+
+interface Present {
+  readonly lock: ByteString;
+  readonly place: number;
+  readonly key: ByteString;
+  readonly token: number;
+  /** False for what cannot be given a ticket. */
+  readonly fits: boolean;
+}
+
+/** The records at the places of a binding, by lock and token. */
+function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[] {
+  const present: Present[] = [];
+  for (const [place, { keyspace, location: bound }] of places.entries()) {
+    const kind = tx.registry.placeKind(keyspace)!;
+    const look = (key: ByteString): undefined => {
+      const at = kind.form === 'queue' ? kind.locate(key) : { location: key, isMirror: false };
+      if (at === undefined || !meet(bound, isPattern(name), at.location, false)) return;
+      const record = tx.get(kind.keyspace, key);
+      if (record === undefined || !kind.isLocation(at.location)) return;
+      const hasWaiters = tx.waiters(kind.keyspace, key).some((w) => w.kind === LOCK_WAITER_KIND);
+      const fits = !at.isMirror && !hasWaiters && !tx.lockNote(kind.keyspace, key)?.sharers;
+      const lock = stemOf(name) + at.location.slice(bound.length);
+      present.push({ lock, place, key, token: record.token, fits });
+    };
+    if (kind.form === 'key' && !isPattern(name)) look(bound);
+    else tx.scan(kind.keyspace, look);
+  }
+  const order = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+  return present.sort((a, b) => order(a.lock, b.lock) || a.token - b.token || order(a.key, b.key));
+}
+
+/** Steps of the budget for a contender that gets or loses its mirrors. */
+const CONTENDER_STEPS = 200;
+
+const bind: Procedure<Binding, BindOutcome> = {
+  id: ProcedureFamily.Lock + 1,
+  version: 1,
+  since: BRIDGE_LEVEL,
+  name: 'bridge.bind',
+  readOnly: false,
+  decode: (reader) => ({ name: reader.byteString(), places: readPlaces(reader) }),
+  run(transaction, binding) {
+    const tx = transaction as MachineTransaction;
+    const refusal = checkBinding(tx, (id) => tx.registry.placeKind(id), binding);
+    if (refusal !== undefined) return refusal;
+    const present = presentAt(tx, binding);
+    const busy = present.find((one, at) => {
+      const former = present[at - 1];
+      if (former?.lock !== one.lock) return !one.fits;
+      return !one.fits || former.place !== one.place || former.token === one.token;
+    });
+    if (busy !== undefined) return { kind: 'busy', lock: busy.lock };
+    tx.spend(CONTENDER_STEPS * present.length);
+    tx.put(BINDINGS, binding.name, binding.places);
+    for (const { lock: name, place, key, token } of present) {
+      const lock = bridgedLock(tx, name)!;
+      const owner = kindOf(tx, lock, place).ownerOf(tx, key);
+      if (!enqueue(tx, lock, { place, role: Role.Record, key }, token, owner)) {
+        throw new BridgeRefusal('a contender cannot be mirrored');
+      }
+      showHead(tx, lock);
+    }
+    tx.bridge.acceptChanges();
+    return { kind: 'done' };
+  },
+};
+
+const unbind: Procedure<ByteString, BindOutcome> = {
+  id: ProcedureFamily.Lock + 2,
+  version: 1,
+  since: BRIDGE_LEVEL,
+  name: 'bridge.unbind',
+  readOnly: false,
+  decode: (reader) => reader.byteString(),
+  run(transaction, name) {
+    const tx = transaction as MachineTransaction;
+    if (tx.get(BINDINGS, name) === undefined) return { kind: 'unknown' };
+    const names = [...queuedNames(tx)].filter((one) =>
+      meet(stemOf(name), isPattern(name), one, false),
+    );
+    const busy = names.find((one) => {
+      const inPerson = contendersOf(tx, one).filter(({ role }) => role !== Role.Turn);
+      // A mirror at a contender's own place is what keeps another library there waiting.
+      const needsBridge = ({ place, mirrors }: Contender): boolean =>
+        place !== inPerson[0]!.place || mirrors[place] !== '';
+      return inPerson.length > 1 && inPerson.some(needsBridge);
+    });
+    if (busy !== undefined) return { kind: 'busy', lock: busy };
+    for (const one of names) dissolve(tx, bridgedLock(tx, one)!);
+    tx.delete(BINDINGS, name);
+    tx.bridge.acceptChanges();
+    return { kind: 'done' };
+  },
+};
+
+/** Deletes a lock's queue and its mirrors. The clients' own records stay. */
+function dissolve(tx: MachineTransaction, lock: BridgedLock): void {
+  const contenders = contendersOf(tx, lock.name);
+  tx.spend(CONTENDER_STEPS * contenders.length);
+  for (const [place, { location }] of lock.places.entries()) {
+    const kind = kindOf(tx, lock, place);
+    if (kind.form !== 'key') continue;
+    if (contenders[0]!.place !== place && kind.isLocation(location)) kind.remove(tx, location);
+    tx.touchKey(tx.store.table(kind.keyspace), location);
+  }
+  for (const contender of contenders) dequeue(tx, lock, contender);
+}
+
+export const BRIDGE_EXTENSION: Extension = {
+  name: 'bridge',
+  // The store has them from the start.
+  keyspaces: [],
+  procedures: [bind, unbind],
+  options: [TURN_MS_OPTION],
+};
+
+/** Its result is a `BindOutcome`. */
+export function encodeBind({ name, places }: Binding): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(256), bind.id, bind.version).byteString(name);
+  writePlaces(writer, places);
+  return writer.take();
+}
+
+/** Its result is a `BindOutcome`. */
+export function encodeUnbind(name: ByteString): Uint8Array {
+  return writeCommandHead(new BinaryWriter(64), unbind.id, unbind.version).byteString(name).take();
+}

@@ -1,0 +1,132 @@
+import { type ByteString, mark, type Token } from '@lockstep/model';
+import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
+import type { MachineTransaction } from '../transaction.ts';
+import type { BridgedLock } from './bindings.ts';
+import { BRIDGE_LEVEL } from './bindings.ts';
+import {
+  type Claim,
+  type Contender,
+  contendersOf,
+  headOf,
+  QUEUE,
+  type QueueEntry,
+  queueKey,
+  Role,
+  TICKETS,
+  ticketKey,
+} from './queue.ts';
+
+export const TURN_MS_OPTION: ClusterOption<number> = {
+  name: 'bridge-turn-ms',
+  default: 1000,
+  doc: 'How long a bridged lock waits for a polling client whose turn has come.',
+  since: BRIDGE_LEVEL,
+  min: 10,
+  max: 600_000,
+};
+
+/** Mirrors show no more of an owner. */
+const OWNER_BYTES_MAX = 200;
+
+export function kindOf(tx: MachineTransaction, lock: BridgedLock, place: number): PlaceKind {
+  return tx.registry.placeKind(lock.places[place]!.keyspace)!;
+}
+
+function mirroredOwner(tx: MachineTransaction, lock: BridgedLock, entry: QueueEntry): ByteString {
+  const who = entry.role === Role.Turn ? 'turn' : entry.owner;
+  return `${kindOf(tx, lock, entry.place).name} ${who}`;
+}
+
+/** Adds a contender and its mirrors. False, with no mirror left, if it cannot be the last. */
+export function enqueue(
+  tx: MachineTransaction,
+  lock: BridgedLock,
+  claim: Claim,
+  ticket: Token,
+  owner: ByteString,
+): boolean {
+  if (contendersOf(tx, lock.name, 1, ticket).length > 0) return false;
+  const mirrors: ByteString[] = [];
+  const entry = { ...claim, owner: shortened(owner), since: tx.time, mirrors };
+  for (const [place, { location }] of lock.places.entries()) {
+    const kind = kindOf(tx, lock, place);
+    const ownKey = place === claim.place ? claim.key : undefined;
+    const mirror =
+      kind.form === 'queue' && kind.isLocation(location)
+        ? kind.addMirror(tx, location, { ticket, owner: mirroredOwner(tx, lock, entry), ownKey })
+        : '';
+    if (mirror === undefined) {
+      removeMirrors(tx, lock, mirrors);
+      return false;
+    }
+    mirrors.push(mirror);
+  }
+  tx.put(QUEUE, queueKey(lock.name, ticket), entry);
+  tx.put(TICKETS, ticketKey(lock.name, claim), ticket);
+  return true;
+}
+
+const shortened = (owner: ByteString): ByteString => owner.slice(0, OWNER_BYTES_MAX);
+
+function removeMirrors(
+  tx: MachineTransaction,
+  lock: BridgedLock,
+  mirrors: readonly ByteString[],
+): void {
+  for (const [place, key] of mirrors.entries()) {
+    if (key !== '') kindOf(tx, lock, place).remove(tx, key);
+  }
+}
+
+export function dequeue(tx: MachineTransaction, lock: BridgedLock, contender: Contender): void {
+  removeMirrors(tx, lock, contender.mirrors);
+  tx.delete(QUEUE, queueKey(lock.name, contender.ticket));
+  tx.delete(TICKETS, ticketKey(lock.name, contender));
+}
+
+/** The record at `key` takes over the ticket and the mirrors of a turn or a waiter. */
+export function takeOver(
+  tx: MachineTransaction,
+  { name }: BridgedLock,
+  head: Contender,
+  key: ByteString,
+  owner: ByteString,
+): void {
+  const { place, since, mirrors, ticket } = head;
+  if (head.role === Role.Turn) mark('bridged turn taken');
+  const entry = { place, role: Role.Record, key, owner: shortened(owner), since, mirrors };
+  tx.delete(TICKETS, ticketKey(name, head));
+  tx.put(QUEUE, queueKey(name, ticket), entry, { deadline: 0 });
+  tx.put(TICKETS, ticketKey(name, entry), ticket);
+}
+
+/** Makes each place of one key show the head of the queue. */
+export function showHead(tx: MachineTransaction, lock: BridgedLock): void {
+  const head = headOf(tx, lock.name);
+  for (const [place, { location: key }] of lock.places.entries()) {
+    const kind = kindOf(tx, lock, place);
+    if (kind.form !== 'key' || !kind.isLocation(key)) continue;
+    const isOwn = head?.place === place;
+    if (isOwn && head.role === Role.Record) continue;
+    // Only the head can have a record of its own here, so any other record is a mirror.
+    const shown = tx.get(kind.keyspace, key);
+    if (!isOwn && shown?.token === head?.ticket) continue;
+    if (shown !== undefined) kind.remove(tx, key);
+    if (head === undefined) continue;
+    if (!isOwn) kind.putMirror(tx, key, mirroredOwner(tx, lock, head));
+    else if (head.role === Role.Waiter) tx.touchKey(tx.store.table(kind.keyspace), key);
+    else if (head.deadline === 0) beginTurn(tx, lock, kind, head);
+  }
+}
+
+function beginTurn(
+  tx: MachineTransaction,
+  lock: BridgedLock,
+  kind: KeyPlace,
+  { ticket, place }: Contender,
+): void {
+  const key = queueKey(lock.name, ticket);
+  const deadline = tx.time + tx.option(TURN_MS_OPTION);
+  tx.put(QUEUE, key, tx.get(QUEUE, key)!.value, { deadline });
+  kind.turnBegins?.(tx, lock.places[place]!.location);
+}

@@ -1,0 +1,171 @@
+import {
+  type ByteString,
+  type ClusterTimeMs,
+  type Token,
+  UnknownFormatError,
+} from '@lockstep/model';
+import type { AnyKeyspace, KeyspaceDefinition, StateReader } from '../contract.ts';
+import { u32Key } from '../image.ts';
+import { BRIDGE_LEVEL, bindingIndex, hasBindings, type Spot } from './bindings.ts';
+
+export const Role = {
+  /** It has a record of its own at its place. */
+  Record: 0,
+  /** It stands for the clients that poll a key. */
+  Turn: 1,
+  /** It waits in the lock table's queue of a key. */
+  Waiter: 2,
+} as const;
+export type Role = (typeof Role)[keyof typeof Role];
+
+/** What tells a contender from the others of its lock. */
+export interface Claim {
+  readonly place: number;
+  readonly role: Role;
+  /** The key of the record, or the waiter's claimant; empty for a turn. */
+  readonly key: ByteString;
+}
+
+export interface QueueEntry extends Claim {
+  readonly owner: ByteString;
+  readonly since: ClusterTimeMs;
+  /** The key of its mirror at each place; empty where it has none, and at places of one key. */
+  readonly mirrors: readonly ByteString[];
+}
+
+export interface Contender extends QueueEntry {
+  readonly ticket: Token;
+  /** Of a turn at the head: when it ends unused. Otherwise 0. */
+  readonly deadline: ClusterTimeMs;
+}
+
+export const QUEUE: KeyspaceDefinition<QueueEntry> = {
+  id: 12,
+  name: 'bridge/queue',
+  since: BRIDGE_LEVEL,
+  unnumbered: true,
+  history: false,
+  ordered: true,
+  codec: {
+    encode(writer, { place, role, key, owner, since, mirrors }) {
+      writer.u8(place).u8(role).byteString(key).byteString(owner).f64(since).u8(mirrors.length);
+      for (const mirror of mirrors) writer.byteString(mirror);
+    },
+    decode(reader) {
+      const [place, role] = [reader.u8(), reader.u8()];
+      if (role > Role.Waiter) throw new UnknownFormatError(`bridge role ${role} is unknown`);
+      const [key, owner, since] = [reader.byteString(), reader.byteString(), reader.f64()];
+      const mirrors = Array.from({ length: reader.u8() }, () => reader.byteString());
+      return { place, role: role as Role, key, owner, since, mirrors };
+    },
+    sizeBytes: ({ key, owner, mirrors }) =>
+      mirrors.reduce((sum, mirror) => sum + 32 + mirror.length, 128 + key.length + owner.length),
+  },
+};
+
+/** The ticket of each contender, by its claim. */
+export const TICKETS: KeyspaceDefinition<Token> = {
+  id: 13,
+  name: 'bridge/tickets',
+  since: BRIDGE_LEVEL,
+  unnumbered: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer, ticket) => void writer.varint(ticket),
+    decode: (reader) => reader.varint(),
+    sizeBytes: () => 8,
+  },
+};
+
+const TICKET_BYTES = 8;
+const HALF = 2 ** 32;
+
+const lockKey = (name: ByteString): ByteString => u32Key(name.length) + name;
+
+export const queueKey = (name: ByteString, ticket: Token): ByteString =>
+  lockKey(name) + u32Key(Math.floor(ticket / HALF)) + u32Key(ticket % HALF);
+
+export const ticketKey = (name: ByteString, { place, role, key }: Claim): ByteString =>
+  lockKey(name) + String.fromCharCode(place, role) + key;
+
+export function parseQueueKey(key: ByteString): { name: ByteString; ticket: Token } {
+  let ticket = 0;
+  for (const byte of key.slice(-TICKET_BYTES)) ticket = ticket * 256 + byte.charCodeAt(0);
+  return { name: key.slice(4, -TICKET_BYTES), ticket };
+}
+
+/** The first contenders of a lock, from a ticket on. */
+export function contendersOf(
+  reader: StateReader,
+  name: ByteString,
+  limit = Number.POSITIVE_INFINITY,
+  from: Token = 0,
+): Contender[] {
+  const contenders: Contender[] = [];
+  reader.range(QUEUE, queueKey(name, from), `${lockKey(name)}\x01`, (key, { value, deadline }) => {
+    contenders.push({ ...value, ticket: parseQueueKey(key).ticket, deadline });
+    return contenders.length < limit;
+  });
+  return contenders;
+}
+
+export const headOf = (reader: StateReader, name: ByteString): Contender | undefined =>
+  contendersOf(reader, name, 1)[0];
+
+export function contenderOf(
+  reader: StateReader,
+  name: ByteString,
+  claim: Claim,
+): Contender | undefined {
+  const ticket = reader.get(TICKETS, ticketKey(name, claim))?.value;
+  return ticket === undefined ? undefined : contendersOf(reader, name, 1, ticket)[0];
+}
+
+/** The names of the locks that have contenders. The state may change between two of them. */
+export function* queuedNames(reader: StateReader): Iterable<ByteString> {
+  for (let from = ''; ; ) {
+    const found: ByteString[] = [];
+    reader.range(QUEUE, from, undefined, (key) => found.push(parseQueueKey(key).name) < 1);
+    if (found[0] === undefined) return;
+    yield found[0];
+    from = `${lockKey(found[0])}\x01`;
+  }
+}
+
+/** The bridged lock at a key, in a keyspace whose places are single keys. */
+export function spotAtKey(
+  reader: StateReader,
+  keyspace: AnyKeyspace,
+  key: ByteString,
+): Spot | undefined {
+  return hasBindings(reader) ? bindingIndex(reader).spotAt(keyspace.id, key) : undefined;
+}
+
+/** Whether the record at such a key shows a holder of another place. */
+export function isMirrorKey(reader: StateReader, keyspace: AnyKeyspace, key: ByteString): boolean {
+  const spot = spotAtKey(reader, keyspace, key);
+  const head = spot && headOf(reader, spot.lock.name);
+  return head !== undefined && head.place !== spot?.place;
+}
+
+/**
+ * Whether a free key may be taken: by the waiter with that claimant, or by a client that has not
+ * queued. One that can queue leaves a turn to those who poll. Undefined if the key is not bridged.
+ */
+export function mayTakeBridged(
+  reader: StateReader,
+  keyspace: AnyKeyspace,
+  key: ByteString,
+  who: { readonly claimant: ByteString } | { readonly canQueue: boolean },
+): boolean | undefined {
+  const spot = spotAtKey(reader, keyspace, key);
+  if (spot === undefined) return undefined;
+  const [head, next] = contendersOf(reader, spot.lock.name, 2);
+  if (head === undefined) return 'canQueue' in who;
+  if (head.place !== spot.place) return false;
+  if ('claimant' in who) return head.role === Role.Waiter && head.key === who.claimant;
+  if (head.role === Role.Turn) return !who.canQueue;
+  // The record of a head that this transaction has deleted is still in the queue.
+  return head.role === Role.Record && next === undefined;
+}

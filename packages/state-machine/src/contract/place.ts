@@ -1,0 +1,67 @@
+import type { ByteString, Token } from '@lockstep/model';
+import type { StateReader } from './reading.ts';
+import type { AnyKeyspace } from './record.ts';
+import type { Transaction } from './writing.ts';
+
+/** How the clients of one keyspace take part in bridged locks. See docs/internals/bridge.md. */
+export type PlaceKind = QueuePlace | KeyPlace;
+
+interface Place {
+  /** As `lockstep bridge` and the lock listings call it. */
+  readonly name: string;
+  /** It has no other kind of place. */
+  readonly keyspace: AnyKeyspace;
+  /** The location of a lock's name, if the binding names no places. Left out: none. */
+  defaultLocation?(name: ByteString): ByteString;
+  /** A location as it is stored, from what a person typed. Left out: the same. */
+  normalize?(typed: ByteString): ByteString;
+  /** False where no client can contend. */
+  isLocation(location: ByteString): boolean;
+  /** Who owns a contender's record, for people. */
+  ownerOf(reader: StateReader, key: ByteString): ByteString;
+  /** Deletes a mirror, or a contender's record. False if that is impossible. */
+  remove(tx: Transaction, key: ByteString): boolean;
+}
+
+/** Each contender has a record there, whose token is its ticket. Clients wait for older ones. */
+export interface QueuePlace extends Place {
+  readonly form: 'queue';
+  /** Undefined for a key that is neither a contender nor a mirror. */
+  locate(key: ByteString): Located | undefined;
+  /** Whether clients will sort this new contender behind all others. Left out: always. */
+  isNewest?(reader: StateReader, key: ByteString): boolean;
+  /**
+   * Shows a contender at a location, and returns the key of the mirror: '' if none is needed,
+   * undefined if none can be made.
+   */
+  addMirror(tx: Transaction, location: ByteString, contender: Mirrored): ByteString | undefined;
+}
+
+export interface Located {
+  readonly location: ByteString;
+  readonly isMirror: boolean;
+}
+
+export interface Mirrored {
+  readonly ticket: Token;
+  readonly owner: ByteString;
+  /** The contender's own record, if that is at this location. */
+  readonly ownKey: ByteString | undefined;
+}
+
+/** The location is one key, and whoever has its record holds the lock. */
+export interface KeyPlace extends Place {
+  readonly form: 'key';
+  /** Creates the record, which must not look like any client's own. */
+  putMirror(tx: Transaction, key: ByteString, owner: ByteString): void;
+  /** The key is free for a turn: wakes the clients that wait for a message. */
+  turnBegins?(tx: Transaction, key: ByteString): void;
+}
+
+/** What a procedure can ask of the bridge. It happens at the end of the transaction. */
+export interface BridgeRequests {
+  /** A client failed to take this key. If the key is bridged, its place gets a turn. */
+  refused(keyspace: AnyKeyspace, key: ByteString): void;
+  /** Takes the lock at this bridged key from its holder, whatever the holder's place. */
+  evict(keyspace: AnyKeyspace, key: ByteString): void;
+}

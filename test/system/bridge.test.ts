@@ -1,0 +1,329 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../support/cluster.ts';
+import { Etcd } from '../support/etcd.ts';
+import { Redis } from '../support/redis.ts';
+import { until } from '../support/until.ts';
+import { BodyReader, body, Op, ZooKeeper } from '../support/zookeeper.ts';
+
+const EPHEMERAL = 1;
+const EPHEMERAL_SEQUENTIAL = 3;
+const NO_AUTH = -102;
+const LONG = 600_000;
+const PATIENT = { timeout: 30_000 };
+
+describe('a bridged lock', () => {
+  let cluster: Cluster;
+  let etcd: Etcd;
+  let redis: Redis;
+  let zookeeper: ZooKeeper;
+  const opened: { close(): void }[] = [];
+  const ports = () => cluster.members[0]!.ports;
+  const kept = (client) => {
+    opened.push(client);
+    return client;
+  };
+  const post = async (path, change) => {
+    const headers = { 'content-type': 'application/json' };
+    const init = { method: 'POST', headers, body: JSON.stringify(change) };
+    const response = await fetch(`http://127.0.0.1:${ports().admin}${path}`, init);
+    return { status: response.status, ...(await response.json()) };
+  };
+  const add = (name, places?) => post('/api/bridges', { action: 'add', name, places });
+  const remove = (name) => post('/api/bridges', { action: 'remove', name });
+  const turnMs = (value) => post('/options', { name: 'bridge-turn-ms', value });
+
+  async function connect() {
+    etcd = kept(new Etcd(ports().etcd));
+    redis = kept(await Redis.open(ports().redis));
+    zookeeper = kept(await ZooKeeper.open(ports().zookeeper, 40_000));
+  }
+  beforeAll(async () => {
+    cluster = await Cluster.start(1);
+    await connect();
+    await until(
+      async () => (await add('job/*')).status === 200,
+      60_000,
+      () => 'bridged',
+    );
+    await zookeeper.call(Op.create, body.create('/job', ''));
+    await turnMs(LONG);
+  });
+  afterAll(async () => {
+    for (const client of opened) client.close();
+    await cluster?.stop();
+  });
+
+  /** Contenders by each protocol's recipe. */
+  async function etcdContender(name) {
+    const lease = await etcd.grant(600);
+    const key = `${name}/${lease.toString(16)}`;
+    const { header } = await etcd.put(key, 'from etcd', undefined, lease);
+    const oldest = async () =>
+      (await etcd.prefix(`${name}/`)).kvs.sort((a, b) => a.createRevision - b.createRevision)[0];
+    const holds = async () => (await oldest())?.key.toString() === key;
+    return { token: Number(header!.revision), holds, release: () => etcd.revoke(lease) };
+  }
+  async function zookeeperContender(name, stem = 'a__lock__') {
+    await zookeeper.call(Op.create, body.create(`/${name}`, ''));
+    const request = body.create(`/${name}/${stem}`, 'from zookeeper', EPHEMERAL_SEQUENTIAL);
+    const path = new BodyReader((await zookeeper.call(Op.create, request)).body).text();
+    const holds = async () =>
+      (await zookeeper.children(`/${name}`)).every((child) => child.slice(-10) >= path.slice(-10));
+    const token = Number((await zookeeper.get(path))!.czxid);
+    return { token, path, holds, release: () => zookeeper.call(Op.delete, body.delete(path)) };
+  }
+  const setNx = (name, owner = 'poller') =>
+    redis.call('SET', name, owner, 'NX', 'PX', LONG, 'FENCE');
+  async function blocked(name, owner) {
+    const client = kept(await Redis.open(ports().redis));
+    const token = client.call('LOCK', 'ACQUIRE', name, owner, 'PX', LONG, 'BLOCK', 0);
+    token.catch(() => {});
+    await expect
+      .poll(async () => String(await redis.call('LOCK', 'QUEUE', name)), PATIENT)
+      .toContain(owner);
+    return { client, token };
+  }
+  const failure = (reply) =>
+    reply.then(
+      (value) => value?.message ?? String(value),
+      (error) => error.message,
+    );
+  async function expectNothingLeft(name) {
+    await expect.poll(async () => (await etcd.prefix(`${name}/`)).kvs, PATIENT).toEqual([]);
+    expect(await zookeeper.children(`/${name}`)).toEqual([]);
+    expect(await redis.call('EXISTS', name)).toBe(0);
+  }
+
+  it('passes through every kind of contender in order, with rising tokens', async () => {
+    const name = 'job/order';
+    const first = await setNx(name, 'first');
+    const second = await etcdContender(name);
+    const third = await blocked(name, 'third');
+    const fourth = await zookeeperContender(name);
+    expect(await setNx(name)).toBeNull();
+    const sixth = await etcdContender(name);
+    const holding = async () => [await second.holds(), await fourth.holds(), await sixth.holds()];
+
+    expect(await holding()).toEqual([false, false, false]);
+    await redis.call('DEL', name);
+    expect(await holding()).toEqual([true, false, false]);
+    expect(await redis.call('GET', name)).toBe('bridge etcd from etcd');
+    await second.release();
+    const thirdToken = await third.token;
+    expect(await holding()).toEqual([false, false, false]);
+    await third.client.call('LOCK', 'RELEASE', name, 'third');
+    expect([await setNx(name), ...(await holding())]).toEqual([null, false, true, false]);
+    await fourth.release();
+    expect(await sixth.holds()).toBe(false);
+    const fifth = await setNx(name);
+    expect(await sixth.holds()).toBe(false);
+    await redis.call('DEL', name);
+    expect(await sixth.holds()).toBe(true);
+
+    const tokens = [first, second.token, thirdToken, fourth.token, fifth, sixth.token];
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+    expect(tokens).not.toContain(null);
+    await sixth.release();
+    await expectNothingLeft(name);
+  });
+
+  it('drops a turn that nobody takes, and wakes Redisson for it', async () => {
+    const name = 'job/turn';
+    const listener = kept(await Redis.open(ports().redis));
+    await listener.call('SUBSCRIBE', `redisson_lock__channel:{${name}}`);
+    const holder = await etcdContender(name);
+    const attempt = "return redis.call('hexists', KEYS[1], 'me') + redis.call('exists', KEYS[1])";
+    expect(await redis.call('EVAL', attempt, 1, name)).toBe(1);
+    const next = await zookeeperContender(name);
+    await turnMs(50);
+    const message = listener.next();
+    await holder.release();
+    expect((await message).at(-1)).toBe('0');
+    await expect.poll(next.holds, PATIENT).toBe(true);
+    await turnMs(LONG);
+    await next.release();
+    await expectNothingLeft(name);
+  });
+
+  it('gives a poller its turn before a later LOCK waiter, and forgets a waiter who left', async () => {
+    const name = 'job/fair';
+    const holder = await etcdContender(name);
+    const leaver = await blocked(name, 'leaver');
+    await setNx(name);
+    const waiter = await blocked(name, 'waiter');
+    leaver.client.close();
+    await expect.poll(async () => (await etcd.prefix(`${name}/`)).kvs.length, PATIENT).toBe(3);
+    await holder.release();
+    const polled = await setNx(name);
+    await redis.call('DEL', name);
+    expect(await waiter.token).toBeGreaterThan(polled);
+    expect(polled).toBeGreaterThan(holder.token);
+    await redis.call('DEL', name);
+    await expectNothingLeft(name);
+  });
+
+  it('lets no client remove, change or forge a mirror, or jump the queue', async () => {
+    const name = 'job/guarded';
+    const holder = await zookeeperContender(name);
+    const waiter = await etcdContender(name);
+    const inEtcd = `${name}/bridge-${holder.token}`;
+    const inZooKeeper = `/${name}/${(await zookeeper.children(`/${name}`)).find((child) => child.includes('WRIT'))}`;
+    for (const request of [
+      () => etcd.delete(inEtcd),
+      () => etcd.put(inEtcd, 'mine'),
+      () => etcd.put(`${name}/bridge-1`, ''),
+    ]) {
+      expect(await failure(request())).toMatch(/permission denied/);
+    }
+    for (const [op, request] of [
+      [Op.delete, body.delete(inZooKeeper)],
+      [Op.setData, body.setData(inZooKeeper, '')],
+      [Op.create, body.create(`${inZooKeeper}/child`, '')],
+      [Op.create, body.create(`/${name}/b-lock-0000000000`, '', EPHEMERAL)],
+    ]) {
+      expect((await zookeeper.call(op, request)).error).toBe(NO_AUTH);
+    }
+    for (const words of [
+      `DEL ${name}`,
+      `SET ${name} mine`,
+      `PEXPIRE ${name} 1`,
+      `RENAME ${name} other`,
+      `LOCK ACQUIRE ${name} me PX 1000 SHARED BLOCK 0`,
+    ]) {
+      expect(await failure(redis.call(...words.split(' '))), words).toMatch(/^NOPERM .*bridged/);
+    }
+    await redis.call('FLUSHALL');
+    expect(await redis.call('EXISTS', name)).toBe(1);
+    expect([await holder.holds(), await waiter.holds()]).toEqual([true, false]);
+
+    expect(await redis.call('LOCK', 'FORCE', name)).toBe(holder.token);
+    expect([await zookeeper.get(holder.path), await waiter.holds()]).toEqual([undefined, true]);
+    await waiter.release();
+
+    await setNx(name, 'holder');
+    const behind = await etcdContender(name);
+    expect(await failure(redis.call('SET', name, 'thief'))).toMatch(/^NOPERM/);
+    const again = "redis.call('del', KEYS[1]); return redis.call('set', KEYS[1], 'x', 'NX')";
+    expect(await redis.call('EVAL', again, 1, name)).toBeNull();
+    expect(await behind.holds()).toBe(true);
+    await behind.release();
+    await expectNothingLeft(name);
+  });
+
+  it('keeps a turn for those who poll, and gives its ticket to one owner', async () => {
+    const name = 'job/pollers';
+    const holder = await etcdContender(name);
+    await setNx(name);
+    expect(await redis.call('PTTL', name)).toBe(LONG);
+    await holder.release();
+    const waiter = await blocked(name, 'waiter');
+    const twice = `redis.call('set', KEYS[1], 'a', 'NX'); redis.call('del', KEYS[1])
+      return redis.call('set', KEYS[1], 'b', 'NX')`;
+    expect(await failure(redis.call('EVAL', twice, 1, name))).toMatch(/^NOPERM/);
+    const polled = await setNx(name);
+    expect(await failure(redis.call('HSETNX', name, 'owner', 'b'))).toMatch(/^WRONGTYPE/);
+    await redis.call('DEL', name);
+    expect(await waiter.token).toBeGreaterThan(polled);
+    await redis.call('DEL', name);
+  });
+
+  it('does not take a mirror for the lock of a waiter with the same text', async () => {
+    const name = 'job/alike';
+    await setNx(name);
+    const ahead = await etcdContender(name);
+    const waiter = await blocked(name, 'bridge etcd from etcd');
+    expect(await redis.call('DEL', name)).toBe(1);
+    expect(await redis.call('LOCK', 'QUEUE', name)).toHaveLength(1);
+    await ahead.release();
+    expect(await waiter.token).toBeGreaterThan(ahead.token);
+    await redis.call('DEL', name);
+  });
+
+  it('makes the parent of a ZooKeeper contender again', async () => {
+    const request = body.create('/job/gone/a__lock__', '', EPHEMERAL_SEQUENTIAL);
+    expect((await zookeeper.call(Op.create, request)).error).toBe(0);
+    expect(await setNx('job/gone')).toBeNull();
+  });
+
+  it('ends with the TTL, the lease or the session of its holder', async () => {
+    const name = 'job/ends';
+    await setNx(name);
+    const session = await ZooKeeper.open(ports().zookeeper);
+    await session.call(Op.create, body.create(`/${name}/_c_1-lock-`, '', EPHEMERAL_SEQUENTIAL));
+    const last = await etcdContender(name);
+    await redis.call('PEXPIRE', name, 1);
+    await expect.poll(() => redis.call('GET', name), PATIENT).toMatch(/^bridge zookeeper 0x/);
+    await session.call(Op.closeSession, body.none());
+    session.close();
+    expect(await last.holds()).toBe(true);
+    await last.release();
+    await expectNothingLeft(name);
+  });
+
+  it('takes in the contenders of one protocol when it is added, and leaves them when removed', async () => {
+    const [one, two] = [await zookeeperContender('live'), await zookeeperContender('live')];
+    const rival = await etcdContender('live');
+    expect((await add('live')).status).toBe(423);
+    await rival.release();
+    expect(await add('live')).toMatchObject({ changed: true });
+    expect(await add('live')).toMatchObject({ changed: false });
+    const late = await etcdContender('live');
+    expect([await one.holds(), await late.holds(), await setNx('live')]).toEqual([
+      true,
+      false,
+      null,
+    ]);
+    expect((await remove('live')).status).toBe(423);
+    await late.release();
+    expect((await remove('live')).status).toBe(423);
+    await one.release();
+    expect((await remove('live')).status).toBe(200);
+    expect(await zookeeper.children('/live')).toHaveLength(1);
+    await two.release();
+    await expectNothingLeft('live');
+  });
+
+  it('uses the places that are named, and refuses those that overlap or cannot be', async () => {
+    const places = [
+      { protocol: 'etcd', location: '/locks/report/' },
+      { protocol: 'redis/2', location: 'lock:report' },
+    ];
+    expect((await add('report', places)).bridge.places).toEqual([
+      { protocol: 'etcd', location: '/locks/report' },
+      { protocol: 'zookeeper', location: '/report' },
+      places[1],
+    ]);
+    const errors = [
+      await add('job/one'),
+      await add('other', places),
+      await add('a//b'),
+      await add('*'),
+      await add('x', [{ protocol: 'redis', location: 'x*' }]),
+      await remove('nothing'),
+    ].map(({ error }) => error);
+    expect(errors).toEqual([
+      "its name or a place overlaps 'job/*'",
+      "its name or a place overlaps 'report'",
+      "'/a//b' is not a possible place for zookeeper",
+      'a name is needed',
+      'a place can end with * only if the name does',
+      "'nothing' is not bridged",
+    ]);
+  });
+
+  it('keeps its queue through a restart', async () => {
+    const name = 'job/restart';
+    await setNx(name, 'holder');
+    const waiter = await etcdContender(name);
+    await setNx(name);
+    const [member] = cluster.members;
+    await member!.stop('SIGTERM');
+    member!.start();
+    await cluster.allHealthy();
+    await connect();
+    await redis.call('DEL', name);
+    expect([await waiter.holds(), await setNx(name)]).toEqual([true, null]);
+    await waiter.release();
+    expect(await setNx(name)).toBeGreaterThan(waiter.token);
+  });
+});
