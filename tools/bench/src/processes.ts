@@ -212,7 +212,6 @@ export async function startStandaloneZooKeeper(
   const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
   group.start('java', ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config]);
   await waitForPort(port);
-  await new Promise((resolve) => setTimeout(resolve, 4000));
   const cpuMs = (): number => group.cpuMs();
   return { name: 'zookeeper', ports: [port], dataDirectory, cpuMs, stop: () => group.stop() };
 }

@@ -3,11 +3,16 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { LOCKSTEP, startLockstep, startStandaloneZooKeeper } from './processes.ts';
 import { ZooKeeperConnection } from './zookeeper-client.ts';
 
 const BASE_PORT = 24_300;
+/** An election on a busy machine would cost the load its connection. */
+const FLAGS = ['--election-timeout', '5s'];
+const CONNECTION_LOSS = -4;
+const LOSSES_MAX = 20;
 const CHILDREN = 1000;
 /** As many as one connection may have in flight. */
 const IN_FLIGHT = 1000;
@@ -26,26 +31,45 @@ if (!Number.isInteger(nodes) || !Number.isInteger(valueBytes) || nodes < 1 || va
   process.exit(2);
 }
 
-/** Creates the tree with pipelined requests of one session. */
-function load(port: number): Promise<void> {
+/** A server accepts connections before it grants sessions. */
+async function untilServing(port: number): Promise<void> {
+  for (let tries = 0; tries < 100; tries++) {
+    const connection = new ZooKeeperConnection(port);
+    if ((await new Promise<number>((resolve) => connection.end(resolve))) === 0) return;
+    await sleep(500);
+  }
+  throw new Error(`the server on port ${port} grants no session`);
+}
+
+/** Creates the tree with pipelined requests, and resumes if its connection is lost. */
+async function load(port: number): Promise<void> {
+  for (let done = 0, losses = 0; ; losses++) {
+    done = await createFrom(port, done);
+    if (done === nodes) return;
+    if (losses === LOSSES_MAX) throw new Error(`port ${port} keeps closing the connection`);
+    console.log(`Lost the connection to port ${port} after ${done} znodes; resuming.`);
+    await untilServing(port);
+  }
+}
+
+/** Resolves to the number of znodes that exist when its session ends. */
+function createFrom(port: number, first: number): Promise<number> {
   const connection = new ZooKeeperConnection(port);
   const data = Buffer.alloc(valueBytes, 'x');
-  let sent = 0;
-  let done = 0;
+  let sent = first;
+  let done = first;
   return new Promise((resolve, reject) => {
+    const answered = (error: number): void => {
+      if (error === CONNECTION_LOSS) resolve(done);
+      else if (error !== 0) reject(new Error(`create on port ${port} failed with ${error}`));
+      else if (++done === nodes) connection.end(() => resolve(done));
+      else if (sent < nodes) send();
+    };
     const send = (): void => {
       const [parent, child] = [Math.floor(sent / CHILDREN), sent++ % CHILDREN];
-      connection.create(
-        `/parent-${parent}${child === 0 ? '' : `/node-${child}`}`,
-        data,
-        (error) => {
-          if (error !== 0) reject(new Error(`create failed with ${error}`));
-          else if (++done === nodes) connection.end(() => resolve());
-          else if (sent < nodes) send();
-        },
-      );
+      connection.create(`/parent-${parent}${child === 0 ? '' : `/node-${child}`}`, data, answered);
     };
-    while (sent < Math.min(nodes, IN_FLIGHT)) send();
+    while (sent < Math.min(nodes, first + IN_FLIGHT)) send();
   });
 }
 
@@ -84,16 +108,20 @@ async function measure(work: () => Promise<unknown>, cpuMs?: () => number): Prom
   };
 }
 
-const loaded = await startLockstep(BASE_PORT, []);
+const loaded = await startLockstep(BASE_PORT, [], FLAGS);
+await untilServing(loaded.zookeeper[0]!);
 const wire = await measure(() => load(loaded.zookeeper[0]!), loaded.cpuMs);
 await loaded.stop();
+console.log(`Created ${nodes} znodes in ${wire.seconds} s.`);
 
 const source = await startStandaloneZooKeeper(BASE_PORT + 50);
+await untilServing(source.ports[0]!);
 await load(source.ports[0]!);
-const target = await startLockstep(BASE_PORT, []);
+const target = await startLockstep(BASE_PORT, [], FLAGS);
 const addresses = [`127.0.0.1:${source.ports[0]}`, '--admin', `127.0.0.1:${target.admin[0]}`];
 const live = await measure(() => lockstep('import', 'zookeeper', ...addresses), target.cpuMs);
 await target.stop();
+console.log(`Imported them in ${live.seconds} s; peak memory ${live['command, peak MiB']} MiB.`);
 
 const into = ['--data-dir', join(source.dataDirectory, 'restored')];
 const restore = await measure(() => lockstep('snapshot', 'restore', source.dataDirectory, ...into));
