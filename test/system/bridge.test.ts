@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
@@ -309,6 +311,47 @@ describe('a bridged lock', () => {
       'a place can end with * only if the name does',
       "'nothing' is not bridged",
     ]);
+  });
+
+  it('is one row with one queue, and an administrator can release it', async () => {
+    const name = 'job/listed';
+    const get = async (path) => (await fetch(`http://127.0.0.1:${ports().admin}${path}`)).json();
+    const holder = await zookeeperContender(name);
+    const waiter = await etcdContender(name);
+    await setNx(name);
+    const row = { name, holder: 'zookeeper: from zookeeper', token: holder.token, waiters: 2 };
+    expect((await get(`/api/locks?prefix=${name}`)).locks).toMatchObject([
+      { protocol: 'bridge', ...row },
+    ]);
+    const { locks } = await get('/locks');
+    expect(locks.filter((one) => one.name.endsWith(name))).toMatchObject([
+      { door: 'bridge', ...row },
+    ]);
+
+    expect((await post('/api/unlock', { name, token: waiter.token })).status).toBe(409);
+    expect((await post('/api/unlock', { name, token: holder.token, reason: 'stuck' })).status).toBe(
+      200,
+    );
+    expect(await waiter.holds()).toBe(true);
+    const { holders, queue, history } = await get(`/api/lock?protocol=bridge&name=${name}`);
+    expect(holders).toMatchObject([{ owner: 'etcd: from etcd', lease: expect.any(String) }]);
+    expect(queue).toMatchObject([{ owner: 'redis: the next client that polls' }]);
+    expect(history.slice(0, 2)).toMatchObject([
+      { kind: 'granted', token: waiter.token },
+      { kind: 'forced', token: holder.token, reason: 'stuck' },
+    ]);
+  });
+
+  it('is added, listed and removed from the command line', async () => {
+    const run = async (...words) => {
+      const args = [MAIN, 'bridge', ...words, '--admin', `127.0.0.1:${ports().admin}`];
+      return (await promisify(execFile)(process.execPath, args)).stdout;
+    };
+    expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
+      'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*\n',
+    );
+    expect(await run('list')).toContain('etcd job/*, zookeeper /job/*, redis job/*');
+    expect(await run('remove', 'mail:*')).toBe('mail:* is no longer bridged\n');
   });
 
   it('keeps its queue through a restart', async () => {

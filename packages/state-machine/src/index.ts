@@ -1,4 +1,5 @@
 export {
+  BINDINGS as BRIDGE_BINDINGS,
   type BoundPlace,
   BRIDGE_LEVEL,
   type BridgedLock,
@@ -11,6 +12,7 @@ export {
   type BindOutcome,
   BRIDGE_LIMITS,
   bindingsOf,
+  bridgeForcedRelease,
   checkBinding,
   encodeBind,
   encodeUnbind,

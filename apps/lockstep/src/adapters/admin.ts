@@ -10,7 +10,7 @@ import {
 } from '@lockstep/admin';
 import { RefusalLog } from '@lockstep/listener';
 import { ascending, type Sliced, sortSliced } from '@lockstep/model';
-import type { LockRow, StateView } from '@lockstep/state-machine';
+import type { LockRow } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress } from '../settings/option-value.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
@@ -32,8 +32,7 @@ export async function openAdmin(
   const [place] = placesOf(settings, 'listen-admin', security);
   if (place === undefined) return undefined;
   const { host, port } = parseAddress(place.address)!;
-  const locks = (clusterMs: number): Sliced<LockRow[]> =>
-    listLocks(adapters, replica.state, clusterMs);
+  const locks = (clusterMs: number): Sliced<LockRow[]> => listLocks(adapters, monitor, clusterMs);
   const { credentials } = place;
   const known = [
     ...addressesOf(settings['listen-admin']),
@@ -85,13 +84,14 @@ export async function openAdmin(
 /** The locks of all protocols in one list, by name. */
 function* listLocks(
   adapters: readonly Registration[],
-  state: StateView,
+  monitor: LockMonitor,
   clusterMs: number,
 ): Sliced<LockRow[]> {
   let rows: LockRow[] = [];
   for (const { adapter } of adapters) {
-    const listed = adapter.listLocks(state, clusterMs);
+    const listed = adapter.listLocks(monitor.replica.state, clusterMs);
     rows = rows.concat(Array.isArray(listed) ? listed : yield* listed);
   }
+  rows = yield* monitor.withBridged(rows, clusterMs);
   return yield* sortSliced(rows, (a, b) => ascending(a.name, b.name));
 }

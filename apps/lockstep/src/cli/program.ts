@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import { EXIT_CODES } from '../exit-code.ts';
 import { VERSION } from '../version.ts';
 import { declareRecover, declareSnapshot } from './backup.ts';
+import { declareBridge } from './bridge.ts';
 import { declareCerts } from './certs.ts';
 import { declareCluster } from './cluster.ts';
 import { declareCompletion } from './completion.ts';
@@ -18,7 +19,7 @@ import { completeSharedFlags } from './shared-flags.ts';
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareServe, declareDemo, declareConfig, declareCerts],
-  'Locks:': [declareLocks],
+  'Locks:': [declareLocks, declareBridge],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareMember],
   'Backup and migration:': [declareSnapshot, declareRecover, declareImport],

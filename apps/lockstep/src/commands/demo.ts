@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/model';
 import colors from 'picocolors';
@@ -99,7 +100,8 @@ export async function runDemo(
       if (announced || !members.every((each) => each.ready)) return;
       announced = true;
       if (tour) void showTour();
-      else announce(members, allPorts, Date.now() - startedAt);
+      else
+        void bridgeJobs(allPorts).then(() => announce(members, allPorts, Date.now() - startedAt));
     });
     child.on('exit', (code, signal) => {
       member.ready = false;
@@ -167,6 +169,28 @@ function prefixLines(
   }
 }
 
+const BRIDGED = 'jobs/*';
+const BRIDGE_ATTEMPTS = 50;
+
+/** A new cluster needs a moment to reach the feature level of the bridge. */
+async function bridgeJobs(ports: readonly Ports[]): Promise<void> {
+  const { sendBridgeChange } = await import('./bridge.ts');
+  const admin = ports.map((each) => `127.0.0.1:${each.admin}`);
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await sendBridgeChange(admin, { action: 'add', name: BRIDGED });
+      return;
+    } catch (error) {
+      const { message } = error as Error;
+      if (attempt === BRIDGE_ATTEMPTS || !message.includes('feature level')) {
+        console.log(colors.yellow(`${BRIDGED} could not be bridged: ${message}`));
+        return;
+      }
+      await sleep(100);
+    }
+  }
+}
+
 function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: number): void {
   const count = members.length;
   // Under npm the command is not on the PATH. A bare `npx lockstep` could download another package.
@@ -199,6 +223,10 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
     colors.dim('  # Redis: the lock you know, with a token'),
     `  redis-cli -p ${ports[0]?.redis} SET order:7 me NX PX 30000 FENCE`,
     `  redis-cli -p ${ports.at(-1)?.redis} LOCK INFO order:7`,
+    '',
+    colors.dim(`  # Locks named ${BRIDGED} are bridged: etcd waits here for the Redis holder`),
+    `  redis-cli -p ${ports[0]?.redis} SET jobs/report me NX PX 5000 FENCE`,
+    '  etcdctl lock jobs/report echo now etcd holds it',
     '',
     colors.dim('  # Lockstep itself: list all locks; run a command under a lock'),
     `  ${lockstep} status${flag('admin')}`,

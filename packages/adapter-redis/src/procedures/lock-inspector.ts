@@ -1,5 +1,6 @@
 import type { ByteString, Token } from '@lockstep/model';
 import type { LockInspector, LockObserver, LockParty, LockSummary } from '@lockstep/replica';
+import type { BoundPlace } from '@lockstep/state-machine';
 import {
   type AppliedTransaction,
   encodeForcedRelease,
@@ -52,6 +53,11 @@ export class RedisLockInspector implements LockInspector {
   keyOf(name: ByteString): string {
     const db = databaseIn(name);
     return db === undefined ? name : lockKey(db, name.slice(name.indexOf(':') + 1));
+  }
+
+  placeOf(joined: string): BoundPlace {
+    const [db, location] = splitLockKey(joined);
+    return { keyspace: keyspaceOf(db).id, location };
   }
 
   summary(joined: string, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined {

@@ -1,9 +1,15 @@
 import { performance } from 'node:perf_hooks';
 import { TimeSlicer } from '@lockstep/listener';
 import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
-import type { Adapter, Replica } from '@lockstep/replica';
-import { type AppliedTransaction, FENCED_WRITE } from '@lockstep/state-machine';
+import type { Adapter, InspectLocks, Replica } from '@lockstep/replica';
+import {
+  type AppliedTransaction,
+  FENCED_WRITE,
+  hasBindings,
+  type LockRow,
+} from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
+import { BRIDGE, type BridgedAdapter, BridgeInspector, type PlaceOf } from './bridge-inspector.ts';
 import { listedLocks } from './listed-locks.ts';
 import { LockLog } from './lock-log.ts';
 import { lockMetrics } from './lock-metrics.ts';
@@ -25,6 +31,7 @@ export class LockMonitor {
     scheduler: { post: setImmediate },
   });
   readonly #measured: readonly LockSource[];
+  readonly #bridge: LockSource;
   readonly #unsubscribe: () => void;
   /** Undefined once the inspectors have loaded. */
   #waiting: (() => void)[] | undefined;
@@ -32,15 +39,20 @@ export class LockMonitor {
 
   constructor(
     replica: Replica,
-    adapters: readonly Pick<Adapter<never>, 'name' | 'listLocks' | 'inspectLocks'>[],
+    adapters: readonly (Pick<Adapter<never>, 'listLocks' | 'inspectLocks'> & BridgedAdapter)[],
   ) {
     this.replica = replica;
     this.log = new LockLog(replica);
-    this.sources = adapters.map((adapter, at) => {
+    const own = adapters.map((adapter, at) => {
       const inspect = adapter.inspectLocks ?? listedLocks(adapter);
       return new LockSource(adapter.name, at, inspect, this.log, replica.state);
     });
-    this.#measured = this.sources.filter((_, at) => adapters[at]!.inspectLocks !== undefined);
+    const placeOf: PlaceOf = (protocol, key) => this.sourceOf(protocol)?.inspector.placeOf?.(key);
+    const inspectBridge: InspectLocks = (state, observer) =>
+      new BridgeInspector(state, observer, adapters, placeOf);
+    this.#bridge = new LockSource(BRIDGE, own.length, inspectBridge, this.log, replica.state);
+    this.sources = [...own, this.#bridge];
+    this.#measured = [...own.filter((_, at) => adapters[at]!.inspectLocks), this.#bridge];
     this.#unsubscribe = replica.subscribe({
       transaction: (transaction) => this.#applied(transaction),
       skipped: () => {
@@ -77,6 +89,23 @@ export class LockMonitor {
       const next = sorted[at + 1];
       return next?.key === lock.key && next.source === lock.source ? undefined : lock;
     });
+  }
+
+  /** The adapters' rows, with one row for each bridged lock in place of theirs. */
+  *withBridged(rows: LockRow[], clusterMs: number): Sliced<LockRow[]> {
+    if (!hasBindings(this.replica.state)) return rows;
+    const { inspector } = this.#bridge;
+    const own = yield* mapSliced(rows, (row) => {
+      const key = this.sourceOf(row.door)?.keyOf(row.name);
+      return key !== undefined && inspector.represents?.(row.door, key) ? undefined : row;
+    });
+    const bridged = yield* mapSliced(inspector.keys(false), (key): LockRow | undefined => {
+      const lock = this.#bridge.lock(key!, clusterMs, false);
+      if (lock === undefined) return undefined;
+      const { name, holder, token, leaseMsLeft, waiters } = lock;
+      return { door: BRIDGE, name, holder, token, leaseMsLeft, waiters };
+    });
+    return own.concat(bridged);
   }
 
   metrics(): Metric[] {

@@ -1,4 +1,5 @@
 import type { ByteString, Sliced, Token } from '@lockstep/model';
+import type { BoundPlace } from '@lockstep/state-machine';
 import { type AppliedTransaction, ForcedRelease, type StateView } from '@lockstep/state-machine';
 
 /**
@@ -25,6 +26,8 @@ export interface LockInspector {
   counts(): { readonly held: number; readonly waiters: number };
   /** The command of a `forcedReleaseProcedure` that removes the holders with these tokens. */
   releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;
+  /** Where a bridge would bind this lock. Left out: at the key, in the adapter's first keyspace. */
+  placeOf?(key: ByteString): BoundPlace;
   /** Whether this adapter shows another adapter's lock under a row of its own, which hides it. */
   represents?(protocol: string, key: ByteString): boolean;
 }

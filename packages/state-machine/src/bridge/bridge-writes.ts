@@ -84,6 +84,14 @@ export class BridgeWrites implements BridgeRequests {
     this.#requests.push(() => this.#evict(spot.lock, ticket));
   }
 
+  /** False unless that ticket is at the head of the lock's queue. */
+  evictHead(name: ByteString, ticket: Token): boolean {
+    const lock = bridgedLock(this.#tx, name);
+    if (lock === undefined || headOf(this.#tx, name)?.ticket !== ticket) return false;
+    this.#requests.push(() => this.#evict(lock, ticket));
+    return true;
+  }
+
   /** A waiter was added to a key's queue, or has left it. */
   waiterChanged(waiter: Waiter): void {
     if (waiter.kind !== LOCK_WAITER_KIND) return;

@@ -1,5 +1,6 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Extension, PlaceKind, Procedure, StateReader } from '../contract.ts';
+import { forcedReleaseProcedure } from '../lock/forced-release.ts';
 import { LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import {
@@ -211,11 +212,18 @@ function dissolve(tx: MachineTransaction, lock: BridgedLock): void {
   for (const contender of contenders) dequeue(tx, lock, contender);
 }
 
+/** An administrator's release; a holder's key is the name of the lock. */
+export const bridgeForcedRelease = forcedReleaseProcedure(
+  ProcedureFamily.Lock + 3,
+  'bridge.forcedRelease',
+  (tx, { key, token }) => (tx as MachineTransaction).bridge.evictHead(key, token),
+);
+
 export const BRIDGE_EXTENSION: Extension = {
   name: 'bridge',
   // The store has them from the start.
   keyspaces: [],
-  procedures: [bind, unbind],
+  procedures: [bind, unbind, bridgeForcedRelease],
   options: [TURN_MS_OPTION],
 };
 

@@ -75,7 +75,7 @@ export const STORAGE: readonly Mutant[] = [
     title: 'a member goes on in an incarnation that another copy of its directory has used',
     edits: [
       { file: POSITIONS, find: 'this.checkIncarnation(recorded);', replace: '' },
-      { file: POSITIONS, find: 'earlier.startedMs === this.#startedMs', replace: 'true' },
+      { file: POSITIONS, find: 'earlier.processId === this.#processId', replace: 'true' },
     ],
   },
   {
