@@ -1,4 +1,4 @@
-import { parseToken, type TokenLike } from './token.ts';
+import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
 /** Keeps the highest token seen for each resource. */
 export interface FenceStore {
@@ -25,7 +25,10 @@ export class FencedResource {
   }
 
   /** Runs `work` unless a higher token has been here. What a write builds on is read inside. */
-  async guard<Result>(token: TokenLike, work: () => Result | Promise<Result>): Promise<Result> {
+  async guard<Result>(
+    token: TokenLike | TokenHolder,
+    work: () => Result | Promise<Result>,
+  ): Promise<Result> {
     return this.#store.guard(this.name, parseToken(token), async () => work());
   }
 }

@@ -15,5 +15,5 @@ export {
   type Statement,
 } from './sql.ts';
 export { type Query, SqlFenceStore } from './sql-fence-store.ts';
-export { parseToken, StaleTokenError, type TokenLike } from './token.ts';
+export { parseToken, StaleTokenError, type TokenHolder, type TokenLike } from './token.ts';
 export { TokenSigner } from './token-signer.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checkToken, parseToken, type TokenLike } from './token.ts';
+import { checkToken, parseToken, type TokenHolder, type TokenLike } from './token.ts';
 import { appendWriteIds, newWriteId, readWriteIds, WRITE_IDS_KEPT } from './write-ids.ts';
 
 /** What is needed of an object store's client: conditional writes. */
@@ -42,7 +42,7 @@ const BACKOFF_MS = [10, 30, 100, 300, 1000];
 export async function updateObject<Content extends object>(
   client: ObjectStoreClient,
   key: string,
-  tokenLike: TokenLike,
+  tokenLike: TokenLike | TokenHolder,
   change: (current: Content | undefined) => Content | Promise<Content>,
 ): Promise<void> {
   const token = parseToken(tokenLike);

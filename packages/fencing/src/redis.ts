@@ -1,10 +1,10 @@
-import { parseToken, type TokenLike } from './token.ts';
+import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
 export interface GuardedCommand {
   /** The key that keeps the highest token; in a Redis Cluster, of the slot of the command's key. */
   readonly mark: string;
   readonly command: readonly [name: string, key: string, ...rest: (string | number)[]];
-  readonly token: TokenLike;
+  readonly token: TokenLike | TokenHolder;
 }
 
 // Tokens are stored and shown as the text they came in: Lua prints 14 digits only.

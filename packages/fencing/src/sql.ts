@@ -1,5 +1,5 @@
 import { hashedName, resourceName } from './resource-name.ts';
-import { parseToken, type TokenLike } from './token.ts';
+import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
 /** Statements for the databases whose driver the caller has. */
 export type Dialect = 'postgresql' | 'mysql' | 'sqlite';
@@ -40,7 +40,11 @@ export function selectMark(dialect: Dialect, resource: string): Statement {
  * For the beginning of a transaction: raises the mark of `name` and locks it until the end. The
  * last statement answers one row whose `token` is the mark. Is it higher than yours: roll back.
  */
-export function raiseMark(dialect: Dialect, name: string, tokenLike: TokenLike): Statement[] {
+export function raiseMark(
+  dialect: Dialect,
+  name: string,
+  tokenLike: TokenLike | TokenHolder,
+): Statement[] {
   const [resource, token] = [storedName(dialect, name), parseToken(tokenLike)];
   const insert = `INSERT INTO ${TABLE} (resource, token) VALUES`;
   if (dialect === 'mysql') {
@@ -75,7 +79,7 @@ export interface GuardedUpdate {
  */
 export function guardedUpdate(
   dialect: Dialect,
-  update: Omit<GuardedUpdate, 'token'> & { readonly token: TokenLike },
+  update: Omit<GuardedUpdate, 'token'> & { readonly token: TokenLike | TokenHolder },
 ): Statement {
   const { table, set, where, tokenColumn = 'fencing_token' } = update;
   const token = parseToken(update.token);

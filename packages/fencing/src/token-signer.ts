@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { parseToken, type TokenLike } from './token.ts';
+import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
 /**
  * Signs tokens (HMAC-SHA256), so that a resource can tell without asking anybody that one was given
@@ -16,7 +16,7 @@ export class TokenSigner {
   }
 
   /** `42.` and the signature, fit for a header. */
-  sign(resource: string, tokenLike: TokenLike): string {
+  sign(resource: string, tokenLike: TokenLike | TokenHolder): string {
     const token = parseToken(tokenLike);
     return `${token}.${this.#signature(resource, token).toString('base64url')}`;
   }

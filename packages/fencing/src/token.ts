@@ -1,11 +1,25 @@
 /** A token as a client library hands it over; the bytes are those of a ZooKeeper `czxid`. */
 export type TokenLike = number | bigint | string | Uint8Array;
 
-/** The token as a number. Throws on anything that no lock can have given. */
-export function parseToken(value: TokenLike): number {
+/** A hold of `@lockstep/client`, or anything else that has a token and can check its own lease. */
+export interface TokenHolder {
+  readonly token: TokenLike;
+  assertHeld(): void;
+}
+
+/** The token as a number. Throws on anything that no lock can have given, and on an ended hold. */
+export function parseToken(value: TokenLike | TokenHolder): number {
+  if (isHolder(value)) {
+    value.assertHeld();
+    return parseToken(value.token);
+  }
   const token = typeof value === 'number' ? value : Number(toInteger(value));
   if (Number.isSafeInteger(token) && token > 0) return token;
   throw new TypeError(`'${String(value)}' is not a fencing token`);
+}
+
+function isHolder(value: TokenLike | TokenHolder): value is TokenHolder {
+  return typeof (value as Partial<TokenHolder> | undefined)?.assertHeld === 'function';
 }
 
 function toInteger(value: bigint | string | Uint8Array): bigint {
