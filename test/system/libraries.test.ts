@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DoorFixture } from '../../packages/adapter-etcd/test/door-fixture.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
@@ -36,6 +37,28 @@ it('@lockstep/fencing installs alone, has types, and refuses a stale token', asy
     export const wrong = () => stock.guard(true, () => 0);`,
   );
   expect(output).toBe('41\nrefused 2 3\n');
+});
+
+it.runIf(isLong)('@lockstep/client installs alone, has types, and takes a lock', async () => {
+  const project = join(directory, 'client');
+  await installLibraries(project, ['client']);
+  expect(readdirSync(join(project, 'node_modules/@lockstep'))).toEqual(['client']);
+  const door = await DoorFixture.open();
+  const output = await compileAndRun(
+    project,
+    `import { connect, type Hold } from '@lockstep/client';
+
+    await using client = await connect({ endpoints: '127.0.0.1:${door.handle.port}' });
+    {
+      await using hold: Hold = await client.lock('job');
+      console.log(hold.token > 0, await client.tryLock('job'));
+    }
+    const result: string = await client.withLock('job', { wait: 0 }, () => 'free');
+    console.log(result);
+    // @ts-expect-error: a TTL is a number
+    export const wrong = () => client.lock('job', { ttl: '10s' });`,
+  ).finally(() => door.close());
+  expect(output).toBe('true null\nfree\n');
 });
 
 describe.runIf(isLong)('the engine packages, installed together', () => {

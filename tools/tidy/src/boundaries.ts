@@ -9,6 +9,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   model: [],
   lua: [],
   fencing: [],
+  client: [],
   listener: ['model'],
   raft: ['model'],
   'state-machine': ['model'],

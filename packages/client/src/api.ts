@@ -1,0 +1,118 @@
+// The public types. All durations are in milliseconds.
+
+export interface ConnectOptions {
+  /**
+   * The etcd addresses of the members, tried in order: `host:port`, or `https://host:port` for TLS.
+   * A string may list several with commas. Default: `127.0.0.1:2379`.
+   */
+  readonly endpoints?: string | readonly string[] | undefined;
+  /** Use TLS for all endpoints. `true` trusts the CAs that Node.js trusts. */
+  readonly tls?: boolean | TlsOptions | undefined;
+  /** An etcd user. */
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+  /** How long a request keeps trying members before an `UnreachableError`. Default: 10,000. */
+  readonly timeout?: number | undefined;
+}
+
+/** PEM contents, not file names. */
+export interface TlsOptions {
+  readonly ca?: string | Uint8Array | undefined;
+  readonly cert?: string | Uint8Array | undefined;
+  readonly key?: string | Uint8Array | undefined;
+  /** The name to expect in the members' certificates, if it is not the endpoint's host. */
+  readonly servername?: string | undefined;
+}
+
+export interface CancelOptions {
+  /** Cancels the wait. It never ends a hold that has been returned. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface HoldOptions extends CancelOptions {
+  /** How long the lock outlives its last renewal, rounded up to seconds. Default: 15,000. */
+  readonly ttl?: number | undefined;
+  /** How long before the lease can expire the hold's signal fires. Default: a third of the TTL. */
+  readonly margin?: number | undefined;
+  /** How long to wait in the queue before a `LockBusyError`. Default: no limit. */
+  readonly wait?: number | undefined;
+}
+
+export interface LockOptions extends HoldOptions {
+  /** Stored with the lock, for people who inspect it. Default: `hostname:pid`. */
+  readonly owner?: string | undefined;
+}
+
+export type Write =
+  | { readonly put: string; readonly value: string | Uint8Array }
+  | { readonly delete: string };
+
+/** A lock, a permit of a semaphore, or a leadership. It is renewed until it ends. */
+export interface Hold extends AsyncDisposable {
+  readonly name: string;
+  /** The fencing token. Each later holder of a lock has a higher one. */
+  readonly token: number;
+  /** Fires when the hold ends, with a `LockLostError`: at the latest `margin` before expiry. */
+  readonly signal: AbortSignal;
+  /** For how long from now the lease cannot expire, even without another renewal. */
+  readonly expiresIn: number;
+  /** Throws a `LockLostError` if the hold has ended. It reads the clock and sends no request. */
+  assertHeld(): void;
+  /** Applies all writes atomically, if the cluster still has this hold. Returns the revision. */
+  commit(writes: readonly Write[]): Promise<number>;
+  /** Ends the hold. Call it after a loss too. It may be repeated, and it never rejects. */
+  release(): Promise<void>;
+}
+
+export interface Leadership extends Hold {
+  /** Changes the value that observers see, without a new election. */
+  proclaim(value: string): Promise<void>;
+}
+
+export interface Leader {
+  readonly value: string;
+  readonly token: number;
+}
+
+/** Iterating yields the current value and then each new one. A slow loop skips to the newest. */
+export interface Config<T> extends AsyncDisposable, AsyncIterable<T> {
+  /** The last value that parsed. */
+  readonly value: T;
+  /** The revision at which `value` was read. */
+  readonly revision: number;
+  /** False while changes cannot arrive, so that `value` may be outdated. */
+  readonly connected: boolean;
+  /** What `parse` threw for the newest keys, or why they cannot be read. Otherwise undefined. */
+  readonly error: unknown;
+  close(): void;
+}
+
+export interface Client extends AsyncDisposable {
+  /** Waits for the lock, first come, first served. Locks are not re-entrant. */
+  lock(name: string, options?: LockOptions): Promise<Hold>;
+  /** Returns null if the lock is taken. */
+  tryLock(name: string, options?: Omit<LockOptions, 'wait'>): Promise<Hold | null>;
+  /** Releases the lock after `work` has settled. Rejects if the lock was lost meanwhile. */
+  withLock<T>(name: string, work: (hold: Hold) => T | Promise<T>): Promise<T>;
+  withLock<T>(name: string, options: LockOptions, work: (hold: Hold) => T | Promise<T>): Promise<T>;
+  /** Waits for one of `permits` permits. All contenders must pass the same number. */
+  semaphore(name: string, permits: number, options?: LockOptions): Promise<Hold>;
+  /** Waits until this candidate leads. Observers see `value`. */
+  campaign(name: string, value: string, options?: HoldOptions): Promise<Leadership>;
+  /** The current leader, or null. */
+  leader(name: string, options?: CancelOptions): Promise<Leader | null>;
+  /** Yields the current leader and then each change, until `signal` fires or the client closes. */
+  leaders(name: string, options?: CancelOptions): AsyncIterable<Leader | null>;
+  /** Asks the leader to step down and returns it, or null if there is none. Does not wait. */
+  requestStepDown(name: string, options?: CancelOptions): Promise<Leader | null>;
+  /** Follows the keys under `prefix`. `parse` gets their names without the prefix. */
+  config<T>(
+    prefix: string,
+    parse: (keys: Map<string, Buffer>) => T,
+    options?: CancelOptions,
+  ): Promise<Config<T>>;
+  /** A linearizable read of one key. Returns null if the key does not exist. */
+  get(key: string, options?: CancelOptions): Promise<Buffer | null>;
+  /** Cancels all waits, ends all holds and watches, and disconnects. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,183 @@
+import type { ConnectOptions } from '../api.ts';
+import { checkMs, checkName, checkOptions } from '../arguments.ts';
+import { Limiter } from '../async/limiter.ts';
+import { settled, waitFor } from '../async/wait.ts';
+import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
+import { LOGIN, type Method, TIME_TO_LIVE } from '../etcd.ts';
+import { type Endpoint, endpointsOf } from './endpoints.ts';
+import {
+  describe,
+  type Failure,
+  isTransient,
+  needsLogin,
+  refusalOf,
+  SILENCE,
+  wasNotProposed,
+} from './failure.ts';
+import { Session } from './session.ts';
+
+/** A member gets this long for the first attempt of a request, and this much more for each next. */
+export const ATTEMPT_MS = 2000;
+/** A member that was only slow may still answer for this long after the client has moved on. */
+const LINGER_MS = 3000;
+const BACKOFF_MS_MAX = 250;
+const CALLS_MAX = 128;
+
+export interface CallOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly timeoutMs?: number;
+  /** When the caller began to wait, if that was before this call. */
+  readonly since?: number;
+  /** The request is not idempotent: it is sent again only if it certainly had no effect. */
+  readonly once?: boolean;
+}
+
+/** Sends requests to one member at a time, logs in, and moves to the next member on failure. */
+export class Connection {
+  readonly timeoutMs: number;
+  readonly #endpoints: readonly Endpoint[];
+  readonly #user: { name: string; password: string } | undefined;
+  readonly #limiter = new Limiter(CALLS_MAX);
+  readonly #sessions = new Set<Session>();
+  /** The last failure of each member since the last answer. */
+  readonly #failures = new Map<string, string>();
+  readonly #closing = new AbortController();
+  #current: Promise<Session | undefined> | undefined;
+  #endpointIndex = 0;
+  #failuresInARow = 0;
+  #answeredAt = 0;
+  /** Undefined before the login, and empty while the cluster has authentication disabled. */
+  #token: string | undefined;
+
+  constructor(options: ConnectOptions) {
+    checkOptions(options, ['endpoints', 'tls', 'user', 'password', 'timeout']);
+    const { user, password, timeout = 10_000 } = options;
+    this.timeoutMs = checkMs('timeout', timeout, 100);
+    this.#endpoints = endpointsOf(options);
+    if (user === undefined && password === undefined) return;
+    if (user === undefined || typeof password !== 'string') {
+      throw new TypeError('user and password must be given together, as strings');
+    }
+    this.#user = { name: checkName('user', user), password };
+  }
+
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  /** When a member last proved that it reaches a quorum. */
+  get answeredAt(): number {
+    return this.#answeredAt;
+  }
+
+  get failures(): string {
+    return [...this.#failures].map(([address, why]) => `${address}: ${why}`).join('; ');
+  }
+
+  call<Request, Reply>(
+    method: Method<Request, Reply>,
+    request: Request,
+    options: CallOptions = {},
+  ): Promise<Reply> {
+    const { signal, once, timeoutMs = this.timeoutMs, since = performance.now() } = options;
+    return this.#limiter.run(signal, async () => {
+      // Time spent behind requests that the cluster answered does not count.
+      const giveUpAt = Math.max(since, this.#answeredAt) + timeoutMs;
+      const left = (): number => giveUpAt - performance.now();
+      let attemptMs = Math.min(ATTEMPT_MS, this.timeoutMs / 3);
+      while (left() > 0) {
+        const opening = this.session();
+        await settled(opening, left(), signal);
+        if (left() <= 1) break;
+        const session = await opening;
+        signal?.throwIfAborted();
+        if (session === undefined || session.retired.aborted) continue;
+        const limitMs = once ? Math.max(left(), ATTEMPT_MS) : Math.min(left(), attemptMs);
+        // Cancelling a write that is under way would only hide its outcome.
+        const outcome = await session.call(method, request, limitMs, once ? undefined : signal);
+        if ('reply' in outcome) {
+          this.answered();
+          return outcome.reply;
+        }
+        const { failure } = outcome;
+        if (!isTransient(failure) && !this.canLogInAgain(failure)) throw refusalOf(failure);
+        if (!signal?.aborted) this.failed(session, failure);
+        if (once && isTransient(failure) && !wasNotProposed(failure)) {
+          throw new UnknownOutcomeError(`${session.address}: ${describe(failure)}`);
+        }
+        signal?.throwIfAborted();
+        if (!wasNotProposed(failure)) attemptMs += ATTEMPT_MS;
+      }
+      throw new UnreachableError(timeoutMs, this.failures);
+    });
+  }
+
+  /** A linearizable request that any user may send. */
+  async probe(): Promise<void> {
+    await this.call(TIME_TO_LIVE, { id: '0' });
+  }
+
+  /** The session to use. Undefined if the member failed during the login: ask again. */
+  session(): Promise<Session | undefined> {
+    if (this.isClosed) return Promise.reject(new ClientClosedError());
+    this.#current ??= this.#open();
+    return this.#current;
+  }
+
+  answered(): void {
+    this.#answeredAt = performance.now();
+    this.#failuresInARow = 0;
+    this.#failures.clear();
+  }
+
+  canLogInAgain(failure: Pick<Failure, 'details'>): boolean {
+    return this.#user !== undefined && needsLogin(failure);
+  }
+
+  /** Retires the session. Only the first report about a session has an effect. */
+  failed(session: Session, failure: Failure): void {
+    if (session.retired.aborted) return;
+    // A last attempt that ran out of time must not hide a cause such as a bad certificate.
+    const why = describe(failure);
+    if (why !== SILENCE.details || !this.#failures.has(session.address)) {
+      this.#failures.set(session.address, why);
+    }
+    this.#failuresInARow += 1;
+    if (this.canLogInAgain(failure)) this.#token = undefined;
+    else this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
+    this.#current = undefined;
+    session.retire();
+    setTimeout(() => {
+      this.#sessions.delete(session);
+      session.close();
+    }, LINGER_MS).unref();
+  }
+
+  close(): void {
+    this.#closing.abort(new ClientClosedError());
+    for (const session of this.#sessions) session.close();
+  }
+
+  async #open(): Promise<Session | undefined> {
+    if (this.#failuresInARow > 0) {
+      const backoffMs = Math.min(10 * 2 ** this.#failuresInARow, BACKOFF_MS_MAX);
+      await waitFor(backoffMs * (0.5 + Math.random() / 2), this.#closing.signal);
+      this.#closing.signal.throwIfAborted();
+    }
+    const session = new Session(this.#endpoints[this.#endpointIndex]!);
+    this.#sessions.add(session);
+    if (this.#user !== undefined && this.#token === undefined) {
+      const limitMs = ATTEMPT_MS * Math.min(2 + this.#failuresInARow, 5);
+      const outcome = await session.call(LOGIN, this.#user, limitMs);
+      if ('reply' in outcome) this.#token = outcome.reply.token;
+      else if (outcome.failure.details.endsWith('authentication is not enabled')) this.#token = '';
+      else {
+        this.failed(session, outcome.failure);
+        if (isTransient(outcome.failure)) return undefined;
+        throw refusalOf(outcome.failure);
+      }
+    }
+    session.useToken(this.#token ?? '');
+    return session;
+  }
+}

@@ -1,0 +1,66 @@
+import { isIP } from 'node:net';
+import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
+import { inspect } from 'node:util';
+import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
+import type { ConnectOptions, TlsOptions } from '../api.ts';
+import { checkOptions, checkText } from '../arguments.ts';
+
+export interface Endpoint {
+  /** `host:port` */
+  readonly address: string;
+  readonly credentials: ChannelCredentials;
+  readonly servername: string | undefined;
+}
+
+const ENDPOINT = /^(?:(https?):\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/i;
+
+export function endpointsOf({ endpoints = '127.0.0.1:2379', tls }: ConnectOptions): Endpoint[] {
+  const texts = [endpoints]
+    .flat()
+    .flatMap((each) => checkText('An endpoint', each).split(','))
+    .map((text) => text.trim())
+    .filter((text) => text !== '');
+  if (texts.length === 0) throw new TypeError('endpoints is empty; give at least one host:port');
+  const tlsOptions = tls === undefined || typeof tls === 'boolean' ? {} : tls;
+  checkOptions(tlsOptions, ['ca', 'cert', 'key', 'servername']);
+  let context: SecureContext | undefined;
+  return texts.map((text) => {
+    // The message below would print the password.
+    if (text.includes('@')) throw new TypeError('Give user and password as options, not in a URL');
+    const [, scheme, host, port = '2379'] = ENDPOINT.exec(text.toLowerCase()) ?? [];
+    if (host === undefined || Number(port) < 1 || Number(port) > 65_535) {
+      throw new TypeError(`Endpoint ${inspect(text)} must be host:port or https://host:port`);
+    }
+    if ((scheme === 'http' && tls) || (scheme === 'https' && tls === false)) {
+      throw new TypeError(`Endpoint ${inspect(text)} contradicts the option tls`);
+    }
+    const address = `${host}:${port}`;
+    if (!tls && scheme !== 'https') {
+      return { address, credentials: credentials.createInsecure(), servername: undefined };
+    }
+    context ??= secureContextOf(tlsOptions);
+    const expected = tlsOptions.servername ?? host.replace(/^\[|\]$/g, '');
+    const secure = credentials.createFromSecureContext(context, {
+      checkServerIdentity: (_, certificate) => checkServerIdentity(expected, certificate),
+    });
+    // grpc-js always sends a server name, and TLS does not allow an IP address there.
+    return { address, credentials: secure, servername: isIP(expected) ? 'lockstep' : expected };
+  });
+}
+
+function secureContextOf(options: TlsOptions): SecureContext {
+  const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((name) => {
+    if (options[name] === undefined) return undefined;
+    const pem = Buffer.from(options[name]);
+    if (pem.includes('-----BEGIN ')) return pem;
+    throw new TypeError(`tls.${name} must be the contents of a PEM file, not its name`);
+  });
+  if ((cert === undefined) !== (key === undefined)) {
+    throw new TypeError('tls.cert and tls.key must be given together');
+  }
+  try {
+    return createSecureContext({ ca, cert, key });
+  } catch (cause) {
+    throw new TypeError(`tls.cert or tls.key is invalid: ${(cause as Error).message}`, { cause });
+  }
+}

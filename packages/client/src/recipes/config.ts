@@ -1,0 +1,73 @@
+import type { Config } from '../api.ts';
+import { Latest } from '../async/latest.ts';
+import { prefixRange } from '../etcd.ts';
+import { KeyCache, type Snapshot } from '../streams/key-cache.ts';
+import type { Context } from './context.ts';
+
+type Parse<T> = (keys: Map<string, Buffer>) => T;
+
+/** The keys under a prefix as one parsed value. It never shows half of a transaction. */
+export class WatchedConfig<T> implements Config<T> {
+  readonly #context: Context;
+  readonly #latest: Latest<T>;
+  readonly #cache: KeyCache;
+  #revision: number;
+  #parseError: unknown;
+
+  /** Throws what `parse` throws for the first snapshot: there is no good value to keep. */
+  constructor(context: Context, prefix: string, parse: Parse<T>, first: Snapshot) {
+    const range = prefixRange(prefix);
+    const read = (snapshot: Snapshot): T => parse(keysOf(snapshot, range.key.length));
+    const value = read(first);
+    if (value instanceof Promise) throw new TypeError('parse must not be an async function');
+    this.#context = context;
+    this.#latest = new Latest<T>(value);
+    this.#revision = first.revision;
+    this.#cache = new KeyCache(context, range, first, (snapshot) => {
+      try {
+        this.#latest.set(read(snapshot));
+        this.#revision = snapshot.revision;
+        this.#parseError = undefined;
+      } catch (error) {
+        this.#parseError = error;
+      }
+    });
+    context.closers.add(this.close);
+  }
+
+  get value(): T {
+    return this.#latest.value;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get connected(): boolean {
+    return this.#cache.isConnected;
+  }
+
+  get error(): unknown {
+    return this.#cache.error ?? this.#parseError;
+  }
+
+  readonly close = (): void => {
+    this.#context.closers.delete(this.close);
+    this.#cache.close();
+    this.#latest.end();
+  };
+
+  [Symbol.asyncIterator](): AsyncIterator<T> {
+    return this.#latest[Symbol.asyncIterator]();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+  }
+}
+
+/** Sorted, so that every client parses the same map whenever it started to watch. */
+function keysOf({ kvs }: Snapshot, prefixBytes: number): Map<string, Buffer> {
+  const sorted = kvs.toSorted((a, b) => a.key.compare(b.key));
+  return new Map(sorted.map(({ key, value }) => [key.toString('utf8', prefixBytes), value]));
+}

@@ -1,0 +1,123 @@
+// The loss rule. The cluster starts a TTL no earlier than the request was sent, and never ends a
+// lease early. So a lease lives at least until the send time of its last confirmed grant or renewal
+// plus the TTL. Counting from the reply would promise more than that.
+import { randomBytes } from 'node:crypto';
+import { ATTEMPT_MS, type CallOptions } from '../connection/connection.ts';
+import { isRefusal } from '../connection/failure.ts';
+import { GRANT, LEASE_EXISTS, REVOKE } from '../etcd.ts';
+import type { Renewable } from '../streams/renewals.ts';
+import type { Context } from './context.ts';
+
+/** Of the TTL without the margin. With the default margin that is a quarter of the TTL. */
+const RENEWAL_SHARE = 3 / 8;
+/** A revocation is tried while the lease may live, within these bounds. */
+const REVOKE_MS_MIN = 1000;
+const REVOKE_MS_MAX = 5000;
+
+/** The lease of one acquisition. Callers that shared a lease would share a key, and both hold. */
+export class Lease implements Renewable {
+  readonly id = ((randomBytes(8).readBigUInt64BE() >> 1n) | 1n).toString();
+  /** The cluster has reported that the lease does not exist. */
+  isGone = false;
+  readonly #context: Context;
+  readonly #marginMs: number | undefined;
+  #ttlMs: number;
+  #sentAt = -Infinity;
+  #listener: (() => void) | undefined;
+  #renewalTimer: NodeJS.Timeout | undefined;
+  #deadlineTimer: NodeJS.Timeout | undefined;
+  #wasRequested = false;
+  #revocation: Promise<void> | undefined;
+
+  constructor(context: Context, ttlMs: number, marginMs: number | undefined) {
+    this.#context = context;
+    this.#ttlMs = Math.ceil(ttlMs / 1000) * 1000;
+    this.#marginMs = marginMs;
+  }
+
+  get expiresIn(): number {
+    return this.isGone ? 0 : Math.max(0, this.#sentAt + this.#ttlMs - performance.now());
+  }
+
+  /** Whether more than the margin is left. */
+  get isSafe(): boolean {
+    return !this.isGone && this.#safeForMs > 0;
+  }
+
+  get patienceMs(): number {
+    return Math.min(this.#windowMs / 5, ATTEMPT_MS);
+  }
+
+  get #windowMs(): number {
+    return this.#ttlMs - (this.#marginMs ?? this.#ttlMs / 3);
+  }
+
+  get #safeForMs(): number {
+    return this.#sentAt + this.#windowMs - performance.now();
+  }
+
+  /** Sets the one listener, which is called whenever `isSafe` or `isGone` may have changed. */
+  listen(listener: () => void): () => void {
+    this.#listener = listener;
+    return () => {
+      this.#listener = undefined;
+    };
+  }
+
+  async grant(options: CallOptions): Promise<void> {
+    const sentAt = performance.now();
+    const request = { id: this.id, ttl: this.#ttlMs / 1000 };
+    this.#wasRequested = true;
+    const { ttl } = await this.#context.connection.call(GRANT, request, options).catch((error) => {
+      // An earlier attempt succeeded, with at least the requested TTL.
+      if (isRefusal(error, LEASE_EXISTS)) return request;
+      throw error;
+    });
+    this.renewed(sentAt, Number(ttl) * 1000);
+  }
+
+  renewed(sentAt: number, ttlMs: number): void {
+    if (ttlMs > 0) {
+      this.#sentAt = Math.max(this.#sentAt, sentAt);
+      this.#ttlMs = ttlMs;
+      const dueInMs = Math.ceil(this.#safeForMs - this.#windowMs * (1 - RENEWAL_SHARE));
+      const renew = (): void => this.#context.renewals.renew(this);
+      this.#renewalTimer = setTimeout(renew, Math.max(1, dueInMs));
+      this.#armDeadline();
+    } else {
+      this.isGone = true;
+      this.stopRenewing();
+    }
+    this.#listener?.();
+  }
+
+  #armDeadline(): void {
+    clearTimeout(this.#deadlineTimer);
+    // A timer may fire a millisecond early.
+    const onTimer = (): void => (this.isSafe ? this.#armDeadline() : this.#listener?.());
+    this.#deadlineTimer = setTimeout(onTimer, Math.max(1, Math.ceil(this.#safeForMs)));
+  }
+
+  stopRenewing(): void {
+    clearTimeout(this.#renewalTimer);
+    clearTimeout(this.#deadlineTimer);
+    this.#context.renewals.forget(this);
+  }
+
+  /** Deletes the lease and its key. Never rejects: if the cluster does not answer, they expire. */
+  revoke(): Promise<void> {
+    this.#revocation ??= this.#revoke();
+    return this.#revocation;
+  }
+
+  async #revoke(): Promise<void> {
+    this.stopRenewing();
+    if (this.isGone || !this.#wasRequested) return;
+    const { connection, closers } = this.#context;
+    const timeoutMs = Math.min(Math.max(this.expiresIn, REVOKE_MS_MIN), REVOKE_MS_MAX);
+    const closer = (): Promise<void> => this.revoke();
+    closers.add(closer);
+    await connection.call(REVOKE, { id: this.id }, { timeoutMs }).catch(() => undefined);
+    closers.delete(closer);
+  }
+}

@@ -1,0 +1,89 @@
+import type { Connection } from '../connection/connection.ts';
+import { SILENCE } from '../connection/failure.ts';
+import { KEEP_ALIVE, type LeaseRequest, type LeaseResponse } from '../etcd.ts';
+import { FailoverStream } from './failover-stream.ts';
+
+const CHECK_INTERVAL_MS = 100;
+const BACKLOG_MAX = 500;
+
+export interface Renewable {
+  readonly id: string;
+  /** How long a member may stay silent before the renewal goes to the next one. */
+  readonly patienceMs: number;
+  /** The renewal that was sent at `sentAt` was answered. A TTL of 0 means the lease is gone. */
+  renewed(sentAt: number, ttlMs: number): void;
+}
+
+/** Sends the renewals of all leases on one stream, and repeats unanswered ones after a failover. */
+export class Renewals {
+  readonly #connection: Connection;
+  readonly #stream: FailoverStream<LeaseRequest, LeaseResponse>;
+  readonly #leases = new Set<Renewable>();
+  readonly #unanswered = new Map<string, Renewable>();
+  /** Send times on the current stream. A lease has at most one request on each stream. */
+  #sentAt = new Map<string, number>();
+  #silentSince = 0;
+  #patienceMs = Infinity;
+  #checks: NodeJS.Timeout | undefined;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#stream = new FailoverStream(connection, KEEP_ALIVE, () => this.#opened());
+  }
+
+  get isBehind(): boolean {
+    return this.#unanswered.size > BACKLOG_MAX;
+  }
+
+  renew(lease: Renewable): void {
+    if (this.#unanswered.size === 0) {
+      this.#silentSince = performance.now();
+      this.#patienceMs = Infinity;
+    }
+    this.#patienceMs = Math.min(this.#patienceMs, lease.patienceMs);
+    this.#leases.add(lease);
+    this.#unanswered.set(lease.id, lease);
+    // Timers run before input is read, so the check waits for replies that have already arrived.
+    this.#checks ??= setInterval(() => setImmediate(() => this.#check()), CHECK_INTERVAL_MS);
+    this.#stream.start();
+    this.#send(lease.id);
+  }
+
+  forget(lease: Renewable): void {
+    this.#unanswered.delete(lease.id);
+    this.#leases.delete(lease);
+    if (this.#leases.size === 0) this.#stream.stop();
+  }
+
+  #send(id: string): void {
+    if (!this.#stream.isOpen || this.#sentAt.has(id)) return;
+    this.#sentAt.set(id, performance.now());
+    this.#stream.write({ id });
+  }
+
+  /** A late reply on an earlier stream still counts, from the send time on that stream. */
+  #opened(): (reply: LeaseResponse) => void {
+    const sendTimes = new Map<string, number>();
+    this.#sentAt = sendTimes;
+    this.#silentSince = performance.now();
+    for (const id of this.#unanswered.keys()) this.#send(id);
+    return ({ id, ttl }) => {
+      const [sentAt, lease] = [sendTimes.get(id), this.#unanswered.get(id)];
+      sendTimes.delete(id);
+      if (sendTimes === this.#sentAt) this.#silentSince = performance.now();
+      this.#connection.answered();
+      if (sentAt === undefined || lease === undefined) return;
+      this.#unanswered.delete(id);
+      lease.renewed(sentAt, Number(ttl) * 1000);
+    };
+  }
+
+  #check(): void {
+    if (this.#unanswered.size === 0) {
+      clearInterval(this.#checks);
+      this.#checks = undefined;
+    } else if (performance.now() - this.#silentSince > this.#patienceMs) {
+      this.#stream.fail(SILENCE);
+    }
+  }
+}

@@ -1,0 +1,143 @@
+import { status } from '@grpc/grpc-js';
+import type { Connection } from '../connection/connection.ts';
+import { refusalOf } from '../connection/failure.ts';
+import {
+  FILTER_PUTS,
+  type KeyRange,
+  WATCH,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchResponse,
+} from '../etcd.ts';
+import { FailoverStream } from './failover-stream.ts';
+
+const CHECK_INTERVAL_MS = 2000;
+/** The watch id of a reply that is about all watches of the stream. */
+const ALL_WATCHES = -1;
+
+export interface WatchOptions {
+  readonly range: KeyRange;
+  /** Changes after this revision are reported. */
+  readonly after: number;
+  readonly deletesOnly?: boolean;
+  /** The events of one or more whole revisions. */
+  onEvents(events: readonly WatchEvent[]): void;
+  /** The watch has ended: refused with `error`, or else its history was compacted. */
+  onEnd(error?: Error): void;
+}
+
+export interface Watch {
+  readonly isConnected: boolean;
+  cancel(): void;
+}
+
+interface Entry {
+  readonly options: WatchOptions;
+  seen: number;
+  isCreated: boolean;
+}
+
+/** All watches of a client, on one stream. After a failover each resumes where it was. */
+export class Watches {
+  readonly #connection: Connection;
+  readonly #stream: FailoverStream<WatchRequest, WatchResponse>;
+  readonly #entries = new Map<number, Entry>();
+  /** Ids in the order of their create requests, because a refusal does not name its watch. */
+  #creating = new Set<number>();
+  #lastId = 0;
+  #checks: NodeJS.Timeout | undefined;
+  #isProbing = false;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#stream = new FailoverStream(connection, WATCH, () => this.#opened());
+  }
+
+  add(options: WatchOptions): Watch {
+    const watchId = ++this.#lastId;
+    const entry = { options, seen: options.after, isCreated: false };
+    const stream = this.#stream;
+    this.#entries.set(watchId, entry);
+    this.#checks ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    stream.start();
+    if (stream.isOpen) this.#create(watchId, entry);
+    return {
+      get isConnected() {
+        return entry.isCreated && stream.isOpen;
+      },
+      cancel: () => {
+        if (this.#entries.delete(watchId)) stream.write({ cancel: { watchId } });
+      },
+    };
+  }
+
+  stop(): void {
+    clearInterval(this.#checks);
+    this.#checks = undefined;
+    this.#stream.stop();
+  }
+
+  #create(watchId: number, entry: Entry): void {
+    const { range, deletesOnly } = entry.options;
+    const filters = deletesOnly ? [FILTER_PUTS] : [];
+    entry.isCreated = false;
+    this.#creating.add(watchId);
+    this.#stream.write({ create: { ...range, startRevision: entry.seen + 1, filters, watchId } });
+  }
+
+  #opened(): (reply: WatchResponse) => void {
+    const creating = new Set<number>();
+    this.#creating = creating;
+    for (const [watchId, entry] of this.#entries) this.#create(watchId, entry);
+    // Replies on an earlier stream are dropped: the current one repeats them.
+    return (reply) => creating === this.#creating && this.#receive(reply);
+  }
+
+  #receive(reply: WatchResponse): void {
+    let { watchId } = reply;
+    if (reply.created) {
+      [watchId = 0] = this.#creating;
+      this.#creating.delete(watchId);
+    } else if (watchId === ALL_WATCHES) {
+      for (const entry of this.#entries.values()) {
+        if (entry.isCreated) entry.seen = Math.max(entry.seen, reply.header.revision);
+      }
+    }
+    const entry = this.#entries.get(watchId);
+    if (entry === undefined) return;
+    entry.isCreated = !reply.canceled;
+    if (reply.canceled) {
+      const failure = { code: status.UNAUTHENTICATED, details: reply.cancelReason };
+      if (this.#connection.canLogInAgain(failure)) {
+        this.#stream.fail(failure);
+        return;
+      }
+      this.#entries.delete(watchId);
+      entry.options.onEnd(reply.compactRevision > 0 ? undefined : refusalOf(failure));
+    } else if (reply.events.length > 0) {
+      entry.seen = reply.events.at(-1)!.kv.modRevision;
+      entry.options.onEvents(reply.events);
+    }
+  }
+
+  #check(): void {
+    if (this.#entries.size === 0) {
+      this.stop();
+      return;
+    }
+    // The reply advances idle watches, which then resume without a scan of old history.
+    this.#stream.write({ progress: {} });
+    if (
+      this.#isProbing ||
+      performance.now() - this.#connection.answeredAt < CHECK_INTERVAL_MS / 2
+    ) {
+      return;
+    }
+    // A dead member is as silent as an idle watch. A failed probe moves this stream too.
+    this.#isProbing = true;
+    const done = (): void => {
+      this.#isProbing = false;
+    };
+    this.#connection.probe().then(done, done);
+  }
+}

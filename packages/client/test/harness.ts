@@ -1,0 +1,120 @@
+import { createServer, connect as dial, type Socket } from 'node:net';
+import { afterAll, afterEach, beforeAll } from 'vitest';
+import { KV } from '../../adapter-etcd/src/wire/api.ts';
+import { DoorFixture } from '../../adapter-etcd/test/door-fixture.ts';
+import { type Client, type ConnectOptions, connect } from '../src/index.ts';
+
+export const b = (text: string) => Buffer.from(text);
+
+/** Long enough that no pause of a busy machine costs a hold. */
+export const LONG = { ttl: 120_000 };
+
+export const aborted = (signal: AbortSignal) =>
+  new Promise<unknown>((resolve) => {
+    if (signal.aborted) resolve(signal.reason);
+    signal.addEventListener('abort', () => resolve(signal.reason));
+  });
+
+/** A TCP proxy between one client and a member, which can lose, hold back and break traffic. */
+export class Wire {
+  port = 0;
+  connections = 0;
+  /** `cut` loses all traffic, `deaf` only replies, and `refuse` resets connections. */
+  state: 'open' | 'cut' | 'deaf' | 'refuse' = 'open';
+  replyDelayMs = 0;
+  /** Sees each chunk that the client sends, before it is passed on. */
+  onRequest = (_chunk: Buffer): void => undefined;
+  readonly #sockets = new Set<Socket>();
+  readonly #server = createServer({ noDelay: true });
+
+  static async to(port: number) {
+    const wire = new Wire();
+    wire.#server.on('connection', (socket) => wire.#accept(socket, port));
+    await new Promise<void>((resolve) => wire.#server.listen(0, '127.0.0.1', resolve));
+    wire.port = (wire.#server.address() as { port: number }).port;
+    return wire;
+  }
+
+  get address() {
+    return `127.0.0.1:${this.port}`;
+  }
+
+  #accept(client: Socket, port: number) {
+    this.connections += 1;
+    if (this.state === 'refuse') return void client.destroy();
+    const member = dial({ port, host: '127.0.0.1', noDelay: true });
+    // A connection that has lost bytes stays dead, as one does behind a NAT that forgot it.
+    let isDead = false;
+    client.on('data', (chunk: Buffer) => {
+      this.onRequest(chunk);
+      if (this.state === 'cut') isDead = true;
+      if (!isDead || this.state === 'deaf') member.write(chunk);
+    });
+    member.on('data', (chunk) => {
+      if (this.state !== 'open') isDead = true;
+      if (isDead) return;
+      if (this.replyDelayMs === 0) client.write(chunk);
+      else setTimeout(() => client.write(chunk), this.replyDelayMs);
+    });
+    for (const [one, other] of [
+      [client, member],
+      [member, client],
+    ] as const) {
+      this.#sockets.add(one);
+      one.on('error', () => undefined);
+      one.on('close', () => {
+        this.#sockets.delete(one);
+        other.destroy();
+      });
+    }
+  }
+
+  reset(state: Wire['state'] = 'open') {
+    this.state = state;
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  close() {
+    this.reset('refuse');
+    this.#server.close();
+  }
+}
+
+/** One in-process member for a test file. Clients and wires are closed after each test. */
+export function useMember(options: () => Parameters<typeof DoorFixture.open>[0] = () => ({})) {
+  const clients: Client[] = [];
+  const wires: Wire[] = [];
+  const member = {
+    door: undefined as unknown as DoorFixture,
+    address: '',
+    async connect(more: ConnectOptions = {}) {
+      const client = await connect({ endpoints: member.address, timeout: 60_000, ...more });
+      clients.push(client);
+      return client;
+    },
+    async wire() {
+      const wire = await Wire.to(member.door.handle.port);
+      wires.push(wire);
+      return wire;
+    },
+    put: (key: string, value: string) => member.door.call(KV.put, { key: b(key), value: b(value) }),
+    delete: (key: string | Buffer) => member.door.call(KV.deleteRange, { key: Buffer.from(key) }),
+    /** The contenders, oldest first. */
+    async queue(name: string) {
+      const range = { key: b(`${name}/`), rangeEnd: b(`${name}0`) };
+      const { kvs } = await member.door.call(KV.range, range);
+      return kvs.sort((x, y) => x.createRevision - y.createRevision);
+    },
+  };
+  beforeAll(async () => {
+    member.door = await DoorFixture.open(options());
+    member.address = `127.0.0.1:${member.door.handle.port}`;
+  });
+  afterEach(async () => {
+    for (const wire of wires) if (wire.state !== 'open') wire.reset();
+    await Promise.all(clients.splice(0).map((client) => client.close()));
+    for (const wire of wires.splice(0)) wire.close();
+  });
+  afterAll(() => member.door.close());
+  return member;
+}

@@ -1,0 +1,75 @@
+import { readFileSync } from 'node:fs';
+import { Credentials } from '@lockstep/listener';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { TestAuthority } from '../../../test/support/certificates.ts';
+import { AUTH } from '../../adapter-etcd/src/wire/api.ts';
+import { RefusedError, UnreachableError } from '../src/index.ts';
+import { aborted, b, LONG, useMember } from './harness.ts';
+
+describe('TLS', () => {
+  const authority = new TestAuthority();
+  let credentials: Credentials;
+  let tls: { ca: Buffer; cert: Buffer; key: string };
+  beforeAll(async () => {
+    const { cert: certFile, key: keyFile } = await authority.issue('m', ['127.0.0.1', 'm.test']);
+    credentials = new Credentials({ certFile, keyFile, trustedCaFile: authority.ca, log() {} });
+    const { cert, key } = await authority.issue('ann');
+    const ca = readFileSync(authority.ca);
+    tls = { ca, cert: readFileSync(cert), key: readFileSync(key, 'utf8') };
+  });
+  afterAll(() => authority.remove());
+  const member = useMember(() => ({ credentials }));
+
+  it('verifies the member by address or by name, and presents a certificate', async () => {
+    for (const options of [tls, { ...tls, servername: 'm.test' }]) {
+      const client = await member.connect({ endpoints: `https://${member.address}`, tls: options });
+      expect(await client.withLock('secure', () => 'held')).toBe('held');
+    }
+  });
+
+  it('names the cause when the member cannot be trusted', async () => {
+    const attempt = (options: object) =>
+      member.connect({ timeout: 4000, ...options }).catch((error) => error);
+    const errors = await Promise.all([
+      attempt({ tls: { ...tls, ca: undefined } }),
+      attempt({ tls: { ...tls, servername: 'other.test' } }),
+      attempt({ tls, endpoints: member.address.replace('127.0.0.1', 'localhost') }),
+    ]);
+    for (const error of errors) expect(error).toBeInstanceOf(UnreachableError);
+    expect(errors[0].message).toMatch(/certificate/);
+    expect(errors[1].message).toMatch(/does not match/);
+  });
+});
+
+describe('an etcd user', () => {
+  const member = useMember(() => ({ settings: { bcryptCost: 4 } }));
+  const ann = { user: 'ann', password: 'pässword' };
+
+  it('logs in when that becomes necessary, and again when its token has expired', async () => {
+    const { door } = member;
+    const early = await member.connect(ann);
+    const hold = await early.lock('jobs/early', { ttl: 60_000, margin: 50_000 });
+    await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
+    await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+    await door.call(AUTH.userAdd, { name: 'ann', password: ann.password });
+    await door.call(AUTH.roleAdd, { name: 'worker' });
+    const perm = { permType: 2, key: b('jobs/'), rangeEnd: b('jobs0') } as const;
+    await door.call(AUTH.roleGrantPermission, { name: 'worker', perm });
+    await door.call(AUTH.userGrantRole, { user: 'ann', role: 'worker' });
+    await door.call(AUTH.enable);
+    const expiry = () => performance.now() + hold.expiresIn;
+    const before = expiry();
+    await expect.poll(expiry).toBeGreaterThan(before + 1000);
+    await hold.release();
+
+    const client = await member.connect(ann);
+    door.clock.aheadMs += 3_600_000;
+    const leadership = await client.campaign('jobs/leader', 'ann', LONG);
+    await client.requestStepDown('jobs/leader');
+    expect(await aborted(leadership.signal)).toMatchObject({ reason: 'step-down' });
+
+    await expect(client.lock('other')).rejects.toThrow(/permission denied/);
+    await expect(member.connect({ ...ann, password: 'x' })).rejects.toThrow(RefusedError);
+    await expect(member.connect()).rejects.toThrow(/requires a user and a password/);
+  });
+});
