@@ -22,9 +22,13 @@ export const EXIT_CODES = {
     meaning: 'The member detected an inconsistency or a disk failure. Read its log.',
   },
   timedOut: { code: 75, command: 'lock', meaning: 'The lock was not free within `--wait`.' },
-  lost: { code: 76, command: 'lock', meaning: 'The lock was lost and the command was stopped.' },
-  notExecutable: { code: 126, command: 'lock', meaning: 'The command is not executable.' },
-  notFound: { code: 127, command: 'lock', meaning: 'The command was not found.' },
+  lost: {
+    code: 76,
+    command: 'lock, elect',
+    meaning: 'The lock was lost and the command was stopped.',
+  },
+  notExecutable: { code: 126, command: 'lock, elect', meaning: 'The command is not executable.' },
+  notFound: { code: 127, command: 'lock, elect', meaning: 'The command was not found.' },
 } as const;
 
 export const EXIT_NOT_A_MEMBER = EXIT_CODES.notAMember.code;

@@ -12,6 +12,7 @@ const KNOWN = [
     'ADMIN_TOKEN',
     'ADMIN_TOKEN_FILE',
     'SOURCE_PASSWORD',
+    'ETCD_PASSWORD',
     'CACERT',
     'CERT',
     'KEY',

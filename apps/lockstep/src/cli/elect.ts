@@ -1,0 +1,75 @@
+import { LockstepError } from '@lockstep/model';
+import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
+import { DEFAULT_ETCD } from '../client/default-addresses.ts';
+import type { ElectFlags, EtcdFlags } from '../commands/elect.ts';
+import { type OutputFlags, outputOption } from './shared-flags.ts';
+import { durationOf } from './values.ts';
+
+const USAGE = 'write lockstep elect [options] NAME -- COMMAND';
+const TTL_MS_MAX = 24 * 3_600_000;
+
+export function declareElect(program: Command): void {
+  addEtcdFlags(program.command('elect <name> <command...>'))
+    .summary('Run a command only while this process is the leader.')
+    .description(
+      'Campaign in an election, and run a command only while this process leads, with the ' +
+        'fencing token in LOCKSTEP_TOKEN. Options come before the name.',
+    )
+    .addHelpText(
+      'after',
+      `
+If the leadership is lost, the command and its children get SIGTERM and then SIGKILL before another
+candidate can lead. This process then campaigns again. When the command exits, this process resigns
+and exits with the command's code, or 128 + its signal.`,
+    )
+    .passThroughOptions()
+    .addOption(
+      new Flag('--ttl <duration>', 'How long a dead leader blocks its successor: 1s to 24h.')
+        .argParser(timeToLive)
+        .default(10_000, '10s'),
+    )
+    .option('--value <text>', 'What observers see as the leader. Default: hostname:pid.')
+    .option('--once', 'Exit with 76 after losing the leadership, instead of campaigning again.')
+    .action(async (name: string, command: string[], flags: ElectFlags) => {
+      const words = command[0] === '--' ? command.slice(1) : command;
+      if (!words[0] || (words === command && words[0].startsWith('-'))) {
+        throw new LockstepError('INVALID_OPTION', 'command', `'${words[0] ?? ''}'`, USAGE);
+      }
+      const { runElected } = await import('../commands/elect.ts');
+      process.exit(await runElected(checkedName(name), words, flags));
+    });
+
+  addEtcdFlags(program.command('step-down <name>'))
+    .summary("Ask an election's leader to step down.")
+    .description(
+      'Ask the leader of an election to stop its work and resign. Only `lockstep elect` and ' +
+        '@lockstep/client follow the request. Exits with 1 if there is no leader.',
+    )
+    .addOption(outputOption())
+    .action(async (name: string, flags: EtcdFlags & OutputFlags) => {
+      const { askToStepDown } = await import('../commands/elect.ts');
+      await askToStepDown(checkedName(name), flags, flags.json === true);
+    });
+}
+
+function addEtcdFlags(command: Command): Command {
+  return command
+    .option(
+      '--endpoints <host:port,…>',
+      'etcd addresses of members, tried in order. Use https:// for TLS.',
+      DEFAULT_ETCD.join(','),
+    )
+    .option('--user <name>', 'etcd user.')
+    .option('--password <text>', 'Password of --user. [LOCKSTEP_ETCD_PASSWORD]');
+}
+
+function checkedName(name: string): string {
+  if (name !== '') return name;
+  throw new LockstepError('INVALID_OPTION', 'name', "''", 'it must not be empty');
+}
+
+function timeToLive(text: string): number {
+  const ms = durationOf(text);
+  if (ms >= 1000 && ms <= TTL_MS_MAX) return ms;
+  throw new InvalidArgumentError('accepts 1s to 24h');
+}

@@ -1,0 +1,163 @@
+// Programs on top of @lockstep/client: the examples in its docs, and `lockstep elect`.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { LONG, useMember } from '../../packages/client/test/harness.ts';
+import { MAIN } from '../support/cluster.ts';
+import { ROOT } from '../support/tarballs.ts';
+import { until } from '../support/until.ts';
+
+const member = useMember();
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-client-'));
+symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+const started: ChildProcess[] = [];
+
+const PAGES = ['leader-election', 'run-once', 'shared-configuration']
+  .map((name) => `docs/guides/${name}.md`)
+  .concat('packages/client/README.md')
+  .map((page) => readFileSync(join(ROOT, page), 'utf8'))
+  .join('\n');
+for (const [, code, file] of PAGES.matchAll(/^```js\n(\/\/ (\S+)\n.*?)^```$/gms)) {
+  writeFileSync(join(directory, file!), code!);
+}
+
+afterEach(() => {
+  for (const child of started.splice(0)) child.kill('SIGKILL');
+});
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function start(program: string, ...args: string[]) {
+  const env = { ...process.env, ENDPOINTS: member.address };
+  const child = spawn(program, args, { cwd: directory, env });
+  started.push(child);
+  const run = {
+    child,
+    output: '',
+    exit: once(child, 'close').then(([code]) => code),
+    async prints(pattern: RegExp) {
+      const describe = () => run.output;
+      await until(() => pattern.test(run.output), 120_000, describe);
+      return pattern.exec(run.output)!.slice(1).map(Number);
+    },
+  };
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (chunk) => {
+      run.output += chunk;
+    });
+  }
+  return run;
+}
+
+const node = (...args: string[]) => start(process.execPath, ...args);
+const queued = (name: string, length: number) =>
+  until(async () => (await member.queue(name)).length === length, 120_000);
+
+/** Runs the guide's line that begins with this command. */
+function asInGuide(command: string) {
+  const [, rest] = new RegExp(`^lockstep ${command} (.*)$`, 'm').exec(PAGES)!;
+  const line = `exec "$0" "$1" ${command} --endpoints ${member.address} ${rest}`;
+  return start('sh', '-c', line, process.execPath, MAIN);
+}
+
+describe('the docs', () => {
+  it('take a lock', async () => {
+    const run = node('order.mjs');
+    expect(await run.exit, run.output).toBe(0);
+    expect(run.output).toMatch(/^shipped with token \d+\n$/);
+  });
+
+  it('run a job once', async () => {
+    const runs = [node('report.mjs', '2030-01-02'), node('report.mjs', '2030-01-02')];
+    expect(await Promise.all(runs.map(({ exit }) => exit))).toEqual([0, 0]);
+    expect(runs.map(({ output }) => output).sort()).toEqual([
+      '2030-01-02 is already done\n',
+      'wrote the report for 2030-01-02\n',
+    ]);
+  });
+
+  it('share configuration', async () => {
+    const service = node('service.mjs');
+    await service.prints(/1 to 10/);
+    await member.put('config/pool/max', 'many');
+    expect(await node('resize.mjs', '20', '50').exit).toBe(0);
+    await service.prints(/20 to 50/);
+    expect(service.output).toBe('pool size 1 to 10\npool size 20 to 50\n');
+  });
+
+  it('pass a leadership from a program to a command and back', async () => {
+    const [observer, ann] = [node('observer.mjs'), node('candidate.mjs', 'ann')];
+    const [first] = await ann.prints(/ann leads with token (\d+)/);
+    await observer.prints(/the leader is ann/);
+    const command = asInGuide('elect');
+    await queued('scheduler', 2);
+    expect(command.output).toBe('');
+    await asInGuide('step-down').prints(/^Asked ann \(token \d+\) to step down/);
+    const [second] = await command.prints(/^leading with token (\d+)/m);
+    expect(second).toBeGreaterThan(first!);
+    await ann.prints(/ann stopped: step-down/);
+    await observer.prints(new RegExp(`the leader is .*:${command.child.pid}`));
+    command.child.kill('SIGTERM');
+    expect(await command.exit).toBe(143);
+    await ann.prints(/stopped.*ann leads/s);
+  });
+});
+
+describe.runIf(process.platform === 'linux')('lockstep elect', () => {
+  const elect = (endpoints: string, ...words: string[]) =>
+    node(MAIN, 'elect', '--endpoints', endpoints, ...words);
+  const STUBBORN = ['--', 'sh', '-c', `trap '' TERM; sleep 120 & echo $$ $!; wait`];
+  const PIDS = /^(\d+) (\d+)$/m;
+
+  function isRunning(pid: number) {
+    try {
+      return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+    } catch {
+      return false;
+    }
+  }
+
+  it('stops its command before the next leader when it is cut off or suspended', async () => {
+    const client = await member.connect();
+    const wire = await member.wire();
+    const cut = elect(wire.address, 'cut', ...STUBBORN);
+    const suspended = elect(member.address, '--once', 'suspended', ...STUBBORN);
+    const succeed = async (name: string, run: typeof cut, hit: () => void) => {
+      const pids = await run.prints(PIDS);
+      hit();
+      const next = await client.campaign(name, 'next', LONG);
+      expect(pids.filter(isRunning)).toEqual([]);
+      return next;
+    };
+    const [next] = await Promise.all([
+      succeed('cut', cut, () => wire.reset('cut')),
+      succeed('suspended', suspended, () => suspended.child.kill('SIGSTOP')),
+    ]);
+    suspended.child.kill('SIGCONT');
+    expect(await suspended.exit).toBe(76);
+
+    expect(cut.output).toContain('confirmed no renewal in time');
+    cut.output = '';
+    wire.reset();
+    await queued('cut', 2);
+    await next.release();
+    const pids = await cut.prints(PIDS);
+    const last = client.campaign('cut', 'last', LONG);
+    await queued('cut', 2);
+    await client.requestStepDown('cut');
+    await last;
+    expect(pids.filter(isRunning)).toEqual([]);
+    await queued('cut', 2);
+    cut.child.kill('SIGINT');
+    expect(await cut.exit).toBe(130);
+    expect(await member.queue('cut')).toHaveLength(1);
+  });
+
+  it("resigns and passes on the command's exit code", async () => {
+    const run = elect(member.address, 'exits', '--', 'sh', '-c', 'exit 7');
+    expect(await run.exit).toBe(7);
+    expect(await member.queue('exits')).toEqual([]);
+  });
+});
