@@ -2,12 +2,12 @@ import type { Socket } from 'node:net';
 import {
   type Audit,
   describeSocket,
-  endSocket,
   type IsProtected,
   isTrustedSocket,
   type Listener,
   listenAll,
   type SecureAddress,
+  SocketOutput,
 } from '@lockstep/listener';
 import {
   type Clock,
@@ -161,6 +161,7 @@ function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | '
 
 /** One literal: objects made by a spread that adds fields each have a shape of their own. */
 function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clock: Clock): Wire {
+  const output = new SocketOutput(socket);
   let probe: Timer | undefined;
   return {
     face,
@@ -169,10 +170,8 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clo
     localAddress: endpoint(socket.localAddress, socket.localPort),
     trusted: isTrustedSocket(socket),
     origin: () => describeSocket(socket),
-    write(bytes) {
-      socket.write(bytes);
-    },
-    end: () => endSocket(socket),
+    write: (bytes) => output.write([bytes]),
+    end: () => output.end(),
     destroy: () => socket.destroy(),
     pause() {
       socket.pause();
@@ -182,7 +181,7 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clo
       probe?.cancel();
       socket.resume();
     },
-    unsentBytes: () => socket.writableLength,
+    unsentBytes: () => output.unsentBytes,
   };
 }
 

@@ -410,14 +410,21 @@ describe('the door', () => {
     for (let i = 0; i < 40; i++) expect((await slow.next()).length).toBe(1_000_012);
   });
 
-  it('closes a subscriber that falls too far behind', async () => {
-    await open();
+  it('closes a subscriber that is far behind and reads nothing for a minute', async () => {
+    const { clock } = await open();
     const [slow, publisher] = [await connect(), await connect()];
     await slow.call('SUBSCRIBE', 'ch');
     slow.pause();
     const message = 'x'.repeat(500_000);
     for (let i = 0; i < 60; i++) await publisher.call('PUBLISH', 'ch', message);
-    expect(await publisher.call('PUBSUB', 'NUMSUB', 'ch')).toBe('*2\r\n$2\r\nch\r\n:0\r\n');
+    const subscribers = async () => (await publisher.call('PUBSUB', 'NUMSUB', 'ch')).at(-3);
+    expect(await subscribers()).toBe('1');
+    // The kernel may still take a piece at first.
+    for (let second = 0; second < 130; second += 5) {
+      clock.advance(5000);
+      await turn();
+    }
+    expect(await subscribers()).toBe('0');
   });
 });
 

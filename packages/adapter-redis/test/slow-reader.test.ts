@@ -49,9 +49,13 @@ it('tells the token of a lock that was taken behind replies not yet read', async
   expect((await shortReplies(4)).join('')).toMatch(/fence \$4 lock :\d+ :9000 .*\+OK/);
 });
 
-it('closes it when too many messages wait behind its replies', async () => {
+it('closes it when many messages wait behind its replies and it reads nothing', async () => {
   await slow.call('SUBSCRIBE', 'c');
   await holdBack('GET k');
   for (let i = 0; i < 10; i++) await other.call('PUBLISH', 'c', 'x'.repeat(1_000_000));
+  for (let second = 0; second < 130; second += 5) {
+    door.clock.advance(5000);
+    await other.call('PING');
+  }
   expect(await other.call('PUBLISH', 'c', '')).toBe(':0\r\n');
 });

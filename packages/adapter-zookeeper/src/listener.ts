@@ -3,12 +3,12 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
   distinguishedNameOf,
-  endSocket,
   isTrustedSocket,
   type Listener,
   type ListenOptions,
   listenAll,
   type SecureAddress,
+  SocketOutput,
 } from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
@@ -130,6 +130,7 @@ function attach(door: Door, socket: Socket, clientAuth: ClientAuth): void {
 }
 
 function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
+  const output = new SocketOutput(socket);
   const isVerified = socket instanceof TLSSocket && socket.authorized && clientAuth !== 'none';
   return {
     address: plainAddress(socket.remoteAddress ?? ''),
@@ -137,22 +138,14 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     isSecure: socket instanceof TLSSocket,
     trusted: isTrustedSocket(socket),
     certificateName: isVerified ? distinguishedNameOf(socket) : undefined,
-    write(chunks) {
-      if (chunks.length === 1) {
-        socket.write(chunks[0]!);
-        return;
-      }
-      socket.cork();
-      for (const chunk of chunks) socket.write(chunk);
-      socket.uncork();
-    },
-    end: () => endSocket(socket),
+    write: (chunks) => output.write(chunks),
+    end: () => output.end(),
     allowHalfOpen() {
       socket.allowHalfOpen = true;
     },
     destroy: () => socket.destroy(),
     pause: () => socket.pause(),
     resume: () => socket.resume(),
-    unsentBytes: () => socket.writableLength,
+    unsentBytes: () => output.unsentBytes,
   };
 }

@@ -107,6 +107,7 @@ export class Client implements Wire {
   /** Set: the client reads nothing, and what is written stays unsent. */
   stalled = false;
   #unsent = 0;
+  #unread: Buffer[] = [];
   #input = new FrameAssembler(64 * 1024 * 1024);
   #xid = 0;
   #segment: Buffer[] | undefined;
@@ -123,8 +124,10 @@ export class Client implements Wire {
   write(chunks: readonly Uint8Array[]): void {
     this.writes++;
     const bytes = Buffer.concat(chunks);
-    if (this.stalled) this.#unsent += bytes.length;
-    else this.#input.push(bytes);
+    if (this.stalled) {
+      this.#unread.push(bytes);
+      this.#unsent += bytes.length;
+    } else this.#input.push(bytes);
   }
   end(): void {
     this.closed ??= 'end';
@@ -143,6 +146,17 @@ export class Client implements Wire {
   }
 
   // ---- the client ---------------------------------------------------------------------------
+
+  /** Reads at least `count` of the bytes that were written while it was stalled. */
+  read(count: number): void {
+    for (let left = count; left > 0 && this.#unread.length > 0; ) {
+      const bytes = this.#unread.shift()!;
+      this.#input.push(bytes);
+      this.#unsent -= bytes.length;
+      left -= bytes.length;
+    }
+    this.session.drained();
+  }
 
   bytes(bytes: Buffer): void {
     if (this.#segment !== undefined) this.#segment.push(bytes);

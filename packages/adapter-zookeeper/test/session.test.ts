@@ -456,6 +456,8 @@ describe('limits', () => {
     client.stalled = true;
     const writer = world.connect();
     writer.create(path);
+    const unsent = client.unsentBytes.bind(client);
+    client.unsentBytes = () => 248 * 1024 * 1024 + unsent();
     let changes = 0;
     while (client.closed === undefined && changes < 200) {
       writer.ask(OpCode.SetData, body.setData(path, ''));

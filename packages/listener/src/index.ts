@@ -1,4 +1,5 @@
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
+export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { endSocket } from './end-socket.ts';
@@ -13,6 +14,7 @@ export {
 } from './listener.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
+export { SocketOutput } from './socket-output.ts';
 export { TimeSlicer } from './time-slicer.ts';
 export {
   ADMINISTRATION_REFUSED,

@@ -8,7 +8,7 @@ export const LIMITS = {
   connectionRequestsInFlightMax: 1000,
   connectionBytesInFlightMax: 1024 * 1024,
   connectionBytesUnsentMax: 1024 * 1024,
-  /** A subscriber that falls this far behind is closed. */
+  /** A client that is further behind must keep reading, or it is closed. */
   subscriberBytesUnsentMax: 8 * 1024 * 1024,
   /** Commands of one member that wait for the log; beyond, the door answers OVERLOADED. */
   memberCommandsPendingMax: 200_000,

@@ -8,6 +8,7 @@ import { formationOf } from '../../../apps/lockstep/src/member/formation.ts';
 import { readServeSettings } from '../../../apps/lockstep/src/settings/sources.ts';
 import { configText } from '../../../packages/adapter-zookeeper/src/state/cluster-config.ts';
 import { createStateMachine } from '../../../packages/state-machine/src/index.ts';
+import { isLong } from '../../support/rounds.ts';
 import { hasJavaClients, JAVA_CLIENTS } from './real-zookeeper.ts';
 
 const READER = fileURLToPath(new URL('clients/ConfigReader.java', import.meta.url));
@@ -72,7 +73,7 @@ const FILES: Files[] = [
   { cfg: `${PORT}\nserver.1:127.0.0.1\\:2888\\:3888\n${OTHERS}` },
 ];
 
-describe.runIf(hasJavaClients)("ZooKeeper's own parser", () => {
+describe.runIf(isLong && hasJavaClients)("ZooKeeper's own parser", () => {
   const root = mkdtempSync(join(tmpdir(), 'zoo-cfg-'));
   afterAll(() => rmSync(root, { recursive: true }));
 

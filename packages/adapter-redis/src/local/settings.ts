@@ -28,7 +28,7 @@ export function initialSettings(port: number): Map<string, string> {
   return new Map([
     ['bind', '127.0.0.1'],
     ['busy-reply-threshold', '5000'],
-    ['client-output-buffer-limit', 'normal 0 0 0 pubsub 8388608 0 0'],
+    ['client-output-buffer-limit', 'normal 0 0 0 pubsub 268435456 8388608 60'],
     ['client-query-buffer-limit', '8388608'],
     ['dir', '.'],
     ['hash-max-listpack-entries', '128'],

@@ -1,4 +1,4 @@
-import type { Audit, IsProtected } from '@lockstep/listener';
+import { type Audit, Backlogs, type IsProtected } from '@lockstep/listener';
 import {
   BinaryFormatError,
   BinaryWriter,
@@ -78,6 +78,7 @@ export class RedisDoorCore implements EventSink {
   readonly waits: WaitTable;
   readonly audits: AuditQueue;
   readonly stalls: StallDetector;
+  readonly backlogs: Backlogs;
   readonly announcer: SubscriptionAnnouncer;
   /** Commands found by their name alone, in the two spellings clients use. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
@@ -107,6 +108,7 @@ export class RedisDoorCore implements EventSink {
     this.#incarnation = replica.incarnation;
     this.waits = new WaitTable(replica, this.encoder);
     this.audits = new AuditQueue(options.audit, options.scheduler);
+    this.backlogs = new Backlogs(clock);
     this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port);
@@ -196,6 +198,7 @@ export class RedisDoorCore implements EventSink {
 
   forget(session: Session, blocking: Slot | undefined): void {
     this.#sessions.delete(session.id);
+    this.backlogs.forget(session);
     this.waits.abandon(blocking);
   }
 

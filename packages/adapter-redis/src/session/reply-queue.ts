@@ -9,9 +9,6 @@ import { type Slot, SlotQueue } from './slot.ts';
 export interface ReplyQueueOwner {
   readonly protocol: Protocol;
   readonly closed: boolean;
-  /** It gets messages out of band: too much unsent closes it. */
-  readonly listening: boolean;
-  destroy(): void;
   /** It is written, or would be if its client wanted it. */
   answered(slot: Slot, reply: Reply): void;
   /** There is room again. */
@@ -124,6 +121,15 @@ export class ReplyQueue {
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }
 
+  get unsentBytes(): number {
+    return this.#wire.unsentBytes() + this.#output.length + (this.#deferred?.length ?? 0);
+  }
+
+  /** The client has to read before more replies are written. */
+  get isFull(): boolean {
+    return this.#isFull();
+  }
+
   #isFull(): boolean {
     const unsent = this.#wire.unsentBytes() + this.#output.length;
     const full = unsent >= LIMITS.connectionBytesUnsentMax;
@@ -133,12 +139,6 @@ export class ReplyQueue {
 
   /** Out of band; `afterReply` keeps it until all replies that are known by then are written. */
   message(message: PushReply | StatusReply, afterReply: boolean): void {
-    // One transaction may publish much: what is over the limit is not even written.
-    const unsent = this.#wire.unsentBytes() + this.#output.length + (this.#deferred?.length ?? 0);
-    if (unsent > LIMITS.subscriberBytesUnsentMax) {
-      this.#owner.destroy();
-      return;
-    }
     if (afterReply) this.#deferred ??= new ReplyWriter();
     (afterReply ? this.#deferred! : this.#output).write(message, this.#owner.protocol);
     this.#postFlush();
@@ -172,9 +172,7 @@ export class ReplyQueue {
       return;
     }
     const unsent = this.#wire.unsentBytes();
-    if (this.#owner.listening && unsent > LIMITS.subscriberBytesUnsentMax) {
-      this.#owner.destroy();
-    } else if (this.#wantsRoom && unsent < LIMITS.connectionBytesUnsentMax) {
+    if (this.#wantsRoom && unsent < LIMITS.connectionBytesUnsentMax) {
       // A socket that takes everything at once never says that it is drained.
       this.#wantsRoom = false;
       this.#owner.drained();

@@ -1,3 +1,4 @@
+import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
@@ -53,13 +54,15 @@ import { Subscriptions } from './subscriptions.ts';
 const LIBRARY_LEVEL = 2;
 /** It goes into the log with every LOCK. */
 const LIBRARY_BYTES_MAX = 64;
+/** Many clients write a whole pipeline before they read: not reading it would be a deadlock. */
+const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * One connection: requests in, replies out in their order. Reads alone wait for a
  * barrier; behind a write everything rides the log; behind a command that may block, and before
  * a command that changes the connection itself, requests stay where they are, unnumbered.
  */
-export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
+export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer {
   readonly id: number;
   readonly address: ByteString;
   readonly localAddress: ByteString;
@@ -166,10 +169,22 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     this.#mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
     this.#parser.append(chunk);
     this.#process();
+    if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
+    this.#core.backlogs.progressed(this);
+    this.#core.backlogs.grew(this);
   }
 
-  /** The socket's buffer is empty again. */
+  backlogBytes(): number {
+    return this.#replies.unsentBytes + this.#parser.buffered;
+  }
+
+  cutOff(): void {
+    this.destroy();
+  }
+
+  /** The client has read some of what was written. */
   drained(): void {
+    this.#core.backlogs.progressed(this);
     if (!this.closed) this.#replies.pump();
     this.#process();
   }
@@ -222,7 +237,9 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
 
   /** Stops reading the socket while there is more than we may hold. */
   #throttle(): void {
-    const full = !this.#mayStart() && this.#parser.buffered > LIMITS.connectionBytesInFlightMax;
+    const readsAhead = !this.#parser.limited && this.#replies.isFull;
+    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
+    const full = !this.#mayStart() && this.#parser.buffered > bytesMax;
     if (full === this.#paused || this.closed) return;
     this.#paused = full;
     if (full) this.#wire.pause();
@@ -588,10 +605,6 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     return !this.#subscriptions.isEmpty;
   }
 
-  get listening(): boolean {
-    return this.subscribed || this.monitoring || this.tracking !== undefined;
-  }
-
   get monitoring(): boolean {
     return this.door.monitors.has(this);
   }
@@ -782,6 +795,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner {
     // Newer servers, and we, send what a command published to its own sender after its reply.
     // No invalidation may pass the reply that it is about.
     this.#replies.message(message, !ahead && (this.#replies.isBehind || this.isAuthor));
+    this.#core.backlogs.grew(this);
   }
 
   reset(): void {

@@ -1,4 +1,4 @@
-import { TimeSlicer, Turns } from '@lockstep/listener';
+import { Backlogs, TimeSlicer, Turns } from '@lockstep/listener';
 import {
   type LeaseHandle,
   LeaseKind,
@@ -49,6 +49,7 @@ export class Door implements EventSink {
     this.statistics.watchCounts[type].add(watchers),
   );
   readonly renewals: Renewals;
+  readonly backlogs: Backlogs;
   readonly availability = new Availability();
   readonly outage = new Outage(this);
   readonly startedMs: number;
@@ -76,6 +77,7 @@ export class Door implements EventSink {
     this.startedMs = clock.monotonicMs();
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
+    this.backlogs = new Backlogs(clock);
     this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
     this.slicer = new TimeSlicer(settings);
     this.#hangUps = new Turns(settings);
@@ -146,6 +148,7 @@ export class Door implements EventSink {
     if (this.watches.bytesOf(session) > 0) this.statistics.deadWatchers++;
     this.watches.dropWatcher(session);
     this.renewals.forget(session);
+    this.backlogs.forget(session);
   }
 
   /**

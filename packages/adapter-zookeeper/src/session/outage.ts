@@ -65,7 +65,7 @@ export class Outage {
     for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
       // The member itself may have stood still for longer than the session lives.
       if (renewals.isUncertain(session.confirmedAtMs, session.timeoutMs)) session.close();
-      else session.drained();
+      else session.resume();
     }
     if (sessions.length > 0) settings.scheduler.post(() => this.#goOn(sessions));
   }

@@ -128,6 +128,13 @@ export class RequestQueue {
     }
   }
 
+  /** Whether a request is still in the log or at a barrier, or has yet to go there. */
+  get isWaiting(): boolean {
+    for (let at = this.#head; at !== undefined; at = at.next)
+      if (at.needs !== undefined) return true;
+    return false;
+  }
+
   /** Takes out the oldest if its turn to be answered has come. */
   shiftReady(): Pending | undefined {
     const first = this.#head;

@@ -1,3 +1,4 @@
+import type { Consumer } from '@lockstep/listener';
 import {
   type ByteString,
   type CommandSession,
@@ -34,15 +35,13 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 
 /** A client that does not close after our end is cut off after this long. */
 const LINGER_MS = 5000;
-/** Replies refer to stored values, so this is no memory held; it ends what nobody will read. */
-const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * One connection. Requests are answered strictly in order: writes go to the log at once, and what
  * stands behind an unanswered one waits and runs inside its call-back, before the next command
  * applies. Value, watch, zxid and queueing of a reply are one step.
  */
-export class Session implements Watcher, AclAuthor {
+export class Session implements Watcher, AclAuthor, Consumer {
   readonly door: Door;
   readonly wire: Wire;
   /** Replies and events of this turn. */
@@ -71,6 +70,9 @@ export class Session implements Watcher, AclAuthor {
   #paused = false;
   #held = false;
   #pumpPosted = false;
+  #isCutOff = false;
+  /** Reads are due, but wait until the client has taken earlier replies. */
+  #readsWait = false;
   #linger: Timer | undefined;
 
   constructor(door: Door, wire: Wire) {
@@ -119,9 +121,29 @@ export class Session implements Watcher, AclAuthor {
     this.#pump();
   }
 
-  /** Everything written has been sent, or the majority is back. */
+  /** The client has read some of what was written. */
   drained(): void {
+    if (this.#isOver) return;
+    this.door.backlogs.progressed(this);
+    // Its pings are not read while it is behind, so its reading has to keep the session alive.
+    if (this.#isBehind && this.isOpen && !this.readOnly) this.door.renewals.touch(this);
     this.#postPump();
+  }
+
+  /** The majority is back. */
+  resume(): void {
+    this.#postPump();
+  }
+
+  backlogBytes(): number {
+    return this.unsentBytes();
+  }
+
+  /** May be called while watches fire, so the connection is closed after this turn. */
+  cutOff(): void {
+    this.#isCutOff = true;
+    this.frames.take();
+    this.door.closeSoon(this);
   }
 
   /** Ends the connection at once; the session lives on until it expires. */
@@ -160,14 +182,15 @@ export class Session implements Watcher, AclAuthor {
 
   /** Hands this turn's frames to the wire as one write. */
   flush(): void {
-    if (this.#isOver || this.frames.length === 0) return;
+    if (this.#isOver || this.#isCutOff || this.frames.length === 0) return;
     this.wire.write(this.frames.take());
-    if (this.#paused) this.#postPump();
+    if (this.#paused || this.#readsWait) this.#postPump();
   }
 
   // ---- reading ------------------------------------------------------------------------------
 
   #pump(): void {
+    if (this.#readsWait) this.#answerReady();
     const { received } = this.statistics;
     this.#held = this.isOpen && !this.readOnly && this.door.outage.isOn;
     while (!this.#isBlocked()) {
@@ -194,11 +217,16 @@ export class Session implements Watcher, AclAuthor {
     if (this.#phase !== 'open' && this.#phase !== 'handshake') return true;
     return (
       this.#held ||
+      this.#isCutOff ||
       this.queue.count >= LIMITS.connectionRequestsInFlightMax ||
       this.queue.bytes >= LIMITS.connectionBytesInFlightMax ||
       (this.door.isCrowded && !this.queue.isEmpty) ||
-      this.unsentBytes() >= LIMITS.connectionBytesUnsentMax
+      this.#isBehind
     );
+  }
+
+  get #isBehind(): boolean {
+    return this.unsentBytes() >= LIMITS.connectionBytesUnsentMax;
   }
 
   unsentBytes(): number {
@@ -219,7 +247,8 @@ export class Session implements Watcher, AclAuthor {
 
   /** Reads on in a turn of its own, so that nothing is submitted from inside apply. */
   #postPump(): void {
-    if (this.#pumpPosted || (!this.#paused && this.#input.length === 0)) return;
+    const isIdle = !this.#paused && !this.#readsWait && this.#input.length === 0;
+    if (this.#pumpPosted || isIdle) return;
     this.#pumpPosted = true;
     this.door.settings.scheduler.post(() => {
       this.#pumpPosted = false;
@@ -359,16 +388,26 @@ export class Session implements Watcher, AclAuthor {
     pending.waiting = false;
     pending.result = result;
     pending.zxid = this.door.zxid;
+    this.#answerReady();
+    this.#postPump();
+  }
+
+  /** Reads that no write follows may wait for room. Any other read must run before that write. */
+  #answerReady(): void {
+    this.#readsWait = false;
+    if (this.#isOver) return;
     const { statistics, settings } = this.door;
     const nowMs = settings.clock.monotonicMs();
-    for (let one = this.queue.shiftReady(); one !== undefined; one = this.queue.shiftReady()) {
+    while (!this.queue.isEmpty) {
+      this.#readsWait = this.#isBehind && !this.queue.isWaiting;
+      const one = this.#readsWait ? undefined : this.queue.shiftReady();
+      if (one === undefined) return;
       statistics.outstanding--;
       this.#answer(one, nowMs);
-      if (this.#isOver) return;
+      if (this.#isOver || this.#isCutOff) return;
       if (one.needs === 'barrier') settings.scheduler.post(() => this.queue.release());
     }
-    if (this.#phase === 'closing' && this.queue.isEmpty) this.finish();
-    this.#postPump();
+    if (this.#phase === 'closing') this.finish();
   }
 
   #answer(pending: Pending, nowMs: number): void {
@@ -383,25 +422,25 @@ export class Session implements Watcher, AclAuthor {
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
     this.door.markDirty(this);
     if (then === 'finish') this.finish();
-    else if (then === 'close' || this.#isExcessive()) this.close();
+    else if (then === 'close' || this.#watchesTooMuch()) this.close();
+    else this.door.backlogs.grew(this);
   }
 
-  #isExcessive(): boolean {
-    const watchBytes = this.door.watches.bytesOf(this);
-    return this.unsentBytes() > UNSENT_BYTES_MAX || watchBytes > this.door.settings.watchBytesMax;
+  #watchesTooMuch(): boolean {
+    return this.door.watches.bytesOf(this) > this.door.settings.watchBytesMax;
   }
 
   // ---- events -------------------------------------------------------------------------------
 
   notify(type: EventType, path: ByteString, zxid: Revision, acl: Acl): void {
     if (this.#phase !== 'open' && this.#phase !== 'closing') return;
-    if (!permits(acl, Permission.Read, () => this.identities)) return;
+    if (this.#isCutOff || !permits(acl, Permission.Read, () => this.identities)) return;
     this.countSent();
     const before = this.frames.length;
     writeWatchEvent(this.frames, type, path, zxid);
     this.door.statistics.watchBytes += this.frames.length - before;
     this.door.markDirty(this);
-    if (this.unsentBytes() > LIMITS.subscriberBytesUnsentMax) this.door.closeSoon(this);
+    this.door.backlogs.grew(this);
   }
 
   countSent(): void {
