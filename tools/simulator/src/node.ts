@@ -25,7 +25,7 @@ import type { Defects } from './defects.ts';
 import { SimDisk } from './disk.ts';
 import type { Greeting, SimNetwork, Wires } from './network.ts';
 import type { Observer } from './observer.ts';
-import type { Settings } from './settings.ts';
+import { observersOf, type Settings } from './settings.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
 const CLUSTER = '00000000000000cc';
@@ -57,11 +57,12 @@ export function makeStateMachine(image: ImageSink, settings: Settings): StateMac
     image,
     bootstrap: {
       clusterId: 0xccn,
-      members: ids.map((id) => ({
+      members: [...ids, ...observersOf(settings)].map((id) => ({
         id,
         name: `n${id}`,
         etcdId: BigInt(id),
-        peerAddress: `n${id}:2380`,
+        peerAddress: settings.observers === undefined ? `n${id}:2380` : '',
+        observer: id > members,
       })),
       options: preferredLeaders === '' ? {} : { [PREFERRED_LEADERS_OPTION.name]: preferredLeaders },
       electionTimeoutMs: settings.electionMs,

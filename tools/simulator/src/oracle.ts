@@ -11,14 +11,14 @@ import { History } from './invariants/history.ts';
 import { Incarnations } from './invariants/incarnations.ts';
 import { Logs } from './invariants/logs.ts';
 import { MachineWatch } from './invariants/machines.ts';
+import { watchObservers } from './invariants/observers.ts';
 import { Promises } from './invariants/promises.ts';
 import { Streams } from './invariants/streams.ts';
 import { Tokens } from './invariants/tokens.ts';
 import { Versions } from './invariants/versions.ts';
-
 import type { SimNode } from './node.ts';
 import type { Observer } from './observer.ts';
-import type { Settings } from './settings.ts';
+import { observersOf, type Settings } from './settings.ts';
 import type { Life, World } from './world.ts';
 
 /** All invariants of one run, fed by the nodes as they go. */
@@ -49,7 +49,8 @@ export class Oracle implements Observer {
     this.#stream = world.stream('twins');
     this.history = new History(world);
     const founders = Array.from({ length: settings.members }, (_, at) => at + 1);
-    this.configurations = new Configurations(this.history, founders);
+    this.configurations = new Configurations(this.history, founders, observersOf(settings));
+    watchObservers(world, this.history, observersOf(settings));
     this.logs = new Logs(world, this.history, this.configurations, CLOCK_RATE_MAX);
     this.contacts = new Contacts(world, settings);
     this.cores = new Cores(world, this.logs, this.configurations, this.contacts);

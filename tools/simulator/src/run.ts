@@ -10,7 +10,7 @@ import { Liveness } from './liveness.ts';
 import { Wires } from './network.ts';
 import { type Cluster, SimNode } from './node.ts';
 import { Oracle } from './oracle.ts';
-import { drawSettings, type Settings } from './settings.ts';
+import { drawSettings, observersOf, type Settings } from './settings.ts';
 import { Workload } from './workload/workload.ts';
 import { type Life, type Violation, World } from './world.ts';
 
@@ -99,7 +99,9 @@ class Run {
     for (let id = 1; id <= settings.members; id++) {
       addNode(id, settings.clockRates[id - 1] ?? 1, false);
     }
-    const membership = new Membership(world, oracle, this.#nodes, (id) => {
+    for (const id of observersOf(settings)) addNode(id, 1, false);
+    const isEnsemble = settings.observers !== undefined;
+    const membership = new Membership(world, oracle, this.#nodes, isEnsemble, (id) => {
       const node = addNode(id, 1, true);
       this.#workload.join(node);
       node.start();

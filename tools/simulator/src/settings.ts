@@ -42,7 +42,16 @@ export interface Settings {
   readonly repeatingClients?: number;
   /** Size of a log file of the image store, see `MemoryImageDisk`; left out: LevelDB's. */
   readonly imageLogBytes?: number;
+  /**
+   * Makes the cluster a ZooKeeper ensemble with so many observers besides `members`: it begins
+   * without peer addresses, and members join as `reconfig` adds them. Left out: it is none.
+   */
+  readonly observers?: number;
 }
+
+/** Ids of the initial observers, which follow those of the initial voters. */
+export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
+  Array.from({ length: observers }, (_, at) => members + at + 1);
 
 /** Draws settings, small on purpose: segments roll, logs compact, snapshots are needed. */
 export function drawSettings(world: World): Settings {

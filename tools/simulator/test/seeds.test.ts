@@ -14,6 +14,19 @@ describe('a simulated cluster', () => {
     });
   }
 
+  it('keeps every promise as a ZooKeeper ensemble with observers', () => {
+    const few = { clientsPerNode: 1, doorClients: 0, scriptClients: 0, thinkMs: 200 };
+    const adjust = (settings) => ({ ...settings, ...few, repeatingClients: 0, observers: 2 });
+    const kinds = ['churn', 'demote', 'power loss'] as const;
+    let changes = 0;
+    for (let seed = 4; seed < 4 + SEEDS / 10; seed++) {
+      const { violation, marks } = runSeed({ seed, adjust, kinds });
+      expect(violation, `seed ${seed}`).toBe(undefined);
+      changes += marks.get('configuration proposed') ?? 0;
+    }
+    expect(changes).toBeGreaterThan(0);
+  });
+
   it('repairs the damage that bit rot does to one member', () => {
     let [damaged, setAside] = [0, 0];
     for (let seed = 1; seed <= 12; seed++) {

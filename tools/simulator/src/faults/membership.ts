@@ -1,5 +1,7 @@
 import {
+  ENSEMBLE_LEVEL,
   encodeAddMember,
+  encodePeerAddressHint,
   encodeRemoveMember,
   encodeUpdateMember,
   type MembershipOutcome,
@@ -17,6 +19,7 @@ export class Membership {
   readonly #oracle: Oracle;
   readonly #nodes: readonly SimNode[];
   readonly #admit: (id: number) => void;
+  readonly #isEnsemble: boolean;
   #count: number;
   #settling = false;
   /** Wishes without a certain outcome. */
@@ -29,12 +32,14 @@ export class Membership {
     world: World,
     oracle: Oracle,
     nodes: readonly SimNode[],
+    isEnsemble: boolean,
     admit: (id: number) => void,
   ) {
     this.#world = world;
     this.#oracle = oracle;
     this.#nodes = nodes;
     this.#admit = admit;
+    this.#isEnsemble = isEnsemble;
     this.#count = nodes.length;
     oracle.configurations.changed = () => this.#changed();
   }
@@ -60,7 +65,10 @@ export class Membership {
     this.#count += 1;
     const name = `n${this.#count}`;
     const etcdId = BigInt(this.#count + 1000);
-    const command = encodeAddMember({ name, etcdId, peerAddress: `${name}:2380`, learner: true });
+    const server = this.#serverLine(this.#count);
+    const added = { name, etcdId, peerAddress: `${name}:2380`, learner: true };
+    const command = encodeAddMember({ ...added, ...server });
+    if (server !== undefined) this.#hintAddresses();
     this.#ask(undefined, command, (id) => {
       // Too late for this run: a learner that never comes does not matter.
       if (this.#settling) return;
@@ -160,7 +168,31 @@ export class Membership {
   }
 
   #setLearner(id: number, learner: boolean): void {
-    this.#ask(undefined, encodeUpdateMember({ member: id, learner }), () => {});
+    const update = { member: id, learner, ...this.#serverLine(id) };
+    this.#ask(undefined, encodeUpdateMember(update), () => {});
+  }
+
+  /** What `reconfig` stores with a change, once the feature level allows it. */
+  #serverLine(id: number): { zookeeperServer: string } | undefined {
+    if (!this.#isEnsemble) return undefined;
+    const levels = this.#nodes.map(({ replica }) => replica?.state.featureLevel ?? 0);
+    if (Math.max(...levels) < ENSEMBLE_LEVEL) return undefined;
+    return { zookeeperServer: `server.${id}=n${id}:2380:2381` };
+  }
+
+  #hintAddresses(): void {
+    for (const { id } of this.#nodes) {
+      const node = this.#anyMember(undefined);
+      const hint = encodePeerAddressHint(id, `n${id}:2380`);
+      if (node?.replica !== undefined)
+        this.#oracle.commands.submit(node, node.replica, hint, () => {});
+    }
+  }
+
+  #anyMember(except: SimNode | undefined): SimNode | undefined {
+    return this.#nodes.find((each) => {
+      return each.isUp && each !== except && !each.mayLeave && !each.isWiped;
+    });
   }
 
   #changed(): void {
@@ -180,9 +212,7 @@ export class Membership {
 
   /** Through any member that runs, but not through the one that leaves. */
   #ask(except: SimNode | undefined, command: Uint8Array, done: (member: number) => void): void {
-    const node = this.#nodes.find((each) => {
-      return each.isUp && each !== except && !each.mayLeave && !each.isWiped;
-    });
+    const node = this.#anyMember(except);
     if (node?.replica === undefined) return;
     this.#open += 1;
     this.#oracle.commands.submit(node, node.replica, command, (outcome) => {

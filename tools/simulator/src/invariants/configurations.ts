@@ -13,11 +13,15 @@ export class Configurations {
   /** Called after each change. */
   changed: () => void = () => {};
 
-  constructor(history: History, founders: readonly MemberId[]) {
+  constructor(
+    history: History,
+    founders: readonly MemberId[],
+    observers: readonly MemberId[] = [],
+  ) {
     this.current = {
       voters: founders,
       votersOutgoing: [],
-      learners: [],
+      learners: observers,
       learnersNext: [],
       autoLeave: false,
     };
