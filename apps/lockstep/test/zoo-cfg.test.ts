@@ -205,6 +205,10 @@ describe('zoo.cfg, as ZooKeeper reads it', () => {
     expect(ensemble(line).notes).toEqual([expect.stringContaining(feature)]);
   });
 
+  it('raises the limit on watches', () => {
+    expect(read('lockstep.maxWatchBytes=1000000000').door.watchBytesMax).toBe(1e9);
+  });
+
   it('names a server id that is no number', () => {
     expect(() => ensemble('server.three=c:2888:3888')).toThrow('server.three');
   });

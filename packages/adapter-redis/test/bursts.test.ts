@@ -33,6 +33,13 @@ function reader() {
   return { socket, run };
 }
 
+it('reports the limit on connections that it was given', async () => {
+  const larger = await openDoor({ clientsMax: 50_000 });
+  const client = await RawClient.open(larger.port);
+  expect(await client.call('CONFIG', 'GET', 'maxclients')).toContain('50000');
+  await larger.close();
+});
+
 const LONG_KEYS = Array.from({ length: 3000 }, (_, i) => `${i}`.padEnd(1000, 'k'));
 const setLongKeys = () => other.call('MSET', ...LONG_KEYS.flatMap((key) => [key, '']));
 

@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { planReconfig } from '../src/requests/reconfig-plan.ts';
+import { configVersion, memberLines, NO_ENSEMBLE, serversOf } from '../src/state/cluster-config.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { DoorWorld } from './door-world.ts';
@@ -51,4 +53,54 @@ test('srvr is answered whatever the whitelist says, and isro in read-only mode',
   expect(new DoorWorld({ words: new Set(), readOnlyMode: true }).door.answerWord('isro')).toBe(
     'rw',
   );
+});
+
+describe('servers', () => {
+  const record = (id: number, name: string, more = {}) => ({
+    ...{ id, name, peerAddress: `h${id}:2888`, learner: false, addresses: { zookeeper: 'h:2181' } },
+    ...more,
+  });
+  const stateOf = (...members) => ({ members: () => members, lastMember: members.at(-1).id });
+  const three = [record(1, 'n0'), record(2, 'n1'), record(3, 'n2')];
+
+  const plan = (change) =>
+    planReconfig(
+      { joining: '', leaving: '', members: '', ...change },
+      serversOf(stateOf(...three)),
+      NO_ENSEMBLE,
+      () => 9n,
+    )?.map((one) => `${one.kind} ${one.name ?? one.member}`);
+
+  test('have distinct ids, whatever their members are called', () => {
+    const stored = { zookeeperServer: 'server.9=h4:2888:3888:participant;0.0.0.0:2181' };
+    const state = stateOf(record(1, 'a'), record(2, 'n1'), record(3, 'c'), record(4, 'd', stored));
+    // No client address: Curator would drop the three members that have none.
+    expect(memberLines(state)).toEqual([
+      'server.1=h2:2888:2889:participant',
+      'server.2=h1:2888:2889:participant',
+      'server.3=h3:2888:2889:participant',
+      'server.9=h4:2888:3888:participant',
+    ]);
+  });
+
+  test('get a higher version whenever one comes or goes', () => {
+    const four = [...three, record(4, 'n3')];
+    const versions = [three, four, four.slice(1)].map((all) => configVersion(stateOf(...all)));
+    expect(versions).toEqual([...new Set(versions)].sort((a, b) => a - b));
+  });
+
+  test.each([
+    [{ leaving: '2' }, ['remove 3']],
+    [{ leaving: '3' }, []],
+    [{ leaving: '0', joining: 'server.5=h9:2888:3888;2181' }, ['add n5', 'remove 1']],
+    [{ leaving: '0', joining: 'server.5=h1:2888:3888;2181' }, ['remove 1', 'add n5']],
+    [{ leaving: '0', joining: 'server.0=h9:2888:3888;2181' }, ['update 1', 'describe 1']],
+    [{ joining: 'server.1=0.0.0.0:2888:3888:observer;2181' }, ['demote 2']],
+    [
+      { members: 'server.0=h1:2888:2889,server.7=h7:2888:3888' },
+      ['add n7', 'remove 2', 'remove 3'],
+    ],
+  ])('change as %j asks', (change, changes) => {
+    expect(plan(change)).toEqual(changes);
+  });
 });

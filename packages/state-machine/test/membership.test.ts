@@ -1,5 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { encodeAddMember, encodeRemoveMember, encodeUpdateMember } from '../src/index.ts';
+import {
+  encodeAddMember,
+  encodeRemoveMember,
+  encodeSetMemoryLimit,
+  encodeUpdateMember,
+  OBSERVERS_MAX,
+} from '../src/index.ts';
 import { REMOVED_MEMBERS_MAX } from '../src/system/removed-table.ts';
 import { Driver } from './driver.ts';
 import { dump } from './dump.ts';
@@ -65,6 +71,30 @@ describe('member records', () => {
     expect(driver.machine.removedMembers()).toEqual([]);
     expect(driver.machine.levelWanted(encodeRemoveMember(4, 1))).toBe(0);
     expect(new Driver().machine.levelWanted(encodeRemoveMember(4))).toBe(2);
+  });
+
+  test('observers have a limit of their own, and leave room for a learner', () => {
+    const driver = started();
+    const observer = (n: number) =>
+      encodeAddMember({ ...member(n, true), zookeeperServer: `${n}` });
+    for (let n = 0; n < OBSERVERS_MAX; n++) driver.apply(observer(100 + n));
+    expect(driver.apply(observer(99))).toMatchObject([refused('too-many-learners')]);
+    expect(added(driver, 98, true)).toMatchObject(changed(4 + OBSERVERS_MAX));
+    expect(added(driver, 97, true)).toMatchObject(refused('too-many-learners'));
+    expect(new Driver().machine.levelWanted(observer(99))).toBe(3);
+  });
+
+  test('a server line and the observer flag survive a reload, with or without a memory limit', () => {
+    const driver = started();
+    driver.apply(encodeSetMemoryLimit(1234));
+    for (const id of [1, 2]) {
+      driver.apply(encodeUpdateMember({ member: id, learner: id === 2, zookeeperServer: 'line' }));
+    }
+    const records = driver.machine.members();
+    expect(records).toMatchObject([{ memoryLimitBytes: 1234 }, { observer: true }, {}]);
+    expect(driver.reloaded().machine.members()).toStrictEqual(records);
+    driver.apply(encodeUpdateMember({ member: 2, learner: false }));
+    expect(driver.machine.members()[1]).not.toHaveProperty('observer');
   });
 
   test('tombstones are bounded: the oldest go', () => {

@@ -42,6 +42,7 @@ async function open(
     ...places,
     redlockAddresses: instances,
     ...ADAPTER_PORTS,
+    clientsMax: Number(settings['redis-max-clients']),
     sentinelName: settings['redis-sentinel-name'],
     log: (level, text) =>
       log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${utf8Text(fromByteString(text))}`),

@@ -280,6 +280,13 @@ export const OPTIONS = [
     doc: 'Maximum number of operations in an etcd transaction.',
   },
   {
+    name: 'redis-max-clients',
+    type: { kind: 'integer', min: 1, max: 10_000_000 },
+    default: '10000',
+    scope: 'member',
+    doc: 'Maximum number of Redis connections to this member, like maxclients in Redis.',
+  },
+  {
     name: 'watch-progress-notify-interval',
     type: { kind: 'duration', min: 100, max: 86_400_000, nanoseconds: true },
     default: '10m',

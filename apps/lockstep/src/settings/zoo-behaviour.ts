@@ -37,6 +37,7 @@ export function doorOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions>
     words: words && new Set(words.includes('*') ? FOUR_LETTER_WORDS : words),
     reconfigEnabled: file.flag('reconfigEnabled'),
     readOnlyMode: file.flag('readonlymode.enabled'),
+    watchBytesMax: file.systemNumber('lockstep.maxWatchBytes'),
     linearizableReads: file.flag('lockstep.linearizableReads'),
     authentication: authenticationOptions(file),
     adminAddresses: adminAddresses(file),

@@ -111,7 +111,7 @@ export class RedisDoorCore implements EventSink {
     this.backlogs = new Backlogs(clock);
     this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
-    const settings = initialSettings(port);
+    const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
     const statistics: DoorStatistics = {
       connections: 0,
       rejectedConnections: 0,
