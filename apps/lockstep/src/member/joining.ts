@@ -67,7 +67,8 @@ async function enterEnsemble(
     if (entered !== undefined) return entered;
     if (asked % ASKS_MAX === 0) {
       const cluster = newest?.members.map(({ name }) => name).join(', ') ?? othersOf(settings);
-      const waits = `${formation.self.name} waits until reconfig adds it to the cluster of ${cluster}`;
+      const { name } = formation.self;
+      const waits = `${name} waits until reconfig adds it to the cluster of ${cluster}`;
       say(`${waits}. Initial members must all list the same server ids and roles.`);
     }
     await new Promise((resolve) => setTimeout(resolve, 1000));

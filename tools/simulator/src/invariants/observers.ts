@@ -3,7 +3,7 @@ import { readConfiguration } from '@lockstep/replica';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
-/** ObserversNeverVote: no fault asks for an initial observer's promotion, so each stays a learner. */
+/** ObserversNeverVote: no fault promotes an initial observer, so each stays a learner. */
 export function watchObservers(
   world: World,
   history: History,
