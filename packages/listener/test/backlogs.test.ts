@@ -42,7 +42,14 @@ test('when all backlogs are too large together, the one that stalled longest is 
   time.advance(1000);
   backlogs.progressed(consumers[0]!);
   consumers.push(behind(250), behind(257));
-  expect(consumers.map(({ isClosed }) => isClosed)).toEqual([false, true, false, false, false, true]);
+  expect(consumers.map(({ isClosed }) => isClosed)).toEqual([
+    false,
+    true,
+    false,
+    false,
+    false,
+    true,
+  ]);
 });
 
 test('a large write reports progress piece by piece, and arrives whole', async () => {
