@@ -44,6 +44,7 @@ async function copy(
 ) {
   const source = new SourceConnection(connect(Number(from.address.split(':')[1]), '127.0.0.1'));
   await source.open(options.digest, 60_000);
+  source.hasMultiRead = await source.tryMultiRead();
   return copyTree(source, into, { replace: false, ...options }).finally(() => source.close());
 }
 

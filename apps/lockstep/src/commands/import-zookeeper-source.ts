@@ -27,13 +27,22 @@ export async function connectToSource(
   for (const server of servers) {
     const { host, port } = server;
     const address = formatAddress(server);
-    const source = new SourceConnection(
-      secureContext === undefined
-        ? connect({ host, port })
-        : connectTls({ host, port, secureContext, ...(isIP(host) === 0 && { servername: host }) }),
-    );
+    const open = async (): Promise<SourceConnection> => {
+      const name = isIP(host) === 0 && { servername: host };
+      const connection = new SourceConnection(
+        secureContext === undefined
+          ? connect({ host, port })
+          : connectTls({ host, port, secureContext, ...name }),
+      );
+      await connection.open(digest, CONNECT_MS_MAX);
+      return connection;
+    };
     try {
-      await source.open(digest, CONNECT_MS_MAX);
+      const trial = await open();
+      const hasMultiRead = await trial.tryMultiRead();
+      if (!hasMultiRead) await trial.close();
+      const source = hasMultiRead ? trial : await open();
+      source.hasMultiRead = hasMultiRead;
       return { source, address };
     } catch (error) {
       if (!(error instanceof SourceError)) throw error;

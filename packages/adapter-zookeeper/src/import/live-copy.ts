@@ -11,7 +11,6 @@ import {
   zxidProblem,
 } from '../state/imported-node.ts';
 import { JuteReader } from '../wire/jute.ts';
-import { OpCode } from '../wire/opcodes.ts';
 import { Batches } from './batches.ts';
 import { Finding, noteUnknownScheme } from './findings.ts';
 import type { SourceConnection } from './source-connection.ts';
@@ -123,10 +122,7 @@ class LiveCopy implements Visitor {
     const copied: SourceNode[] = [];
     for (const node of found) addStat(this.#stats, node);
     for (const group of groupsOf(found.filter((node) => this.#accepts(node)))) {
-      const replies = await this.#source.ask(
-        OpCode.GetData,
-        group.map(({ path }) => path),
-      );
+      const replies = await this.#source.readData(group.map(({ path }) => path));
       group.forEach((node, i) => {
         if (!isFound(replies[i]!, node.path, this)) return;
         const data = new JuteReader(replies[i]!.body).string();

@@ -24,12 +24,18 @@ const SILENCE_MS_MAX = 60_000;
 const FRAME_BYTES_MAX = 512 * 1024 * 1024;
 const CONNECT_RESPONSE_BYTES_MAX = 64;
 const REPLY_HEADER_BYTES = 16;
+const MULTI_HEADER_BYTES = 9;
+export const STAT_BYTES = 68;
+/** Of the paths in one request, far below the default `jute.maxbuffer`. */
+const MULTI_READ_BYTES_MAX = 256 * 1024;
 const NOT_ZOOKEEPER = "it does not answer like ZooKeeper's client port";
 
 /** A session at the source of an import, with only the requests that an import needs. */
 export class SourceConnection {
   /** The highest zxid in any reply so far. */
   zxid: Revision = 0;
+  /** Whether the server takes many reads in one request, as ZooKeeper does from 3.6 on. */
+  hasMultiRead = false;
   readonly #socket: Socket;
   readonly #input = new FrameAssembler(FRAME_BYTES_MAX);
   readonly #pending: Pending[] = [];
@@ -80,6 +86,38 @@ export class SourceConnection {
       error: frame.readInt32BE(12),
       body: frame.subarray(REPLY_HEADER_BYTES),
     }));
+  }
+
+  /** The replies to getData. ZooKeeper's cost is mostly per request, so they share one if they can. */
+  async readData(paths: readonly ByteString[]): Promise<Reply[]> {
+    const isShort = paths.reduce((sum, path) => sum + path.length, 0) <= MULTI_READ_BYTES_MAX;
+    const replies = this.hasMultiRead && isShort ? await this.#multiRead(paths) : undefined;
+    return replies ?? this.ask(OpCode.GetData, paths);
+  }
+
+  /** A server that lacks multiRead ends the session, so the caller must then open another. */
+  async tryMultiRead(): Promise<boolean> {
+    return (await this.#multiRead(['/']).catch(() => undefined)) !== undefined;
+  }
+
+  /** Undefined if the server refuses the request as a whole. */
+  async #multiRead(paths: readonly ByteString[]): Promise<Reply[] | undefined> {
+    const frames = new FrameWriter();
+    frames.begin().int(this.#nextXid()).int(OpCode.MultiRead);
+    for (const path of paths)
+      frames.int(OpCode.GetData).bool(false).int(-1).string(path).bool(false);
+    frames.int(-1).bool(true).int(-1).end();
+    const frame = (await this.#send(frames, 1))[0]!;
+    if (frame.readInt32BE(12) !== ErrorCode.Ok) return undefined;
+    let at = REPLY_HEADER_BYTES;
+    return paths.map(() => {
+      const isData = frame.readInt32BE(at) === OpCode.GetData;
+      const start = at + MULTI_HEADER_BYTES;
+      // The length of the data, or the error.
+      const first = frame.readInt32BE(start);
+      at = start + 4 + (isData ? Math.max(0, first) + STAT_BYTES : 0);
+      return { error: isData ? ErrorCode.Ok : first, body: frame.subarray(start, at) };
+    });
   }
 
   /** Waits until the server has caught up with its leader, and returns its zxid. */

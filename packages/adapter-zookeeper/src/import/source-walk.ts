@@ -7,7 +7,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import { JuteReader } from '../wire/jute.ts';
 import { OpCode, Permission } from '../wire/opcodes.ts';
 import { childPath } from '../wire/paths.ts';
-import { type Reply, type SourceConnection, unexpected } from './source-connection.ts';
+import { type Reply, type SourceConnection, STAT_BYTES, unexpected } from './source-connection.ts';
 
 /** What getACL reveals about a node. */
 export interface SourceNode {
@@ -29,7 +29,6 @@ export interface Visitor {
 const WINDOW = 500;
 /** Names that are listed in one round, unless one node has more children. */
 const NAMES_MAX = 20_000;
-const STAT_BYTES = 68;
 
 /** The children of a node, kept as the reply's bytes until their turn. */
 interface Listing {
