@@ -106,6 +106,11 @@ export function changeMembers(
       answer(400, { error: 'unknown action or missing field' });
       return;
     }
+    const name = change.kind === 'add' ? change.name : undefined;
+    if (name && replica.state.members().some((member) => member.name === name)) {
+      answer(409, { error: `a member is named ${name} already`, hint: 'choose another name' });
+      return;
+    }
     const recordResult = auditMembership(replica.state, change, record);
     changeMembership(replica, ports.clock, change, (result) => {
       recordResult(result);

@@ -58,9 +58,12 @@ function diskAlarms({ name, status, quorum, instruments }: OwnFacts): Alarm[] {
   return [{ id: 'stalled', level: 'error', member: name, reason, remedy, command }];
 }
 
-function damageAlarms({ name, status: { health, scrub } }: OwnFacts): Alarm[] {
+function damageAlarms({ name, status }: OwnFacts): Alarm[] {
+  const { health, scrub, configuration, member } = status;
   const about = { id: 'damage', member: name, command: 'lockstep status' };
-  if (/damaged|being (repaired|replaced)/.test(health)) {
+  // A learner that joins has no data yet, and waits for its first snapshot.
+  const isReplaced = health.includes('being replaced') && configuration.voters.includes(member);
+  if (isReplaced || /damaged|being repaired/.test(health)) {
     const reason = `${name} cannot use its stored data: ${health}.`;
     const remedy =
       'It repairs itself from the other members. If this lasts, replace it ' +

@@ -68,7 +68,7 @@ async function enterEnsemble(
     if (asked % ASKS_MAX === 0) {
       const cluster = newest?.members.map(({ name }) => name).join(', ') ?? othersOf(settings);
       const { name } = formation.self;
-      const waits = `${name} waits until reconfig adds it to the cluster of ${cluster}`;
+      const waits = `${name} waits until reconfig adds it to ${cluster}`;
       say(`${waits}. Initial members must all list the same server ids and roles.`);
     }
     await new Promise((resolve) => setTimeout(resolve, 1000));

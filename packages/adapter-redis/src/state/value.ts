@@ -187,7 +187,7 @@ export const valueCodec: ValueCodec<RedisValue> = {
     const kind = KINDS[number];
     if (kind === undefined) throw new UnknownFormatError(`redis value kind ${number} is unknown`);
     const flags = reader.u8();
-    if (flags > HAS_ABSOLUTE + IS_LARGE + IS_CLAIMED) {
+    if (flags > HAS_ABSOLUTE + IS_LARGE + (kind === 'string' ? IS_CLAIMED : 0)) {
       throw new UnknownFormatError(`redis value flags ${flags} are unknown`);
     }
     const isLarge = (flags & IS_LARGE) !== 0;

@@ -1,14 +1,10 @@
 import { createHash } from 'node:crypto';
 import { ascending, type ByteString, type Revision } from '@lockstep/model';
-import {
-  encodeAdvanceRevision,
-  encodeRaiseFeatureLevel,
-  FEATURE_LEVEL,
-} from '@lockstep/state-machine';
+import { encodeAdvanceRevision, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { Batches } from '../import/batches.ts';
 import { Finding, noteUnknownScheme, pathText } from '../import/findings.ts';
 import { QUOTA_PATH, SystemNodes } from '../import/system-nodes.ts';
-import { importNodesCommand, importTypesCommand } from '../procedures/import.ts';
+import { IMPORT_LEVEL, importNodesCommand, importTypesCommand } from '../procedures/import.ts';
 import { openSessionCommand } from '../procedures/sessions.ts';
 import {
   formatZxid,
@@ -75,7 +71,7 @@ export async function readZooKeeperData(
     );
   }
   const commands = [
-    encodeRaiseFeatureLevel(FEATURE_LEVEL),
+    encodeRaiseFeatureLevel(IMPORT_LEVEL),
     ...sessions.map(([id, timeoutMs]) =>
       // A lease without a TTL would never end.
       openSessionCommand({ id, timeoutMs: Math.max(1, timeoutMs), password: sessionPassword(id) }),

@@ -1,4 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString, Revision, WallTimeMs } from '@lockstep/model';
+import { BinaryFormatError } from '@lockstep/model';
 import { isValidPath } from '../wire/paths.ts';
 import { type Acl, readAcl, writeAcl } from './acl.ts';
 import { NodeMode } from './tree.ts';
@@ -83,6 +84,7 @@ const HAS_OWNER = 2;
 export function readImportedNode(reader: BinaryReader): ImportedNode {
   const path = reader.byteString();
   const flags = reader.u8();
+  if (flags > HAS_DATA + HAS_OWNER) throw new BinaryFormatError(`node flags ${flags} are unknown`);
   return {
     path,
     czxid: reader.varint(),

@@ -3,6 +3,7 @@ import {
   type BinaryWriter,
   type ByteString,
   type MemberId,
+  UnknownFormatError,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
@@ -60,6 +61,9 @@ function decodeLevel3(reader: BinaryReader): Partial<MemberRecord> {
   const memoryLimitBytes = reader.varint();
   if (reader.remaining === 0) return { memoryLimitBytes };
   const flags = reader.u8();
+  if (flags > (HAS_MEMORY_LIMIT | OBSERVER | ADDRESS_IS_HINT)) {
+    throw new UnknownFormatError(`member flags ${flags} are unknown`);
+  }
   const zookeeperServer = utf8Text(reader.bytes());
   return {
     ...((flags & HAS_MEMORY_LIMIT) !== 0 && { memoryLimitBytes }),

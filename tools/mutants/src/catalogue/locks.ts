@@ -15,8 +15,8 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: RECORDS,
-        find: 'makeRecord(plain, value, revision, revision, 1, revision, lease, deadline);',
-        replace: 'makeRecord(plain, value, revision, revision, 1, tx.time, lease, deadline);',
+        find: 'makeRecord(plain, value, token, revision, 1, token, lease, deadline);',
+        replace: 'makeRecord(plain, value, token, revision, 1, tx.time, lease, deadline);',
       },
     ],
   },
@@ -50,7 +50,7 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/state-machine/src/machine.ts',
-        find: 'else tx.waiterWrites.expire(subject); tx.waiterWrites.serve();',
+        find: 'else tx.waiterWrites.expire(subject); tx.finish(false);',
         replace: 'else tx.waiterWrites.expire(subject); tx.waiterWrites.forget();',
       },
     ],
