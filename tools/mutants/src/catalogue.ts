@@ -1,3 +1,4 @@
+import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
 import { DOORS } from './catalogue/doors.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
@@ -21,5 +22,6 @@ export const MUTANTS: readonly Mutant[] = [
   TIME,
   COMMANDS,
   LOCKS,
+  BRIDGE,
   DOORS,
 ].flat();

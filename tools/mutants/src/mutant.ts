@@ -17,6 +17,8 @@ export interface Mutant {
   /** Only these invariants count as a kill: for a defect that upsets the course of a run so that it
    * meets other trouble first. Left out: any. */
   readonly killedBy?: readonly string[];
+  /** No search starts below this seed: smaller ones lack the workload that it needs. */
+  readonly firstSeed?: number;
 }
 
 /**

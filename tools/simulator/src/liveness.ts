@@ -61,7 +61,17 @@ export class Liveness {
     if (!this.#reach('the cluster', isOver)) return;
     this.#checkEqual();
     this.#clientsSettle();
+    this.#queuesDrain();
     if (this.#stream.chance(0.3)) this.#leasesEnd();
+  }
+
+  /** QueueDrains: no client renews or asks any more, so every bridged lock becomes free. */
+  #queuesDrain(): void {
+    const { world, oracle } = this.#options;
+    const left = (): string[] => oracle.bridgedLocks.flatMap((lock) => lock.contenders);
+    if (world.violation !== undefined || left().length === 0) return;
+    world.run(world.nowUs + LEASES_MS * 1000, () => left().length === 0);
+    if (left().length > 0) world.fail('QueueDrains', `still queued: ${left().join(', ')}`);
   }
 
   /**

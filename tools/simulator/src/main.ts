@@ -5,6 +5,7 @@ import { markCatalogue } from './mark-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
+import { type Settings, withBridge } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
@@ -14,13 +15,14 @@ const PROGRESS_MS = 10_000;
 function optionsFor(plan: Plan, seed: number): RunOptions {
   const { kinds, replay, profile } = plan;
   const trace = plan.verbose ? (line: string) => console.log(line) : undefined;
-  const options =
+  const options: RunOptions =
     replay !== undefined
       ? optionsOf(readReplay(replay))
       : profile !== undefined
         ? profileOptions(profile, seed)
         : { seed, ...(kinds && { kinds }) };
-  return { ...options, ...(trace && { trace }) };
+  const adjust = (drawn: Settings): Settings => withBridge(options.adjust?.(drawn) ?? drawn);
+  return { ...options, ...(plan.bridge && { adjust }), ...(trace && { trace }) };
 }
 
 function digestText({ digest }: RunResult): string {
@@ -38,7 +40,7 @@ function describe(result: RunResult, plan: Plan): string {
   const what = plan.replay === undefined ? `--seed ${seed}${only}` : `--replay ${plan.replay}`;
   return (
     `seed ${seed}: FAILED ${where}, digest ${digest}: ${violation.message}\n` +
-    `  replay: npm run simulate -- ${what} --verbose`
+    `  replay: npm run simulate -- ${what}${plan.bridge ? ' --bridge' : ''} --verbose`
   );
 }
 

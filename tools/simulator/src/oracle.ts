@@ -3,6 +3,8 @@ import type { ImageSink, StateMachine } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { CLOCK_RATE_MAX } from './clock.ts';
 import { Attachments } from './invariants/attachments.ts';
+import { BridgedLock } from './invariants/bridged-locks.ts';
+import { BRIDGED_LOCKS } from './invariants/bridged-places.ts';
 import { Commands } from './invariants/commands.ts';
 import { Configurations } from './invariants/configurations.ts';
 import { Contacts } from './invariants/contacts.ts';
@@ -31,6 +33,8 @@ export class Oracle implements Observer {
   readonly streams: Streams;
   readonly versions: Versions;
   readonly promises: Promises;
+  /** Empty in a run without bridged clients. */
+  readonly bridgedLocks: readonly BridgedLock[];
   /** How often each rare place of production code was reached. */
   readonly marks = new Map<string, number>();
   /** What else is worth counting. */
@@ -60,6 +64,8 @@ export class Oracle implements Observer {
     new Incarnations(world, this.history);
     new Attachments(world, this.history);
     this.promises = new Promises(world, this.history);
+    const bridged = settings.bridgedClients ? BRIDGED_LOCKS : [];
+    this.bridgedLocks = bridged.map((lock) => new BridgedLock(world, this.history, lock));
     this.versions = new Versions(world, this.promises.registers);
   }
 

@@ -181,6 +181,7 @@ class Run {
     counts.set('transactions', history.transactionCount);
     counts.set('grants', tokens.grants);
     for (const [name, count] of this.#oracle.promises.counts()) counts.set(name, count);
+    for (const { name, grants } of this.#oracle.bridgedLocks) counts.set(`${name} grants`, grants);
     counts.set('leases expired', tokens.expiries);
     counts.set('events skipped', streams.skips);
     counts.set('history reads', versions.reads);

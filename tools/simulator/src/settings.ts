@@ -47,6 +47,8 @@ export interface Settings {
    * without peer addresses, and members join as `reconfig` adds them. Left out: it is none.
    */
   readonly observers?: number;
+  /** Clients of each protocol that contend for bridged locks; left out: none. */
+  readonly bridgedClients?: number;
 }
 
 /** Ids of the initial observers, which follow those of the initial voters. */
@@ -93,7 +95,22 @@ export function drawSettings(world: World): Settings {
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
+    bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawBridged(world, narrow),
   };
+}
+
+/** Smaller seeds have no bridged locks, and so keep their history. */
+const BRIDGED_FROM = 1_000_000;
+
+function drawBridged(world: World, narrow: boolean): number {
+  const stream = world.stream('bridged clients');
+  if (!stream.chance(1 / 3)) return 0;
+  return narrow ? 1 : stream.between(1, 3);
+}
+
+/** Turns the bridged workload on, whatever the seed has drawn. */
+export function withBridge(settings: Settings): Settings {
+  return { ...settings, bridgedClients: settings.bridgedClients || 2 };
 }
 
 /** Tests and known defects name smaller seeds: those keep their history. */

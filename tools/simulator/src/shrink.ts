@@ -86,10 +86,10 @@ class Shrinker {
   }
 
   #fewerClients(): void {
-    for (const name of ['clientsPerNode', 'doorClients'] as const) {
-      while (this.#best.settings[name] > 0) {
+    for (const name of ['clientsPerNode', 'doorClients', 'bridgedClients'] as const) {
+      while ((this.#best.settings[name] ?? 0) > 0) {
         const { settings, faults } = this.#best;
-        const fewer = { ...settings, [name]: settings[name] - 1 };
+        const fewer = { ...settings, [name]: settings[name]! - 1 };
         if (!this.#stillFails(fewer, faults, () => `${name} ${fewer[name]}`)) break;
       }
     }

@@ -5,6 +5,7 @@ import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
+import { checkBridgedWaiters } from './bridged-locks.ts';
 import type { History, HistoryCursor } from './history.ts';
 import { LeaseLifts } from './lifts.ts';
 import { checkLockQueues } from './lock-queues.ts';
@@ -95,6 +96,7 @@ export class MachineWatch {
       if (!more && this.#life.alive && applying !== undefined) {
         history.finish(who, cursor, machine.stateHash());
         checkLockQueues(world, who, machine);
+        checkBridgedWaiters(world, who, machine);
         this.#compare(who, machine, applying, said);
         applying = undefined;
       }

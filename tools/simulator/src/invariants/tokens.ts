@@ -2,6 +2,7 @@ import { LeaseKind, type Revision, type Token } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, Waiter } from '@lockstep/state-machine';
 import { CLOCK_RATE_MAX } from '../clock.ts';
 import type { World } from '../world.ts';
+import { BRIDGED_PREFIX } from './bridged-places.ts';
 import type { History } from './history.ts';
 
 /** Names under which the workload takes locks; nothing else writes such keys. */
@@ -91,6 +92,8 @@ export class Tokens {
       this.#world.fail('RevisionMonotone', `a change of revision ${revision} within ${last}`);
     }
     if (record === undefined) return;
+    // Its token is the revision at which it joined the queue: see `BridgedLock`.
+    if (key.startsWith(BRIDGED_PREFIX) && keyspace.name.startsWith('redis/')) return;
     const { token } = record;
     const name = `${keyspace.id} ${key}`;
     const isGrant = previous === undefined || previous.token !== token;

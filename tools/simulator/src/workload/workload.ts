@@ -5,6 +5,10 @@ import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
+import { BridgeOperator } from './bridge-operator.ts';
+import { BridgedEtcdClient } from './bridged-etcd-client.ts';
+import { BridgedRedisClient } from './bridged-redis-client.ts';
+import { BridgedZooKeeperClient } from './bridged-zookeeper-client.ts';
 import { type Client, type ClientContext, WaitTable } from './client.ts';
 import { DeposedReads } from './deposed-reads.ts';
 import { type DoorClient, type DoorContext, Doorways } from './door-client.ts';
@@ -111,6 +115,16 @@ export class Workload {
       clients.push(new RedisRepeatingClient(context(`repeater${i}`)));
     }
     if (repeating > 0) clients.push(new RedisSubscriberCounter(context('counter')));
+    const bridged = settings.bridgedClients ?? 0;
+    for (let i = 0; i < bridged; i++) {
+      clients.push(new BridgedEtcdClient(context(`be${i}`)));
+      clients.push(new BridgedZooKeeperClient(context(`bz${i}`)));
+      clients.push(new BridgedRedisClient(context(`br${i}`)));
+    }
+    if (bridged > 0) {
+      clients.push(new BridgedRedisClient(context(`br${bridged}`)));
+      clients.push(new BridgeOperator(context('operator')));
+    }
     return clients;
   }
 

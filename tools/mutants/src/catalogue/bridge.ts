@@ -1,0 +1,64 @@
+import type { Mutant } from '../mutant.ts';
+
+const WRITES = 'packages/state-machine/src/bridge/bridge-writes.ts';
+const PROCEDURES = 'packages/state-machine/src/bridge/procedures.ts';
+const ZOOKEEPER_PLACE = 'packages/adapter-zookeeper/src/state/bridge-place.ts';
+
+/** The simulator's first seed that can have bridged locks. */
+const firstSeed = 1_000_000;
+
+/** Locks that clients of several protocols share. */
+export const BRIDGE: readonly Mutant[] = [
+  {
+    name: 'mirror-hidden-from-kazoo',
+    title: "kazoo does not take a bridged lock's mirror for a contender",
+    firstSeed,
+    killedBy: ['OneHolder'],
+    edits: [
+      { file: ZOOKEEPER_PLACE, find: '}__lock__$', replace: '}__rlock__$' },
+      { file: ZOOKEEPER_PLACE, find: '{10}__lock__', replace: '{10}__rlock__' },
+    ],
+  },
+  {
+    name: 'mirror-can-be-changed',
+    title: 'a client can change or delete the mirror of a contender',
+    firstSeed,
+    edits: [
+      {
+        file: WRITES,
+        find: 'if (!isMirror) return; this.#refuse();',
+        replace: 'if (!isMirror) return;',
+      },
+    ],
+  },
+  {
+    name: 'waiter-leaves-its-mirrors',
+    title: 'a waiter that gives up stays in the queue of a bridged lock',
+    firstSeed,
+    edits: [
+      {
+        file: WRITES,
+        find: 'if (contender !== undefined && !isWaiting) dequeue(tx, lock, contender);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'pollers-get-no-turn',
+    title: 'a refused attempt at a bridged lock queues no turn',
+    firstSeed,
+    edits: [
+      {
+        file: WRITES,
+        find: 'if (spot !== undefined) this.#requests.push(() => this.#queueTurn(spot));',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'bound-with-two-holders',
+    title: 'a lock is bridged while clients of two protocols hold it',
+    firstSeed,
+    edits: [{ file: PROCEDURES, find: 'former.place !== one.place ||', replace: '' }],
+  },
+];

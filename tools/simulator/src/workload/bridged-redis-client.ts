@@ -1,0 +1,123 @@
+import { BRIDGE_LEVEL } from '@lockstep/state-machine';
+import type { BridgedLock } from '../invariants/bridged-locks.ts';
+import { pickBridgedLock } from './bridge-operator.ts';
+import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
+import { isOperating, RedisDoorClient } from './redis-door-client.ts';
+
+const STRING_RELEASE =
+  "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) end return 0";
+/** A lock in a hash with the owner as its field, as Redisson keeps it. Returns 1 if granted. */
+const HASH_ACQUIRE = `
+  local key, owner = KEYS[1], ARGV[1]
+  if redis.call('exists', key) == 1 and redis.call('hexists', key, owner) == 0 then return 0 end
+  redis.call('hincrby', key, owner, 1)
+  return redis.call('pexpire', key, ARGV[2])`;
+const HASH_RELEASE =
+  "if redis.call('hexists',KEYS[1],ARGV[1])==1 then return redis.call('del',KEYS[1]) end return 0";
+
+const RECIPES = ['SET NX', 'hash script', 'LOCK ACQUIRE', 'LOCK ACQUIRE BLOCK'] as const;
+
+interface Contender {
+  readonly lock: BridgedLock;
+  readonly recipe: (typeof RECIPES)[number];
+  /** How it releases the lock; set once it holds. */
+  release: readonly string[] | undefined;
+}
+
+/** Polls or queues for a bridged lock in each way that Redis clients do, and disturbs others. */
+export class BridgedRedisClient extends RedisDoorClient {
+  #contender: Contender | undefined;
+
+  protected use(connection: RedisConnection): void {
+    const { stream } = this.context;
+    const lock = this.#contender?.lock ?? pickBridgedLock(this.context);
+    // A young cluster does not know all of these commands yet.
+    const level = connection.doors.node.replica?.state.featureLevel ?? 0;
+    if (lock === undefined || level < BRIDGE_LEVEL) {
+      this.done();
+      return;
+    }
+    this.#contender ??= { lock, recipe: stream.pick(RECIPES), release: undefined };
+    const contender = this.#contender;
+    if (stream.chance(0.04)) this.#vanish();
+    else if (stream.chance(0.06)) this.#disturb(connection, lock);
+    else if (contender.release === undefined) this.#acquire(connection, contender);
+    else {
+      this.#contender = undefined;
+      this.#ask(connection, lock, contender.release, () => {});
+    }
+  }
+
+  #vanish(): void {
+    this.#contender = undefined;
+    this.leave();
+    this.done();
+  }
+
+  #acquire(connection: RedisConnection, contender: Contender): void {
+    const { stream, world } = this.context;
+    const { lock, recipe } = contender;
+    const [owner, ttl] = [this.unique(), String(stream.between(200, 1500))];
+    let words = ['LOCK', 'ACQUIRE', lock.name, owner, 'PX', ttl];
+    let release = ['LOCK', 'RELEASE', lock.name, owner];
+    if (recipe === 'SET NX') {
+      words = ['SET', lock.name, owner, 'NX', 'PX', ttl, ...stream.pick([[], ['FENCE']])];
+      release = ['EVAL', STRING_RELEASE, '1', lock.name, owner];
+    } else if (recipe === 'hash script') {
+      words = ['EVAL', HASH_ACQUIRE, '1', lock.name, owner, ttl];
+      release = ['EVAL', HASH_RELEASE, '1', lock.name, owner];
+    } else if (stream.chance(0.4)) words.push('SESSION');
+    const blocks = recipe === 'LOCK ACQUIRE BLOCK';
+    if (blocks) words.push('BLOCK', String(stream.between(20, 3000)));
+    const sentUs = world.nowUs;
+    let waits = true;
+    this.#ask(connection, lock, words, (value) => {
+      waits = false;
+      if (value === undefined || value instanceof RespError) return;
+      if (value === null || value === 0) {
+        if (!blocks) lock.refused(owner, sentUs);
+        return;
+      }
+      lock.told(owner, typeof value === 'number' && recipe !== 'hash script' ? value : undefined);
+      contender.release = release;
+      this.count(`bridged lock taken: ${recipe}`);
+    });
+    if (!blocks || !stream.chance(0.15)) return;
+    this.later(stream.exponential(300), () => {
+      if (waits && this.connection === connection) this.#vanish();
+    });
+  }
+
+  /** Each of these may hit a mirror, a Redis holder or a free key. */
+  #disturb(connection: RedisConnection, lock: BridgedLock): void {
+    const words = this.context.stream.pick([
+      ['DEL', lock.name],
+      ['PEXPIRE', lock.name, '300'],
+      ['SET', lock.name, this.unique(), 'PX', '300'],
+      ['LOCK', 'FORCE', lock.name],
+      ['LOCK', 'FORCE', lock.name, 'DELAY', '200'],
+    ]);
+    this.#ask(connection, lock, words, () => {}, true);
+  }
+
+  #ask(
+    connection: RedisConnection,
+    lock: BridgedLock,
+    words: readonly string[],
+    then: (value: RespValue | undefined) => void,
+    mayBeDenied = false,
+  ): void {
+    const { world } = this.context;
+    const sentUs = world.nowUs;
+    connection.ask(words, (value) => {
+      if (value instanceof RespError && !isOperating(value)) {
+        // Only the bridge lets strings and hashes share a key.
+        const isUnbridged = value.text.includes('WRONGTYPE') && !lock.isBoundSince(sentUs);
+        const isDenied = mayBeDenied && value.text.startsWith('NOPERM');
+        if (!isUnbridged && !isDenied) world.fail('ExpectedReply', `${words}: ${value.text}`);
+      }
+      then(value);
+      this.done(80);
+    });
+  }
+}

@@ -1,0 +1,122 @@
+import { ErrorCode, OpCode } from '@lockstep/adapter-zookeeper';
+import type { BridgedLock } from '../invariants/bridged-locks.ts';
+import { isZooKeeperMirror, predecessorOf } from '../invariants/bridged-places.ts';
+import type { TreeView } from '../invariants/tree-views.ts';
+import { pickBridgedLock } from './bridge-operator.ts';
+import type { ZooKeeperReply } from './zookeeper-connection.ts';
+import { bodies, Flags } from './zookeeper-requests.ts';
+import { ZooKeeperSession } from './zookeeper-session.ts';
+
+interface Contender {
+  readonly lock: BridgedLock;
+  /** Its node's name without the number, by which it finds the node after a lost reply. */
+  readonly prefix: string;
+  /** Set once it holds the lock or gives up. */
+  leaving: string | undefined;
+  /** The node whose deletion it waits for. */
+  watched: string | undefined;
+}
+
+/** Contends for a bridged lock with the node names and the sort rule of Curator or of kazoo. */
+export class BridgedZooKeeperClient extends ZooKeeperSession {
+  #contender: Contender | undefined;
+  readonly #done = (): void => this.done();
+
+  protected use(): void {
+    const contender = this.#contender;
+    if (contender === undefined) this.#enter();
+    else if (contender.leaving !== undefined) this.#leave(contender.leaving);
+    else if (!contender.watched || this.context.stream.chance(0.1)) this.#look(contender);
+    else this.done(30);
+  }
+
+  protected override told(_type: number, path: string): void {
+    if (this.#contender?.watched === path) this.#contender.watched = undefined;
+  }
+
+  protected override expired(): void {
+    this.#contender = undefined;
+  }
+
+  #enter(): void {
+    const { stream, world, name } = this.context;
+    const lock = pickBridgedLock(this.context);
+    if (lock === undefined) {
+      this.done();
+      return;
+    }
+    const owner = this.unique();
+    const prefix = stream.pick([`_c_${owner}-lock-`, `${owner}__lock__`]);
+    this.#contender = { lock, prefix, leaving: undefined, watched: undefined };
+    const created = ({ error }: ZooKeeperReply): void => {
+      if (error === ErrorCode.NoAuth) world.fail('ExpectedReply', `${name} may not contend`);
+      if (error !== ErrorCode.NoNode) this.done(0);
+      else {
+        this.#contender = undefined;
+        const parent = bodies.create(`/${lock.name}`, '', Flags.Persistent);
+        this.ask(OpCode.Create, parent, this.#done, this.#done);
+      }
+    };
+    const body = bodies.create(`/${lock.name}/${prefix}`, owner, Flags.EphemeralSequential);
+    this.ask(OpCode.Create, body, created, this.#done);
+  }
+
+  #look(contender: Contender): void {
+    const { stream } = this.context;
+    const parent = `/${contender.lock.name}`;
+    const listed = (reply: ZooKeeperReply, view: TreeView): void => {
+      const children = reply.error === ErrorCode.Ok ? reply.body.strings().sort() : [];
+      if (reply.error === ErrorCode.Ok) view.children(parent, children);
+      const own = children.find((child) => child.startsWith(contender.prefix));
+      const before = own && predecessorOf(own, children);
+      if (own === undefined) this.#contender = undefined;
+      else if (before === undefined) {
+        contender.leaving = `${parent}/${own}`;
+        contender.lock.told(own);
+        this.count(`bridged lock taken: ${own.startsWith('_c_') ? 'Curator' : 'kazoo'}`);
+      } else if (stream.chance(0.05)) contender.leaving = `${parent}/${own}`;
+      else {
+        if (isZooKeeperMirror(before) && stream.chance(0.1)) this.#tamper(`${parent}/${before}`);
+        else this.#watch(contender, `${parent}/${before}`);
+        return;
+      }
+      this.done();
+    };
+    this.ask(OpCode.GetChildren, bodies.read(parent, false), listed, this.#done);
+  }
+
+  #watch(contender: Contender, path: string): void {
+    const then = (reply: ZooKeeperReply, view: TreeView): void => {
+      if (reply.error === ErrorCode.Ok) {
+        view.watch('data', path);
+        contender.watched = path;
+      }
+      this.done(30);
+    };
+    this.ask(OpCode.GetData, bodies.read(path, true), then, this.#done);
+  }
+
+  #tamper(path: string): void {
+    const { stream, world, name } = this.context;
+    const then = ({ error }: ZooKeeperReply): void => {
+      if (error === ErrorCode.Ok) world.fail('MirrorsMatch', `${name} has changed ${path}`);
+      this.done();
+    };
+    if (stream.chance(0.5)) this.ask(OpCode.Delete, bodies.delete(path, -1), then, this.#done);
+    else this.ask(OpCode.SetData, bodies.setData(path, name, -1), then, this.#done);
+  }
+
+  /** Deletes its node, repeating until that is answered, or vanishes with its session. */
+  #leave(path: string): void {
+    if (this.context.stream.chance(0.05)) {
+      this.sessionOver();
+      this.done();
+      return;
+    }
+    const deleted = (): void => {
+      this.#contender = undefined;
+      this.done();
+    };
+    this.ask(OpCode.Delete, bodies.delete(path, -1), deleted, this.#done);
+  }
+}
