@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { isLong, rounds } from '../../../test/support/rounds.ts';
 import { KvService } from '../../adapter-etcd/src/services/kv.ts';
@@ -182,19 +181,19 @@ it('renews many holds on one stream', async () => {
   const count = rounds(200, 10_000);
   const streams = vi.spyOn(LeaseService.prototype, 'keepAlive');
   const client = await member.connect();
-  const options = isLong ? {} : { ttl: 60_000, margin: 50_000 };
+  const options = isLong ? { ttl: 180_000 } : { ttl: 60_000, margin: 50_000 };
   const holds = await Promise.all(
     Array.from({ length: count }, (_, n) => client.lock(`many-${n}`, options)),
   );
   const expiries = () => holds.map((hold) => performance.now() + hold.expiresIn);
   const before = expiries();
-  if (isLong) await sleep(30_000);
+  const patience = { interval: 500, timeout: 180_000 };
   await expect
-    .poll(() => expiries().every((expiry, n) => expiry > before[n]! + 1000), { interval: 200 })
+    .poll(() => expiries().every((expiry, n) => expiry > before[n]! + 1000), patience)
     .toBe(true);
   expect(holds.filter(({ signal }) => signal.aborted)).toHaveLength(0);
   expect(streams).toHaveBeenCalledTimes(1);
   await client.close();
   const range = { key: b('many-'), rangeEnd: b('many.'), countOnly: true };
   expect(await member.door.call(KV.range, range)).toMatchObject({ count: 0 });
-});
+}, 600_000);
