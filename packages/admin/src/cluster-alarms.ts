@@ -85,7 +85,9 @@ function spaceAlarms(state: StateView): Alarm[] {
       id: isFull ? id : `${id}-near`,
       level: isFull ? 'error' : 'warning',
       reason: `The data uses ${use}. ${effect}`,
-      remedy: `Delete keys, compact etcd history, or ${fix}.`,
+      remedy:
+        `Delete keys, compact etcd history, or ${fix}. ` +
+        'Deleted etcd keys use space until you compact (docs/operations/memory.md).',
       command,
     };
     return [alarm];

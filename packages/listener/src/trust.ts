@@ -24,8 +24,8 @@ export function mayAdminister(client: ClientStanding, isProtected?: IsProtected)
 
 export const ADMINISTRATION_REFUSED =
   'this cluster requires authentication, and this request affects the whole cluster; ' +
-  "authenticate, present a client certificate, or connect from the member's own machine " +
-  '(with an admin token, CA or name list: authenticate, or present an admin certificate)';
+  'log in, or present an admin certificate; a local connection or any client certificate ' +
+  'is enough only if the member has no admin token, --admin-ca-file or --admin-names';
 
 /** A missing address does not show a Unix socket: a TCP socket that was reset has none either. */
 const unixSockets = new WeakSet<Socket>();

@@ -68,7 +68,7 @@ export async function runLocked(
       );
     };
     renewed();
-    const why = 'it expired or was taken';
+    const why = 'it expired, or another client released it';
     const short = Math.min(graceMs, GRACE_AFTER_LOSS_MS_MAX);
     lease.keep({ renewed, lost: () => resolve({ why, graceMs: short }) });
   });
