@@ -84,6 +84,7 @@ export class SimNode {
   /** It stopped itself. */
   stopped: string | undefined;
   starts = 0;
+  #isCopy = false;
   crashes = 0;
   /** It may leave: its removal was asked for. */
   mayLeave = false;
@@ -125,6 +126,7 @@ export class SimNode {
   copy(observer: Observer, defects: Defects): SimNode {
     const cluster = { ...this.#cluster, observer, defects };
     const copy = new SimNode(this.id, cluster, this.clock, this.#admission);
+    copy.#isCopy = true;
     this.disk.files.copyTo(copy.disk.files);
     this.disk.images.copyTo(copy.disk.images);
     return copy;
@@ -318,7 +320,7 @@ export class SimNode {
       peers: members.map((id) => ({ id, address: `n${id}:2380` })),
       clock,
       scheduler,
-      random: randomOf(world, `${this.id}:${this.starts}`),
+      random: randomOf(world, `${this.id}:${this.starts}`, this.#isCopy),
       network: defects.network?.(network, this.id) ?? network,
       openLog: observer.log(this, life, defects.log?.(wal, this.id) ?? wal),
       images: this.disk.images.mount(),
@@ -360,7 +362,9 @@ export class SimNode {
 }
 
 /** Bytes come from a stream of their own, so that drawing them moves no timeout. */
-function randomOf(world: World, life: string): Random {
-  const [numbers, bytes] = [world.stream(`member:${life}`), world.stream(`bytes:${life}`)];
+function randomOf(world: World, life: string, isCopy: boolean): Random {
+  const numbers = world.stream(`member:${life}`);
+  // A copy counts its starts anew, but must not draw the process id of the original.
+  const bytes = world.stream(`${isCopy ? 'copy' : 'bytes'}:${life}`);
   return { u32: () => numbers.u32(), fill: (into) => bytes.fill(into) };
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed } from '../src/index.ts';
+import { type Settings, withBridge } from '../src/settings.ts';
 
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
@@ -16,7 +17,12 @@ describe('a simulated cluster', () => {
 
   it('keeps every promise as a ZooKeeper ensemble with observers', () => {
     const few = { clientsPerNode: 1, doorClients: 0, scriptClients: 0, thinkMs: 200 };
-    const adjust = (settings) => ({ ...settings, ...few, repeatingClients: 0, observers: 2 });
+    const adjust = (settings: Settings) => ({
+      ...settings,
+      ...few,
+      repeatingClients: 0,
+      observers: 2,
+    });
     const kinds = ['churn', 'demote', 'power loss'] as const;
     let changes = 0;
     for (let seed = 4; seed < 4 + SEEDS / 10; seed++) {
@@ -38,6 +44,29 @@ describe('a simulated cluster', () => {
     }
     expect(damaged).toBeGreaterThan(0);
     expect(setAside).toBeGreaterThan(0);
+  });
+
+  it('keeps the promises of bridged locks, and grants them to every kind of client', () => {
+    const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
+    const adjust = (settings) => ({ ...withBridge(settings), ...alone });
+    const { violation, counts, marks } = runSeed({ seed: 4, kinds: ['kill'], adjust });
+    expect(violation).toBe(undefined);
+    const recipes = [
+      'etcd Mutex',
+      'Curator',
+      'kazoo',
+      'SET NX',
+      'hash script',
+      'LOCK ACQUIRE BLOCK',
+    ];
+    const wanted = [
+      ...recipes.map((recipe) => `bridged lock taken: ${recipe}`),
+      'bridge unbind: done',
+      'bridged turn taken',
+      'bridged turn unused',
+      'bridged change refused',
+    ];
+    expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
   });
 
   it('is one history for one seed', () => {
