@@ -11,16 +11,12 @@ import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const MEBIBYTE = 1024 * 1024;
-const NOISE_MS = isLong ? 300_000 : 15_000;
+const NOISE_MS = 300_000;
 /** The memory of the first part is warming up: caches fill, the heap finds its size. */
 const WARM_MS = NOISE_MS / 5;
 /** In MiB: more than that beyond what a member held when warm is a leak. */
 const GROWTH_MAX = 64;
-/** Seconds tell only of gross leaks. */
-const SIZE_MAX = 600;
-/** Where there is little time a machine is not driven to its limits: nothing is measured. */
-const WRITES_PER_SECOND = isLong ? 20_000 : 5000;
-const ELECTION_TIMEOUT = isLong ? '1s' : '5s';
+const WRITES_PER_SECOND = 20_000;
 const TTL_KEYS = 100_000;
 const KEPT_REVISIONS = 1000;
 const PINNED = 200;
@@ -78,11 +74,11 @@ class Noise {
 const least = (before: readonly number[] | undefined, sizes: readonly number[]): number[] =>
   sizes.map((size, i) => Math.min(size, before?.[i] ?? size));
 
-describe('other doors under the noise of Redis', () => {
+describe.runIf(isLong)('other doors under the noise of Redis', () => {
   let cluster: Cluster;
   let etcd: Etcd;
   beforeAll(async () => {
-    cluster = await Cluster.start(3, ['--election-timeout', ELECTION_TIMEOUT]);
+    cluster = await Cluster.start(3);
     etcd = new Etcd((await cluster.follower()).ports.etcd);
   });
   afterAll(async () => {
@@ -159,13 +155,10 @@ describe('other doors under the noise of Redis', () => {
       };
       await ask(() => session.call(Op.create, body.create(`/noise-${i}`, '')));
       session.close();
-      const askedAt = performance.now();
       try {
         session = await ZooKeeper.open(zookeeper, 30_000, session);
       } catch {
-        // Such a member waits for an election timeout; to refuse a client takes a moment.
-        // The long run has a quiet machine, and no such excuse.
-        if (isLong || performance.now() - askedAt < 500) refused++;
+        refused++;
       }
       expect(await ask(() => session.get(`/noise-${i}`))).toBeDefined();
       expect(session.sessionId).toBe(sessionId);
@@ -244,19 +237,14 @@ describe('other doors under the noise of Redis', () => {
         await pass(NOISE_MS / 200);
       }
       const [rows, refused] = await others;
-      // Long since, unless a busy machine has let too few writes through.
-      await until(
-        () => etcd.put('history', 'x').then(() => isCompacted(oldest)),
-        isLong ? 0 : 60_000,
-        () => 'auto-compaction',
-      );
+      expect(await isCompacted(oldest)).toBe(true);
       await noise.stop();
       const rate = (noise.writes / (performance.now() - startedAt)) * 1000;
 
       const sorted = delays.sort((a, b) => a - b);
       const mebibytes = (sizes: readonly number[] = []) =>
         sizes.map((size) => size.toFixed(0)).join(', ');
-      const most = (warm ?? []).map((size) => (isLong ? size + GROWTH_MAX : SIZE_MAX));
+      const most = (warm ?? []).map((size) => size + GROWTH_MAX);
       // A busy machine leaves work behind that takes memory until it is done; what leaks stays.
       await until(
         async () => {
@@ -282,14 +270,12 @@ describe('other doors under the noise of Redis', () => {
       );
       expect(watch.canceled).toBeUndefined();
       expect(watch.events).toBe(puts);
-      if (isLong) {
-        // The writers are paced at the rate, so the last batches leave them just short of it.
-        reportFigure(
-          'Redis load beside etcd: writes short of the rate, %',
-          100 * (1 - rate / WRITES_PER_SECOND),
-        );
-        reportFigure('Redis load beside etcd: watch progress, ms', sorted.at(-1));
-      }
+      // The writers are paced at the rate, so the last batches leave them just short of it.
+      reportFigure(
+        'Redis load beside etcd: writes short of the rate, %',
+        100 * (1 - rate / WRITES_PER_SECOND),
+      );
+      reportFigure('Redis load beside etcd: watch progress, ms', sorted.at(-1));
       watch.close();
     },
     NOISE_MS + 300_000,
