@@ -57,8 +57,10 @@ export function decodePosition(bytes: Uint8Array): ImagePosition {
   }
   const [index, term] = [reader.varint(), reader.varint()];
   const configuration = readConfiguration(reader);
-  // Release 0.1.0 wrote none, and passes over it.
-  if (reader.remaining > 0) verifyChecksum(bytes);
+  // Release 0.1.0 wrote none, and had voters only. A damaged count can make a list of the checksum.
+  const { votersOutgoing, learners, learnersNext } = configuration;
+  const hasVotersOnly = votersOutgoing.length + learners.length + learnersNext.length === 0;
+  if (reader.remaining > 0 || !hasVotersOnly) verifyChecksum(bytes);
   return { index, term, configuration };
 }
 
