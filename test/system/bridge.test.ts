@@ -333,6 +333,9 @@ describe('a bridged lock', () => {
       200,
     );
     expect(await waiter.holds()).toBe(true);
+    const args = [MAIN, 'inspect', name, '--admin', `127.0.0.1:${ports().admin}`];
+    const { stdout } = await promisify(execFile)(process.execPath, args);
+    expect(stdout.match(/^\w+ lock .*/gm)).toEqual([`bridge lock '${name}' is held; 1 waiting`]);
     const { holders, queue, history } = await get(`/api/lock?protocol=bridge&name=${name}`);
     expect(holders).toMatchObject([{ owner: 'etcd: from etcd', lease: expect.any(String) }]);
     expect(queue).toMatchObject([{ owner: 'redis: the next client that polls' }]);

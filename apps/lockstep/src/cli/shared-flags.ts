@@ -32,8 +32,12 @@ export const outputOption = (): Flag =>
     'json',
   ]);
 
-export const protocolOption = (description: string): Flag =>
-  new Flag('--protocol <name>', description).choices(PROTOCOLS);
+/** `bridge`, and a further store such as `redis/3`, are left for the member to check. */
+export function protocolOption(description: string): Flag {
+  const flag = new Flag('--protocol <name>', description).choices(PROTOCOLS);
+  const choose = flag.parseArg!;
+  return flag.argParser((text) => (/^(bridge|\w+\/\d+)$/.test(text) ? text : choose(text, text)));
+}
 
 export const reasonOption = (): Flag =>
   new Flag('--reason <text>', "Why you do this, for the member's audit log.");

@@ -29,7 +29,7 @@ export async function inspectLock(
 
 async function protocolNames(addresses: readonly string[]): Promise<string[]> {
   const { protocols } = await askAny<ProtocolList>(addresses, '/api/protocols');
-  return protocols.map(({ name }) => name);
+  return [...protocols.filter(({ partOf }) => !partOf).map(({ name }) => name), 'bridge'];
 }
 
 function printDetail(lock: LockDetail, index: number): void {

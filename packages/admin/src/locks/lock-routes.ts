@@ -56,10 +56,10 @@ async function detail(monitor: LockMonitor, { query }: ApiCall): Promise<LockDet
   await monitor.loaded();
   const key = source.keyOf(name);
   const { inspector } = source;
+  const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
+  if (source.isHidden(key)) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
   return {
-    protocol: source.protocol,
-    name,
-    revision: monitor.replica.state.revision,
+    ...lock,
     holders: inspector.holders(key, clusterMs).map(contenderOf),
     queue: inspector.queue(key, clusterMs, WAITERS_SHOWN).map(contenderOf),
     waiters: inspector.summary(key, clusterMs, true)?.waiters ?? 0,

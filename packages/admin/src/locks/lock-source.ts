@@ -54,13 +54,13 @@ export class LockSource implements LockObserver {
   }
 
   granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void {
-    if (this.#isHidden(key)) return;
+    if (this.isHidden(key)) return;
     this.statistics.granted(waitedMs);
     this.#log.append(this.number, key, 'granted', owner, token, waitedMs);
   }
 
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
-    if (!this.#isHidden(key)) this.#log.append(this.number, key, 'queued', owner, token, undefined);
+    if (!this.isHidden(key)) this.#log.append(this.number, key, 'queued', owner, token, undefined);
   }
 
   ended(
@@ -70,7 +70,7 @@ export class LockSource implements LockObserver {
     heldMs: number | undefined,
     ending: LockEnding,
   ): void {
-    if (this.#isHidden(key)) return;
+    if (this.isHidden(key)) return;
     this.statistics.ended(ending, heldMs);
     this.#log.append(this.number, key, ending, owner, token, heldMs);
   }
@@ -98,7 +98,7 @@ export class LockSource implements LockObserver {
   /** Undefined when the lock is free. */
   lock(key: ByteString, clusterMs: number, withPlainKeys: boolean): Lock | undefined {
     const summary = this.inspector.summary(key, clusterMs, withPlainKeys);
-    if (summary === undefined || this.#isHidden(key)) return undefined;
+    if (summary === undefined || this.isHidden(key)) return undefined;
     const { owner, token, leaseMsLeft, waiters, closed } = summary;
     return {
       protocol: this.protocol,
@@ -128,7 +128,8 @@ export class LockSource implements LockObserver {
     };
   }
 
-  #isHidden(key: ByteString): boolean {
+  /** Whether another source shows this lock under a row of its own. */
+  isHidden(key: ByteString): boolean {
     for (const other of this.representatives) {
       if (other.represents?.(this.protocol, key) === true) return true;
     }

@@ -129,7 +129,8 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
       present.push({ lock, place, key, token: record.token, fits });
     };
     if (kind.form === 'key' && !isPattern(name)) look(bound);
-    else tx.scan(kind.keyspace, look);
+    else if (!kind.keyspace.ordered) tx.scan(kind.keyspace, look);
+    else tx.range(kind.keyspace, bound, undefined, (key) => key.startsWith(bound) && look(key));
   }
   const order = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
   return present.sort((a, b) => order(a.lock, b.lock) || a.token - b.token || order(a.key, b.key));

@@ -26,7 +26,10 @@ interface Place {
 /** Each contender has a record there, whose token is its ticket. Clients wait for older ones. */
 export interface QueuePlace extends Place {
   readonly form: 'queue';
-  /** Undefined for a key that is neither a contender nor a mirror. */
+  /**
+   * Undefined for a key that is neither a contender nor a mirror. In an ordered keyspace, a key
+   * begins with its location.
+   */
   locate(key: ByteString): Located | undefined;
   /** Whether clients will sort this new contender behind all others. Left out: always. */
   isNewest?(reader: StateReader, key: ByteString): boolean;
