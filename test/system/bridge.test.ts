@@ -147,6 +147,21 @@ describe('a bridged lock', () => {
     await expectNothingLeft(name);
   });
 
+  it('wakes python-redis-lock for its turn, whether it waits before or after the release', async () => {
+    await add('signalled', [{ protocol: 'redis', location: 'lock:signalled' }]);
+    const wait = () => redis.call('BLPOP', 'lock-signal:signalled', 20);
+    for (const isEarly of [true, false]) {
+      const holder = await etcdContender('signalled');
+      expect(await setNx('lock:signalled')).toBeNull();
+      const early = isEarly ? wait() : undefined;
+      await holder.release();
+      expect(await (early ?? wait())).toEqual(['lock-signal:signalled', '1']);
+      expect(await setNx('lock:signalled')).toBeGreaterThan(holder.token);
+      await redis.call('DEL', 'lock:signalled');
+    }
+    await remove('signalled');
+  });
+
   it('gives a poller its turn before a later LOCK waiter, and forgets a waiter who left', async () => {
     const name = 'job/fair';
     const holder = await etcdContender(name);

@@ -23,6 +23,12 @@ export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisV
 const redissonChannel = (key: ByteString): ByteString =>
   `redisson_lock__channel:${key.includes('{') ? key : `{${key}}`}`;
 
+/** python-redis-lock keeps the lock NAME at `lock:NAME`, and its waiters block on this list. */
+const signalList = (key: ByteString): ByteString | undefined =>
+  key.startsWith('lock:') ? key.replace('lock:', 'lock-signal:') : undefined;
+
+const SIGNAL: RedisValue = { kind: 'list', elements: [{ name: '', value: '1' }] };
+
 function placeOf(db: number): KeyPlace {
   const keyspace = keyspaceOf(db);
   return {
@@ -40,7 +46,7 @@ function placeOf(db: number): KeyPlace {
       if (removed !== undefined) dropElements(tx, db, removed.value);
       return true;
     },
-    turnBegins(tx, key) {
+    turnBegins(tx, key, deadline) {
       const channel = redissonChannel(key);
       tx.emit(DOOR, {
         kind: 'message',
@@ -48,6 +54,10 @@ function placeOf(db: number): KeyPlace {
         message: '0',
         sharded: false,
       } satisfies MessageEvent);
+      const signal = signalList(key);
+      if (signal === undefined || tx.get(keyspace, signal) || spotAtKey(tx, keyspace, signal))
+        return;
+      tx.put(keyspace, signal, SIGNAL, { lease: NO_LEASE, deadline });
     },
   };
 }

@@ -128,5 +128,5 @@ function beginTurn(
   const key = queueKey(lock.name, ticket);
   const deadline = tx.time + tx.option(TURN_MS_OPTION);
   tx.put(QUEUE, key, tx.get(QUEUE, key)!.value, { deadline });
-  kind.turnBegins?.(tx, lock.places[place]!.location);
+  kind.turnBegins?.(tx, lock.places[place]!.location, deadline);
 }

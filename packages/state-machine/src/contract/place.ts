@@ -1,4 +1,4 @@
-import type { ByteString, Token } from '@lockstep/model';
+import type { ByteString, ClusterTimeMs, Token } from '@lockstep/model';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace } from './record.ts';
 import type { Transaction } from './writing.ts';
@@ -57,8 +57,8 @@ export interface KeyPlace extends Place {
   readonly form: 'key';
   /** Creates the record, which must not look like any client's own. */
   putMirror(tx: Transaction, key: ByteString, owner: ByteString): void;
-  /** The key is free for a turn: wakes the clients that wait for a message. */
-  turnBegins?(tx: Transaction, key: ByteString): void;
+  /** The key is free for a turn, until `deadline`: wakes the clients that wait for a message. */
+  turnBegins?(tx: Transaction, key: ByteString, deadline: ClusterTimeMs): void;
 }
 
 /** What a procedure can ask of the bridge. It happens at the end of the transaction. */
