@@ -147,7 +147,7 @@ describe('a bridged lock', () => {
     await expectNothingLeft(name);
   });
 
-  it('wakes python-redis-lock for its turn, whether it waits before or after the release', async () => {
+  it('wakes python-redis-lock for its turn, also if it blocks after the release', async () => {
     await add('signalled', [{ protocol: 'redis', location: 'lock:signalled' }]);
     const wait = () => redis.call('BLPOP', 'lock-signal:signalled', 20);
     for (const isEarly of [true, false]) {

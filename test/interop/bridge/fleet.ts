@@ -122,7 +122,7 @@ export class Fleet {
     return child;
   }
 
-  /** Without a command, `etcdctl lock` prints its key and holds the lock until it is interrupted. */
+  /** Without a command, `etcdctl lock` prints its key and holds the lock until SIGINT. */
   async #runEtcdctl(): Promise<void> {
     const endpoints = `--endpoints=${addressesOf(this.#cluster).ETCD}`;
     const ttl = `--ttl=${this.#options.leaseMs / 1000}`;
