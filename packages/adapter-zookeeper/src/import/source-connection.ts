@@ -88,7 +88,7 @@ export class SourceConnection {
     }));
   }
 
-  /** The replies to getData. ZooKeeper's cost is mostly per request, so they share one if they can. */
+  /** The replies to getData. ZooKeeper's cost is mostly per request, so they may share one. */
   async readData(paths: readonly ByteString[]): Promise<Reply[]> {
     const isShort = paths.reduce((sum, path) => sum + path.length, 0) <= MULTI_READ_BYTES_MAX;
     const replies = this.hasMultiRead && isShort ? await this.#multiRead(paths) : undefined;
