@@ -20,6 +20,7 @@ export function violationsOf({ turns, counter }: Resource, pauses: readonly Paus
   let highest = 0;
   for (const turn of turns) {
     const { client, token, isAccepted } = turn;
+    if (!Number.isSafeInteger(token)) violations.push(`${client} came without a token`);
     if (pauseIn(turn) === undefined) {
       if (token < highest) violations.push(`${client} got token ${token} after ${highest}`);
       if (isAccepted === false) violations.push(`${client} was rejected with token ${token}`);

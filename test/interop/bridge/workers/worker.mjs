@@ -34,6 +34,8 @@ const RECIPES = {
     withRedis(async (redis) => {
       for (;;) {
         const token = await redis.call('LOCK', 'ACQUIRE', 'job', owner, 'PX', LEASE_MS, 'BLOCK', 0);
+        // Even BLOCK 0 ends without the lock if the waiter loses its place.
+        if (token === null) continue;
         await use(token);
         await redis.call('LOCK', 'RELEASE', 'job', owner, 'TOKEN', token);
         owner = randomUUID();
