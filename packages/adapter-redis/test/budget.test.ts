@@ -47,7 +47,7 @@ it.each(['slowlog-max-len', 'list-compress-depth'])(
   (name) => {
     const argv = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA', name, '5'];
     const set: string[] = [];
-    const tx = { setOption: (_: unknown, value: string) => set.push(value) };
+    const tx = { setOption: (_: unknown, value: string) => set.push(value), emit: () => {} };
     const run = (featureLevel: number) => {
       const execution = { reader: { featureLevel }, tx } as unknown as Execution;
       return (resolveCommand(argv, featureLevel) as CommandSpec).run?.(execution, argv);

@@ -5,7 +5,7 @@ import { ScanIndex, scanHash } from '../src/state/scan.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
-const RECORD = {} as LiveRecord;
+const RECORD = { deadline: 0 } as LiveRecord;
 const add = (index: ScanIndex, key: string) => index.changed(key, undefined, RECORD);
 const remove = (index: ScanIndex, key: string) => index.changed(key, RECORD, undefined);
 

@@ -159,6 +159,7 @@ describe('system commands', () => {
     expect(resultOf('lock-barging', 'no')).toEqual(['set']);
     const shown = driver.machine.options().map(({ option, value }) => `${option.name} ${value}`);
     expect(shown).toEqual([
+      'bridge-turn-ms 1000',
       'election-timeout 60000',
       'lock-barging no',
       'preferred-leaders ',
