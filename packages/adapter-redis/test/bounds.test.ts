@@ -76,12 +76,12 @@ it('gives a subscriber its steps anew in each transaction', async () => {
 it('closes a subscriber that publishes more to itself than it may be behind', async () => {
   const [client] = await connect();
   await client.call('HELLO', '3');
-  for (let i = 1; i <= 12; i++) await client.call('PSUBSCRIBE', '*'.repeat(i));
+  for (let i = 1; i <= 300; i++) await client.call('PSUBSCRIBE', '*'.repeat(i));
   const write = vi.spyOn(ReplyWriter.prototype, 'write');
   onTestFinished(() => write.mockRestore());
   client.send('PUBLISH', 'c', 'm'.repeat(1 << 20));
   await client.whenClosed();
-  expect(write.mock.calls.filter(([reply]) => reply === 'pmessage')).toHaveLength(8);
+  expect(write.mock.calls.filter(([reply]) => reply === 'pmessage')).toHaveLength(256);
 });
 
 it("bounds what a user's patterns take: in a command, a script and the news", async () => {
