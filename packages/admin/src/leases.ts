@@ -4,7 +4,7 @@ import type { StateView } from '@lockstep/state-machine';
 import type { Lease, LeaseList } from './api.ts';
 import { caughtUp, inSlices, wholeNumber } from './replica-calls.ts';
 import { ApiError, type ApiRoute } from './route.ts';
-import { sendSliced } from './send.ts';
+import { sendHeaders, sendSliced } from './send.ts';
 
 export type LeaseSource = Pick<Adapter<never>, 'name' | 'extension' | 'nameLease'>;
 
@@ -40,6 +40,7 @@ export function leaseRoute(replica: Replica, adapters: readonly LeaseSource[]): 
       }
       const limit = wholeNumber('limit', call.query.get('limit'));
       const clusterMs = await caughtUp(replica);
+      sendHeaders(call.response);
       const { revision } = replica.state;
       const all = await inSlices(call, listLeases(replica.state, chosen, clusterMs));
       const list: LeaseList = { revision, total: all.length, leases: all.slice(0, limit) };

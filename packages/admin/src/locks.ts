@@ -5,7 +5,7 @@ import { TimeSlicer } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
-import { send, sendSliced } from './send.ts';
+import { send, sendHeaders, sendSliced } from './send.ts';
 
 /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
 export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
@@ -31,8 +31,7 @@ export class LockListing {
   answer(response: ServerResponse): void {
     this.#replica.barrier({
       reached: ({ clusterMs }) => {
-        // Clients take the headers as the sign that this member has a quorum.
-        response.writeHead(200, { 'content-type': 'application/json' }).flushHeaders();
+        sendHeaders(response);
         this.#last = this.#last.then(() => this.#send(response, clusterMs));
       },
       failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),

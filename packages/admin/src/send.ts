@@ -16,9 +16,14 @@ export function send(response: ServerResponse, status: number, body: object | st
   response.end(text ? body : `${JSON.stringify(body)}\n`);
 }
 
+/** Call it before long work: clients take the headers as the sign that a member answers. */
+export function sendHeaders(response: ServerResponse): void {
+  response.writeHead(200, { 'content-type': 'application/json' }).flushHeaders();
+}
+
 /** Answers 200 with JSON that may be long, one chunk per turn of the event loop. */
 export async function sendSliced(response: ServerResponse, body: object): Promise<undefined> {
-  if (!response.headersSent) response.writeHead(200, { 'content-type': 'application/json' });
+  if (!response.headersSent) sendHeaders(response);
   for (const chunk of chunksOf(jsonPieces(body))) {
     if (response.destroyed) return;
     if (!response.write(chunk)) await drained(response);

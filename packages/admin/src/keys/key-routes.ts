@@ -10,6 +10,7 @@ import type {
 } from '../api.ts';
 import { caughtUp, inSlices, submitted, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import { sendHeaders, sendSliced } from '../send.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
 import { keyBytes, keyText, parseBytes } from './key-text.ts';
@@ -29,7 +30,11 @@ export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): Api
   const bodyBytesMax = 6 * LIMITS.entryBytesMax;
   return [
     { method: 'GET', path: '/api/protocols', answer: async () => keys.protocols() },
-    { method: 'GET', path: '/api/keys', answer: (call) => keys.list(call) },
+    {
+      method: 'GET',
+      path: '/api/keys',
+      answer: async (call) => sendSliced(call.response, await keys.list(call)),
+    },
     { method: 'GET', path: '/api/key', answer: (call) => keys.read(call) },
     { method: 'GET', path: '/api/key/history', answer: (call) => keys.history(call) },
     { method: 'GET', path: '/api/watch', answer: (call) => keys.watch(call) },
@@ -77,6 +82,7 @@ class Keys {
     const after = query.get('after') ? keyOf(query.get('after')) : undefined;
     const [limit, flat] = [pageLimit(call), query.get('flat') === '1'];
     const clusterMs = await caughtUp(this.#replica);
+    sendHeaders(call.response);
     const work = listKeys(this.#replica.state, store, { prefix, after, limit, flat });
     const listed = await inSlices(call, work);
     const { state } = this.#replica;

@@ -2,7 +2,7 @@ import { mapSliced, type Sliced } from '@lockstep/model';
 import type { Lock, LockDetail, LockList } from '../api.ts';
 import { caughtUp, inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
-import { sendSliced } from '../send.ts';
+import { sendHeaders, sendSliced } from '../send.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, requireSource } from './lock-query.ts';
 import { contenderOf } from './lock-source.ts';
@@ -16,6 +16,7 @@ export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
   const list = async (call: ApiCall): Promise<undefined> => {
     const { prefix, all } = filterOf(call.query);
     const clusterMs = await caughtUp(monitor.replica);
+    sendHeaders(call.response);
     const sent = last.then(async () => {
       await monitor.loaded();
       if (call.response.destroyed) return undefined;
