@@ -15,8 +15,6 @@ const MEMBER_FAULTS = FAULTS.filter((fault) => /^(kill|pause|cut|silence)/.test(
 /** Twice the longest fault, so that only a pause of the holder costs it the lock. */
 const LEASE_MS = 10_000;
 const BETWEEN_PAUSES_MS = 15_000;
-/** These share one place in the queue, which the quickest of them takes. */
-const POLLING = ['redis-py', 'redlock', 'Redisson'];
 const START_WITHIN_MS = 300_000;
 const TURN_WITHIN_MS = 120_000;
 
@@ -81,8 +79,7 @@ it.runIf(isLong).each([
 
     expect(violationsOf(fleet.resource, fleet.pauses)).toEqual([]);
     const turnsOf = (client: string) => duringRun.filter((turn) => turn.client === client).length;
-    const due = (client: string) => Math.floor(seconds / (POLLING.includes(client) ? 120 : 30));
-    expect(fleet.clients.filter((client) => turnsOf(client) < due(client))).toEqual([]);
+    expect(fleet.clients.filter((client) => turnsOf(client) < seconds / 30)).toEqual([]);
     expect(turns.some((turn) => turn.isAccepted === false)).toBe(hasFaults);
     expect(cluster.members.map((member) => member.failures)).toEqual([0, 0, 0]);
     expect(new Set(await cluster.stateHashes()).size).toBe(1);
