@@ -1,11 +1,10 @@
 import type { ServerResponse } from 'node:http';
-import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { TimeSlicer } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { send, sendHeaders, sendSliced } from './send.ts';
+import { createSlicer } from './slicer.ts';
 
 /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
 export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
@@ -17,10 +16,7 @@ export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
 export class LockListing {
   readonly #replica: Replica;
   readonly #list: ListLocks;
-  readonly #slicer = new TimeSlicer({
-    clock: { monotonicMs: () => performance.now() },
-    scheduler: { post: setImmediate },
-  });
+  readonly #slicer = createSlicer();
   #last: Promise<void> = Promise.resolve();
 
   constructor(replica: Replica, list: ListLocks) {

@@ -1,14 +1,10 @@
-import { performance } from 'node:perf_hooks';
-import { TimeSlicer } from '@lockstep/listener';
 import type { ClusterTimeMs, Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { type ApiCall, ApiError } from './route.ts';
+import { createSlicer } from './slicer.ts';
 
-const slicer = new TimeSlicer({
-  clock: { monotonicMs: () => performance.now() },
-  scheduler: { post: setImmediate },
-});
+const slicer = createSlicer();
 
 /** Resolves to the cluster's time once this member has all that was committed before the call. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {

@@ -1,5 +1,3 @@
-import { performance } from 'node:perf_hooks';
-import { TimeSlicer } from '@lockstep/listener';
 import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
 import type { Adapter, InspectLocks, Replica } from '@lockstep/replica';
 import {
@@ -9,6 +7,7 @@ import {
   type LockRow,
 } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
+import { createSlicer } from '../slicer.ts';
 import { BRIDGE, type BridgedAdapter, BridgeInspector, type PlaceOf } from './bridge-inspector.ts';
 import { listedLocks } from './listed-locks.ts';
 import { LockLog } from './lock-log.ts';
@@ -26,10 +25,7 @@ export class LockMonitor {
   readonly replica: Replica;
   readonly log: LockLog;
   readonly sources: readonly LockSource[];
-  readonly slicer = new TimeSlicer({
-    clock: { monotonicMs: () => performance.now() },
-    scheduler: { post: setImmediate },
-  });
+  readonly slicer = createSlicer();
   readonly #measured: readonly LockSource[];
   readonly #bridge: LockSource;
   readonly #unsubscribe: () => void;
