@@ -1,28 +1,46 @@
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
+import { pickRows, ROWS } from './headline/rows.ts';
 
-export const PARTS = ['core', 'ceilings', 'etcd', 'zookeeper', 'redis', 'hand-over'] as const;
+const DETAILED = ['core', 'ceilings', 'etcd', 'zookeeper', 'redis', 'hand-over'] as const;
+export const PARTS = ['headline', ...DETAILED] as const;
+const DETAILED_OPTIONS = ['clients', 'only', 'leases', 'one-member', 'no-rival', 'history'];
+const HEADLINE_OPTIONS = ['rows', 'turns', 'against', 'chart', 'each-turn'];
 
 const USAGE = `npm run bench -- [options] [PART …]
-  PART              ${PARTS.join(', ')}; default: all
-  --clients A,B     how many at a time (default 1,10,100,500; Redis also 50)
-  --only TEXT       lines of the table whose workload has that in its name
-  --seconds N       each line (default 5)
-  --warm-up N       seconds before the first line of a workload (default 10)
+  PART              headline (default), all, or a detailed part:
+                    ${DETAILED.join(', ')}
+  --seconds N       each turn (default 1), or each line of a detailed part (default 5)
+  --warm-up N       seconds for each new cluster (default 20), or each detailed workload (10)
   --value N         bytes of a value (default 256)
-  --leases N        leases kept alive by the etcd part (default 100000)
-  --one-member      clients talk to one member only; default: spread over all three
   --node-args TEXT  options of Node.js for our members
   --etcd-grpc NAME  gRPC server of our members: builtin (default) or grpc-js
+
+Headline:
+  --rows A,B        rows whose id starts with A or B
+  --turns N         turns of each side in a row (default 7)
+  --against FILE    compare with another build's apps/lockstep/dist/main.js, not the baselines
+  --each-turn       also print the rates of each turn
+  --chart FILE      draw the ratios as SVG
+
+Detailed parts (without a PART, these options run all of them):
+  --clients A,B     how many at a time (default 1,10,100,500; Redis also 50)
+  --only TEXT       lines of the table whose workload has that in its name
+  --leases N        leases kept alive by the etcd part (default 100000)
+  --one-member      clients talk to one member only; default: spread over all three
   --no-rival        leave out the originals
   --history FILE    records what clients of our door see, for npm run check-history; one part only
+
+Rows:
+${ROWS.map(({ id, title }) => `  ${id.padEnd(27)}${title}`).join('\n')}
 `;
 
 const OPTIONS = {
   clients: { type: 'string' },
   only: { type: 'string', default: '' },
-  seconds: { type: 'string', default: '5' },
-  /** Before the first line of a workload, at 100 clients: a JIT compiles late. */
-  'warm-up': { type: 'string', default: '10' },
+  seconds: { type: 'string' },
+  'warm-up': { type: 'string' },
   value: { type: 'string', default: '256' },
   leases: { type: 'string', default: '100000' },
   'one-member': { type: 'boolean', default: false },
@@ -31,27 +49,50 @@ const OPTIONS = {
   'no-rival': { type: 'boolean', default: false },
   /** Costs the load generator. */
   history: { type: 'string' },
+  rows: { type: 'string', default: '' },
+  turns: { type: 'string', default: '7' },
+  against: { type: 'string' },
+  'each-turn': { type: 'boolean', default: false },
+  chart: { type: 'string' },
   help: { type: 'boolean', default: false },
 } as const;
+
+function pickParts(named: readonly string[], options: readonly string[]): readonly string[] {
+  const detailed = options.find((option) => DETAILED_OPTIONS.includes(option));
+  const headline = options.find((option) => HEADLINE_OPTIONS.includes(option));
+  const implied = detailed === undefined ? ['headline'] : DETAILED;
+  const parts =
+    named.length > 0 ? named.flatMap((part) => (part === 'all' ? PARTS : part)) : implied;
+  const unknown = parts.find((part) => !(PARTS as readonly string[]).includes(part));
+  if (unknown !== undefined) throw new Error(`no part '${unknown}'; there are ${PARTS.join(', ')}`);
+  if (headline !== undefined && !parts.some((part) => part === 'headline')) {
+    throw new Error(`--${headline} applies only to the headline part`);
+  }
+  if (detailed !== undefined && parts.every((part) => part === 'headline')) {
+    throw new Error(`--${detailed} applies only to the detailed parts`);
+  }
+  return parts;
+}
 
 /** What was typed. Help, or one line on what is wrong with it, ends the process. */
 export function readCommandLine() {
   try {
-    const { values, positionals } = parseArgs({ allowPositionals: true, options: OPTIONS });
+    const { values, positionals, tokens } = parseArgs({
+      allowPositionals: true,
+      tokens: true,
+      options: OPTIONS,
+    });
     if (values.help) {
       process.stdout.write(USAGE);
       process.exit(0);
     }
-    const parts: readonly string[] = positionals.length > 0 ? positionals : PARTS;
-    const unknown = parts.find((part) => !(PARTS as readonly string[]).includes(part));
-    if (unknown !== undefined) {
-      throw new Error(`no part '${unknown}'; there are ${PARTS.join(', ')}`);
-    }
+    const options = tokens.flatMap((token) => (token.kind === 'option' ? token.name : []));
+    const parts = pickParts(positionals, options);
     const { clients, seconds, value, leases, 'warm-up': warmUp } = values;
     const rest = { seconds, value, leases, 'warm-up': warmUp };
     const numbers = { clients: clients?.split(',') ?? [], ...rest };
     for (const [name, given] of Object.entries(numbers)) {
-      const wrong = [given].flat().find((text) => !/^\d+(\.\d+)?$/.test(text));
+      const wrong = [given ?? []].flat().find((text) => !/^\d+(\.\d+)?$/.test(text));
       if (wrong !== undefined) throw new Error(`--${name}: '${wrong}' is no number`);
     }
     if (!['builtin', 'grpc-js'].includes(values['etcd-grpc'])) {
@@ -61,7 +102,15 @@ export function readCommandLine() {
     if (values.history !== undefined && parts.length !== 1) {
       throw new Error('--history records one part; name one of etcd, zookeeper, redis');
     }
-    return { values, parts };
+    if (!/^[1-9]\d*$/.test(values.turns)) throw new Error('--turns is a whole number above 0');
+    if (Number(seconds) === 0) throw new Error('--seconds is a number above 0');
+    if (values.against !== undefined && !existsSync(values.against)) {
+      throw new Error(`--against: there is no file '${values.against}'`);
+    }
+    if (values.chart !== undefined && !existsSync(dirname(values.chart))) {
+      throw new Error(`--chart: there is no directory '${dirname(values.chart)}'`);
+    }
+    return { values, parts, rows: pickRows(values.rows) };
   } catch (error) {
     console.error(`bench: ${(error as Error).message}; --help shows the options`);
     return process.exit(2);

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Recorder } from '@lockstep/checker';
 import { startBarePipeline } from './bare-pipeline.ts';
@@ -7,6 +8,7 @@ import { startEmptyGrpc } from './empty-grpc.ts';
 import { EtcdConnections, type PATHS } from './etcd-client.ts';
 import { fanOutClient, grantLeases, keepAliveClient } from './etcd-streams.ts';
 import { measureHandOver } from './hand-over.ts';
+import { benchHeadline } from './headline/run.ts';
 import { recordedEtcdClient, recordedRedisLockClient, recordedZooKeeperClient } from './history.ts';
 import { drive, inTurn, type LoadClient, type LoadResult } from './load.ts';
 import {
@@ -23,13 +25,13 @@ import { printHeader, printLine } from './report.ts';
 import { measureFanOut } from './zookeeper-fan-out.ts';
 import { type ZooKeeperLoad, zookeeperClient } from './zookeeper-loads.ts';
 
-const { values, parts } = readCommandLine();
+const { values, parts, rows } = readCommandLine();
 const countsOf = (text: string): number[] => text.split(',').map(Number);
 const counts = countsOf(values.clients ?? '1,10,100,500');
 const lockCounts = countsOf(values.clients ?? '1,10,50,100,500');
 const redisCounts = countsOf(values.clients ?? '50,500');
 const isAsked = (workload: string): boolean => workload.includes(values.only);
-const measureMs = Number(values.seconds) * 1000;
+const measureMs = Number(values.seconds ?? 5) * 1000;
 const value = Buffer.alloc(Number(values.value), 'v');
 const leases = Number(values.leases);
 const MEMBERS = 3;
@@ -49,7 +51,7 @@ const run = async (servers: Servers, make: MakeClients, count: number): Promise<
 };
 const warmUp = async (make: MakeClients): Promise<void> => {
   const { clients, close } = make(100);
-  await drive(clients, 0, Number(values['warm-up']) * 1000);
+  await drive(clients, 0, Number(values['warm-up'] ?? 10) * 1000);
   close();
   // What all this has left to write would slow the first lines.
   spawnSync('sync');
@@ -288,9 +290,28 @@ async function benchHandOver(ours: LockstepServers): Promise<void> {
 }
 
 const wants = (part: (typeof PARTS)[number]): boolean => parts.includes(part);
-console.log(`node ${process.version}, ${value.length}-byte values, ${values.seconds} s a line\n`);
+if (wants('headline')) {
+  await benchHeadline({
+    rows,
+    turns: Number(values.turns),
+    turnMs: Number(values.seconds ?? 1) * 1000,
+    warmUpMs: Number(values['warm-up'] ?? 20) * 1000,
+    valueBytes: value.length,
+    nodeArgs,
+    flags: ['--etcd-grpc', values['etcd-grpc']],
+    against: values.against && resolve(values.against),
+    chart: values.chart,
+    printsTurns: values['each-turn'],
+  }).catch((error: Error) => {
+    console.error(`bench: ${error.message}`);
+    process.exit(1);
+  });
+  if (parts.length === 1) process.exit(0);
+  console.log();
+}
+console.log(`node ${process.version}, ${value.length}-byte values, ${measureMs / 1000} s a line\n`);
 if (wants('core')) benchCore();
-if (parts.some((part) => part !== 'core')) printHeader();
+if (parts.some((part) => part !== 'core' && part !== 'headline')) printHeader();
 if (wants('ceilings')) await benchCeilings();
 const doors = [
   ['etcd', benchEtcd],

@@ -154,14 +154,14 @@ async function waitForHealth(admin: readonly number[]): Promise<void> {
   }
 }
 
-export async function startEtcd(base: number): Promise<Servers> {
+export async function startEtcd(base: number, program: string = 'etcd'): Promise<Servers> {
   const group = new ServerGroup();
   const members = [0, 1, 2];
   const cluster = members.map((m) => `e${m}=http://127.0.0.1:${base + m * 10}`).join(',');
   for (const m of members) {
     const peer = `http://127.0.0.1:${base + m * 10}`;
     const client = `http://127.0.0.1:${base + m * 10 + 1}`;
-    group.start('etcd', [
+    group.start(program, [
       ...['--name', `e${m}`, '--data-dir', join(group.directory, `e${m}`)],
       ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
       ...['--listen-client-urls', client, '--advertise-client-urls', client],
@@ -214,6 +214,17 @@ export async function startStandaloneZooKeeper(
   await waitForPort(port);
   const cpuMs = (): number => group.cpuMs();
   return { name: 'zookeeper', ports: [port], dataDirectory, cpuMs, stop: () => group.stop() };
+}
+
+/** Three processes that only replicate one record and write it durably. */
+export async function startFloor(port: number): Promise<Servers> {
+  const group = new ServerGroup();
+  const script = fileURLToPath(new URL('./headline/floor.js', import.meta.url));
+  for (const ports of [[port + 1], [port + 2], [port, port + 1, port + 2]]) {
+    group.start(process.execPath, [script, ...ports.map(String)]);
+    await waitForPort(ports[0]!);
+  }
+  return { name: 'floor', ports: [port], cpuMs: () => group.cpuMs(), stop: () => group.stop() };
 }
 
 /** One server that syncs every write, the nearest Redis has to a durable lock. */

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"io"
+	"log"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/redis/go-redis/v9"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+)
+
+type client struct {
+	address string
+	// A name that all clients of this process share, and one that only this client uses.
+	shared, own string
+	value       []byte
+}
+
+var (
+	ctx = context.Background()
+	acl = zk.WorldACL(zk.PermAll)
+	// Each function ends one session, so that it does not expire during a later measurement.
+	sessions []func()
+	release  = redis.NewScript(
+		`if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end`)
+)
+
+func (c client) etcd() *clientv3.Client {
+	return must(clientv3.New(clientv3.Config{Endpoints: []string{c.address}, Logger: zap.NewNop()}))
+}
+
+func (c client) zookeeper() *zk.Conn {
+	connection, _, err := zk.Connect([]string{c.address}, 30*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
+	check(err)
+	sessions = append(sessions, connection.Close)
+	return connection
+}
+
+func (c client) redis() *redis.Client {
+	return redis.NewClient(&redis.Options{
+		Addr: c.address, PoolSize: 1, Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute,
+	})
+}
+
+func expect(holds bool, problem string) {
+	if !holds {
+		log.Fatal(problem)
+	}
+}
+
+// Each workload connects one client and returns its operation.
+var workloads = map[string]func(client) func(){
+	"etcd-put": func(c client) func() {
+		etcd, value := c.etcd(), string(c.value)
+		return func() { must(etcd.Put(ctx, c.own, value)) }
+	},
+	"etcd-mutex": func(c client) func() {
+		session := must(concurrency.NewSession(c.etcd()))
+		sessions = append(sessions, func() { check(session.Close()) })
+		mutex := concurrency.NewMutex(session, c.shared)
+		return func() {
+			check(mutex.Lock(ctx))
+			check(mutex.Unlock(ctx))
+		}
+	},
+	"zookeeper-set": func(c client) func() {
+		connection := c.zookeeper()
+		path := must(connection.Create("/"+c.own, nil, 0, acl))
+		return func() { must(connection.Set(path, c.value, -1)) }
+	},
+	"zookeeper-create": func(c client) func() {
+		connection := c.zookeeper()
+		prefix := must(connection.Create("/"+c.own, nil, 0, acl)) + "/n-"
+		return func() { must(connection.Create(prefix, c.value, zk.FlagSequence, acl)) }
+	},
+	"zookeeper-lock": func(c client) func() {
+		connection := c.zookeeper()
+		if _, err := connection.Create("/"+c.shared, nil, 0, acl); err != zk.ErrNodeExists {
+			check(err)
+		}
+		lock := zk.NewLock(connection, "/"+c.shared, acl)
+		return func() {
+			check(lock.Lock())
+			check(lock.Unlock())
+		}
+	},
+	"redis-set": func(c client) func() {
+		connection := c.redis()
+		return func() { check(connection.Set(ctx, c.own, c.value, 0).Err()) }
+	},
+	"redis-lock": func(c client) func() {
+		connection, keys := c.redis(), []string{c.own}
+		return func() {
+			check(connection.Do(ctx, "SET", c.own, c.own, "NX", "PX", 30000).Err())
+			expect(must(release.Run(ctx, connection, keys, c.own).Int()) == 1, "the lock was lost")
+		}
+	},
+	"lock-acquire": func(c client) func() {
+		connection := c.redis()
+		return func() {
+			must(connection.Do(ctx, "LOCK", "ACQUIRE", c.shared, c.own, "PX", 30000, "BLOCK", 30000).Int64())
+			expect(must(connection.Do(ctx, "LOCK", "RELEASE", c.shared, c.own).Int()) == 1, "the lock was lost")
+		}
+	},
+}

@@ -1,0 +1,71 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { type Members, PROTOCOL_OF, type Workload } from './rows.ts';
+import type { Side } from './sides.ts';
+
+const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
+const PROGRAM = join(TOOLS, 'bench-clients');
+const SETTLE_MS = 100;
+
+export interface Load {
+  readonly workload: Workload;
+  readonly clients: number;
+  readonly members: Members;
+  readonly valueBytes: number;
+}
+
+export interface Turn {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** Processor time of all servers of the side, per operation. */
+  readonly cpuMicros: number;
+}
+
+/** The Go clients of one side. They stay connected between turns. */
+export interface Generator {
+  turn(ms: number): Promise<Turn>;
+  close(): Promise<void>;
+}
+
+export function buildGenerator(): void {
+  const { status } = spawnSync('go', ['build', '-trimpath', '-o', PROGRAM, '.'], {
+    cwd: fileURLToPath(new URL('../../clients', import.meta.url)),
+    env: { ...process.env, CGO_ENABLED: '0' },
+    stdio: 'inherit',
+  });
+  if (status !== 0) throw new Error('could not build tools/bench/clients; it needs Go 1.26');
+}
+
+export async function startGenerator(side: Side, load: Load): Promise<Generator> {
+  const protocol = PROTOCOL_OF[load.workload];
+  const ports = await side.ports(protocol);
+  const used = { leader: ports.slice(0, 1), follower: ports.slice(-1), spread: ports };
+  const addresses = used[load.members].map((port) => `127.0.0.1:${port}`);
+  const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
+  const child = spawn(PROGRAM, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const read = async (): Promise<string> => {
+    const { done, value } = await lines.next();
+    if (done) throw new Error(`the ${load.workload} clients of ${side.name} failed`);
+    return value;
+  };
+  await read();
+  return {
+    async turn(ms) {
+      const before = side.cpuMs();
+      child.stdin.write(`${SETTLE_MS} ${Math.ceil(ms)}\n`);
+      const result = JSON.parse(await read()) as Omit<Turn, 'cpuMicros'> & { operations: number };
+      return { ...result, cpuMicros: ((side.cpuMs() - before) * 1000) / result.operations };
+    },
+    async close() {
+      child.stdin.end();
+      await lines.next();
+      if ((await side.ports(protocol))[0] === ports[0]) return;
+      console.error(`bench: the leader of ${side.name} changed during ${load.workload}; repeat it`);
+    },
+  };
+}

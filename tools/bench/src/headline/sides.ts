@@ -1,0 +1,80 @@
+import { execFileSync } from 'node:child_process';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import {
+  type Servers,
+  startEtcd,
+  startFloor,
+  startLockstep,
+  startRedis,
+  startZooKeeper,
+} from '../processes.ts';
+import type { Baseline, Protocol } from './rows.ts';
+
+/** One side of a comparison. */
+export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
+  /** The client ports of all members, the leader's first. */
+  ports(protocol: Protocol): Promise<readonly number[]>;
+}
+
+const BUILD_ETCD = fileURLToPath(
+  new URL('../../../../test/interop/build-etcd.sh', import.meta.url),
+);
+
+async function leadsZooKeeper(port: number): Promise<boolean> {
+  const socket = connect(port, '127.0.0.1');
+  socket.write('srvr');
+  return (await text(socket)).includes('Mode: leader');
+}
+
+async function leadsEtcd(port: number): Promise<boolean> {
+  const metrics = await fetch(`http://127.0.0.1:${port}/metrics`);
+  return /^etcd_server_is_leader 1$/m.test(await metrics.text());
+}
+
+async function findLeader(
+  ports: readonly number[],
+  leads: (port: number) => Promise<boolean>,
+): Promise<number> {
+  for (let tries = 0; tries < 600; tries++) {
+    const answers = await Promise.all(ports.map((port) => leads(port).catch(() => false)));
+    if (answers.includes(true)) return answers.indexOf(true);
+    await setTimeout(100);
+  }
+  throw new Error(`no leader among the ports ${ports.join(', ')} after 60 s`);
+}
+
+const rotate = (ports: readonly number[], first: number): number[] => [
+  ...ports.slice(first),
+  ...ports.slice(0, first),
+];
+
+export async function startLockstepSide(...args: Parameters<typeof startLockstep>): Promise<Side> {
+  const servers = await startLockstep(...args);
+  return {
+    ...servers,
+    ports: async (protocol) =>
+      rotate(servers[protocol], await findLeader(servers.zookeeper, leadsZooKeeper)),
+  };
+}
+
+export async function startBaseline(baseline: Baseline, base: number): Promise<Side> {
+  const side = (servers: Servers, leads?: (port: number) => Promise<boolean>): Side => ({
+    ...servers,
+    ports: async () => rotate(servers.ports, leads ? await findLeader(servers.ports, leads) : 0),
+  });
+  switch (baseline) {
+    case 'etcd': {
+      const [program] = execFileSync('bash', [BUILD_ETCD], { encoding: 'utf8' }).split('\n');
+      return side(await startEtcd(base, program), leadsEtcd);
+    }
+    case 'zookeeper':
+      return side(await startZooKeeper(base), leadsZooKeeper);
+    case 'redis':
+      return side(await startRedis(base));
+    case 'floor':
+      return side(await startFloor(base));
+  }
+}
