@@ -244,6 +244,94 @@ describe('a bridged lock', () => {
     await redis.call('DEL', name);
   });
 
+  it('serves pollers in the order in which they came, however fast they ask', async () => {
+    const name = 'job/polled';
+    const ifAbsent = (write) =>
+      `if redis.call('exists', KEYS[1]) == 1 then return redis.call('pttl', KEYS[1]) end
+      redis.call(${write}) return 'taken'`;
+    const [asString, asHash] = ["'set', KEYS[1], ARGV[1]", "'hset', KEYS[1], ARGV[2], 1"];
+    let now = 1_700_000_000_000;
+    const attempts = {
+      redlock: () => redis.call('EVAL', ifAbsent(asString), 1, name, 'redlock', now++),
+      plain: () => redis.call('SET', name, 'plain', 'NX', 'GET').then((old) => old ?? 'taken'),
+      redisson: () => redis.call('EVAL', ifAbsent(asHash), 1, name, now++, 'uuid:1'),
+      lock: () => redis.call('LOCK', 'ACQUIRE', name, 'lock', 'PX', LONG).then((t) => t && 'taken'),
+    };
+    const order = Object.keys(attempts);
+    const holder = await etcdContender(name);
+    for (const client of [...order, ...order]) await attempts[client]();
+    const last = await etcdContender(name);
+    await holder.release();
+    for (const [at, next] of order.entries()) {
+      expect(await setNx(name, `try-once-${at}`)).toBeNull();
+      for (const client of order.slice(at + 1)) {
+        const reply = await attempts[client]();
+        // Redisson never asks again after a PTTL of -1.
+        if (client === 'redisson') expect(reply).toBeGreaterThan(0);
+        expect(reply, `${client} before ${next}`).not.toBe('taken');
+      }
+      expect(await attempts[next](), next).toBe('taken');
+      await redis.call('DEL', name);
+    }
+    expect(await last.holds()).toBe(true);
+    await last.release();
+    expect(await setNx(name, 'newcomer')).toBeGreaterThan(last.token);
+    await redis.call('DEL', name);
+    await expectNothingLeft(name);
+  });
+
+  it('keeps one turn for all clients that try once, and none for a holder', async () => {
+    const name = 'job/once';
+    const isMine = "return redis.call('get', KEYS[1]) == ARGV[1]";
+    const queued = async () => (await etcd.prefix(`${name}/`)).kvs.length;
+    await setNx(name, 'holder');
+    expect(await redis.call('EVAL', isMine, 1, name, 'holder')).toBe(1);
+    expect(await queued()).toBe(1);
+    for (const owner of ['one', 'two', 'three']) {
+      await setNx(name, owner);
+      // Redlock's libraries send their release after a failed attempt.
+      await redis.call('EVAL', isMine, 1, name, owner);
+    }
+    expect(await queued()).toBe(2);
+    await redis.call('DEL', name);
+    expect(await setNx(name, 'four')).not.toBeNull();
+  });
+
+  it('bounds the turns of pollers that give up, and ends them all with the first', async () => {
+    const name = 'job/given-up';
+    const queued = async () => (await etcd.prefix(`${name}/`)).kvs.length;
+    const holder = await etcdContender(name);
+    await turnMs(300);
+    const owners = Array.from({ length: 120 }, (_, i) => `gone-${i}`);
+    await Promise.all(owners.flatMap((owner) => [setNx(name, owner), setNx(name, owner)]));
+    expect(await queued()).toBeGreaterThan(50);
+    expect(await queued()).toBeLessThanOrEqual(102);
+    const next = await etcdContender(name);
+    const revision = async () => Number((await etcd.prefix(`${name}/`)).header!.revision);
+    await holder.release();
+    await expect.poll(next.holds, PATIENT).toBe(true);
+    // One revision for the release, and one for the end of all turns.
+    expect(await revision()).toBe(next.token + 2);
+    await turnMs(LONG);
+  });
+
+  it('wakes every waiter of python-redis-lock when the turn belongs to one of them', async () => {
+    const key = 'lock:woken';
+    await add('woken', [{ protocol: 'redis', location: key }]);
+    const holder = await etcdContender('woken');
+    for (const owner of ['first', 'first', 'second', 'second']) await setNx(key, owner);
+    const signals = [];
+    for (let i = 0; i < 2; i++) {
+      const client = kept(await Redis.open(ports().redis));
+      signals.push(client.call('BLPOP', 'lock-signal:woken', 20));
+    }
+    await expect.poll(() => redis.call('INFO', 'clients'), PATIENT).toMatch(/blocked_clients:2/);
+    await holder.release();
+    expect(await Promise.all(signals)).not.toContain(null);
+    expect(await setNx(key, 'second')).toBeNull();
+    expect(await setNx(key, 'first')).toBeGreaterThan(holder.token);
+  });
+
   it('does not take a mirror for the lock of a waiter with the same text', async () => {
     const name = 'job/alike';
     await setNx(name);

@@ -27,7 +27,8 @@ export {
   Role as BridgeRole,
   spotAtKey,
 } from './bridge/queue.ts';
-export { TURN_MS_OPTION } from './bridge/queue-writes.ts';
+export { BRIDGED_OWNER_BYTES_MAX, TURN_MS_OPTION } from './bridge/queue-writes.ts';
+export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
 export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';

@@ -14,7 +14,7 @@ import {
   type WallTimeMs,
 } from '@lockstep/model';
 import { BINDINGS } from './bridge/bindings.ts';
-import { QUEUE, TICKETS } from './bridge/queue.ts';
+import { POLLERS, QUEUE, TICKETS } from './bridge/queue.ts';
 import type { AnyKeyspace, ImageSink, StateMachineOptions } from './contract.ts';
 import { DuplicateTable } from './duplicate-table.ts';
 import { ImageWriter, SystemRow, Table } from './image.ts';
@@ -107,7 +107,7 @@ export class Store {
     this.image = new ImageWriter(sink);
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     const tables: KeyspaceTable[] = [];
-    const own: AnyKeyspace[] = [BINDINGS, QUEUE, TICKETS];
+    const own: AnyKeyspace[] = [BINDINGS, QUEUE, TICKETS, POLLERS];
     for (const extension of [{ keyspaces: own }, ...options.extensions]) {
       for (const definition of extension.keyspaces) {
         const { id, name } = definition;

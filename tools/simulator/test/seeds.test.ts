@@ -63,6 +63,8 @@ describe('a simulated cluster', () => {
       ...recipes.map((recipe) => `bridged lock taken: ${recipe}`),
       'bridge unbind: done',
       'bridged turn taken',
+      'bridged turn taken by its claimant',
+      'bridged turn kept for its claimant',
       'bridged turn unused',
       'bridged change refused',
     ];

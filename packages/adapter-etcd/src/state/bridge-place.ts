@@ -1,9 +1,8 @@
 import { fromByteString, NO_LEASE, toByteString } from '@lockstep/model';
-import type { QueuePlace } from '@lockstep/state-machine';
+import { BRIDGED_OWNER_BYTES_MAX, type QueuePlace } from '@lockstep/state-machine';
 import { ETCD, valueBytes } from './keyspace.ts';
 
 const MIRROR = 'bridge-';
-const OWNER_BYTES_MAX = 200;
 
 /** etcd's recipe: of the keys under `NAME/`, the one with the lowest create revision holds. */
 export const etcdPlace: QueuePlace = {
@@ -19,7 +18,7 @@ export const etcdPlace: QueuePlace = {
     return { location: key.slice(0, slash), isMirror: key.startsWith(MIRROR, slash + 1) };
   },
   ownerOf(reader, key) {
-    const value = valueBytes(reader.get(ETCD, key)!.value).subarray(0, OWNER_BYTES_MAX);
+    const value = valueBytes(reader.get(ETCD, key)!.value).subarray(0, BRIDGED_OWNER_BYTES_MAX);
     return toByteString(value) || key.slice(key.lastIndexOf('/') + 1);
   },
   addMirror(tx, location, { ticket, owner, ownKey }) {

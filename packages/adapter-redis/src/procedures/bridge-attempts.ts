@@ -1,28 +1,82 @@
 import type { ByteString } from '@lockstep/model';
-import type { Transaction } from '@lockstep/state-machine';
+import { BRIDGED_OWNER_BYTES_MAX, spotAtKey, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
+import { bridgedOwner } from '../state/bridge-place.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isError, isQueued, type Reply } from '../wire/reply.ts';
+import type { QueuedCommand } from './queued-commands.ts';
 
 /** Scripts count, because many lock libraries only ask EXISTS before they give up. */
-const ATTEMPTS = new Set(['setnx', 'msetnx', 'hsetnx', 'lock|acquire', 'eval', 'evalsha', 'fcall']);
-/** SET has no more words than this before NX. */
-const SET_WORDS_MAX = 16;
+const SCRIPTS = new Set(['eval', 'evalsha', 'fcall']);
+/** An attempt has no more words than this before NX, or among which its owner is. */
+const WORDS_MAX = 16;
 
-/** For a command that wrote nothing: if it tried to take a bridged lock, its place gets a turn. */
-export function noteRefusedAttempt(
-  tx: Transaction,
-  db: number,
-  argv: readonly ByteString[],
-  reply: Reply,
-): void {
+/** The words that may name the owner; undefined if the command cannot be an attempt. */
+function ownerWords(name: string, argv: readonly ByteString[]): ByteString[] | undefined {
+  if (SCRIPTS.has(name)) {
+    const from = 3 + Number(argv[2]);
+    return argv.slice(from, from + WORDS_MAX);
+  }
+  if (name === 'set' && !argv.slice(3, WORDS_MAX).some((word) => /^nx$/i.test(word))) {
+    return undefined;
+  }
+  if (name === 'set' || name === 'setnx' || name === 'msetnx') return argv.slice(2, 3);
+  if (name === 'hsetnx') return argv.slice(2, 4);
+  return name === 'lock|acquire' ? argv.slice(3, 4) : undefined;
+}
+
+const isNumber = (word: ByteString): boolean => /^[\d.-]+$/.test(word);
+
+/** The longest word that is no number: TTLs are alike for all clients, and timestamps change. */
+function claimantIn(words: readonly ByteString[]): ByteString {
+  const names = words.filter((word) => !isNumber(word));
+  return names.reduce((longest, word) => (word.length > longest.length ? word : longest), '');
+}
+
+interface Attempt {
+  /** The bridged keys among its keys. */
+  readonly keys: readonly ByteString[];
+  /** A script without a TTL. Redlock's libraries send their release after each failed attempt. */
+  readonly mayBeRelease: boolean;
+}
+
+/** Tells the bridge of a command that is about to run, if it may be an attempt. */
+function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undefined {
   const resolve = (words: readonly ByteString[]) => resolveInLog(words, tx.featureLevel);
   const spec = resolve(argv);
-  if ('kind' in spec || isError(reply) || isQueued(reply)) return;
-  const isNx = (word: ByteString): boolean => /^nx$/i.test(word);
-  const isAttempt =
-    spec.name === 'set' ? argv.slice(3, SET_WORDS_MAX).some(isNx) : ATTEMPTS.has(spec.name);
-  if (!isAttempt) return;
-  for (const key of keysOf(spec, argv, resolve) ?? []) tx.bridge?.refused(keyspaceOf(db), key);
+  if ('kind' in spec) return undefined;
+  const words = ownerWords(spec.name, argv)?.map((word) => word.slice(0, BRIDGED_OWNER_BYTES_MAX));
+  if (words === undefined) return undefined;
+  const keyspace = keyspaceOf(db);
+  const bridged = keysOf(spec, argv, resolve)?.filter((key) => spotAtKey(tx, keyspace, key));
+  if (!bridged?.length) return undefined;
+  const claimant = claimantIn(words);
+  const isScript = SCRIPTS.has(spec.name);
+  // A script of the holder that writes nothing only looks at its lock.
+  const isHolder = (key: ByteString): boolean => {
+    const value = tx.get(keyspace, key)?.value;
+    return value !== undefined && claimant !== '' && bridgedOwner(value) === claimant;
+  };
+  const keys = isScript ? bridged.filter((key) => !isHolder(key)) : bridged;
+  for (const key of keys) tx.bridge?.attempts?.(keyspace, key, claimant);
+  return { keys, mayBeRelease: isScript && !words.some(isNumber) };
+}
+
+/** Runs the commands of a transaction. If they write nothing, their attempts were refused. */
+export function runAttempts(
+  tx: Transaction,
+  commands: readonly QueuedCommand[],
+  run: () => Reply[],
+): Reply[] {
+  const attempts = commands.map((command) => announce(tx, command));
+  const { revision } = tx;
+  const replies = run();
+  if (tx.revision !== revision) return replies;
+  for (const [at, attempt] of attempts.entries()) {
+    if (attempt === undefined || isError(replies[at]!) || isQueued(replies[at]!)) continue;
+    const keyspace = keyspaceOf(commands[at]!.db);
+    for (const key of attempt.keys) tx.bridge?.refused(keyspace, key, attempt.mayBeRelease);
+  }
+  return replies;
 }

@@ -13,7 +13,6 @@ import {
 import {
   type Extension,
   FENCED_WRITE,
-  hasBindings,
   isClosed,
   type Lease,
   type Procedure,
@@ -54,7 +53,7 @@ import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
-import { noteRefusedAttempt } from './bridge-attempts.ts';
+import { runAttempts } from './bridge-attempts.ts';
 import { CommandExecution, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
@@ -228,6 +227,9 @@ function runOne(tx: Transaction, { db, client, argv }: CommandArguments): Reply 
   return runCommand(loggedExecution(options), argv);
 }
 
+const runBridged = (tx: Transaction, args: CommandArguments): Reply =>
+  runAttempts(tx, [args], () => [runOne(tx, args)])[0]!;
+
 const command: Procedure<CommandArguments, Reply> = {
   id: ProcedureNumber.command,
   version: VERSION,
@@ -235,10 +237,7 @@ const command: Procedure<CommandArguments, Reply> = {
   readOnly: false,
   decode: decodeArguments,
   run(tx, args) {
-    const { revision } = tx;
-    const reply = runOne(tx, args);
-    if (tx.revision === revision && hasBindings(tx))
-      noteRefusedAttempt(tx, args.db, args.argv, reply);
+    const reply = tx.bridge?.isActive ? runBridged(tx, args) : runOne(tx, args);
     freeDropped(tx);
     return reply;
   },
@@ -287,12 +286,8 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const { time, wall, principal } = tx;
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
-    const { revision } = tx;
-    const replies = runQueued(options, commands, turns);
-    if (tx.revision === revision && hasBindings(tx)) {
-      for (const [at, { db, argv }] of commands.entries())
-        noteRefusedAttempt(tx, db, argv, replies[at]!);
-    }
+    const run = (): Reply[] => runQueued(options, commands, turns);
+    const replies = tx.bridge?.isActive ? runAttempts(tx, commands, run) : run();
     freeDropped(tx);
     return replies;
   },

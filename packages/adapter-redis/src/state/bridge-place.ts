@@ -1,6 +1,6 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import type { KeyPlace } from '@lockstep/state-machine';
-import { spotAtKey } from '@lockstep/state-machine';
+import { BRIDGE_POLLERS_MAX, spotAtKey } from '@lockstep/state-machine';
 import { dropElements } from './collections.ts';
 import type { Execution } from './command.ts';
 import { DATABASES } from './keyspace-numbers.ts';
@@ -27,7 +27,16 @@ const redissonChannel = (key: ByteString): ByteString =>
 const signalList = (key: ByteString): ByteString | undefined =>
   key.startsWith('lock:') ? key.replace('lock:', 'lock-signal:') : undefined;
 
-const SIGNAL: RedisValue = { kind: 'list', elements: [{ name: '', value: '1' }] };
+const SIGNAL = { name: '', value: '1' };
+
+/** Each signal wakes one waiter. */
+function signals(count: number): RedisValue {
+  const length = Math.min(Math.max(count, 1), BRIDGE_POLLERS_MAX);
+  return { kind: 'list', elements: Array.from({ length }, () => SIGNAL) };
+}
+
+const isOneSignal = (value: RedisValue): boolean =>
+  value.kind === 'list' && value.elements?.length === 1 && value.elements[0]!.value === '1';
 
 function placeOf(db: number): KeyPlace {
   const keyspace = keyspaceOf(db);
@@ -38,15 +47,15 @@ function placeOf(db: number): KeyPlace {
     ...(db === 0 && { defaultLocation: (name: ByteString) => name }),
     isLocation: () => true,
     ownerOf: (reader, key) => bridgedOwner(reader.get(keyspace, key)!.value),
-    putMirror(tx, key, owner) {
-      tx.put(keyspace, key, stringValue(`bridge ${owner}`), { lease: NO_LEASE, deadline: 0 });
+    putMirror(tx, key, owner, deadline = 0) {
+      tx.put(keyspace, key, stringValue(`bridge ${owner}`), { lease: NO_LEASE, deadline });
     },
     remove(tx, key) {
       const removed = tx.delete(keyspace, key);
       if (removed !== undefined) dropElements(tx, db, removed.value);
       return true;
     },
-    turnBegins(tx, key, deadline) {
+    turnBegins(tx, key, deadline, hasClaimant) {
       const channel = redissonChannel(key);
       tx.emit(DOOR, {
         kind: 'message',
@@ -55,9 +64,12 @@ function placeOf(db: number): KeyPlace {
         sharded: false,
       } satisfies MessageEvent);
       const signal = signalList(key);
-      if (signal === undefined || tx.get(keyspace, signal) || spotAtKey(tx, keyspace, signal))
-        return;
-      tx.put(keyspace, signal, SIGNAL, { lease: NO_LEASE, deadline });
+      if (signal === undefined || spotAtKey(tx, keyspace, signal)) return;
+      const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;
+      const present = tx.get(keyspace, signal)?.value;
+      // The library's own release leaves one signal.
+      if (present !== undefined && (count < 2 || !isOneSignal(present))) return;
+      tx.put(keyspace, signal, signals(count), { lease: NO_LEASE, deadline });
     },
   };
 }

@@ -1,6 +1,6 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { QueuePlace } from '@lockstep/state-machine';
-import { bindingIndex, hasBindings } from '@lockstep/state-machine';
+import { BRIDGED_OWNER_BYTES_MAX, bindingIndex, hasBindings } from '@lockstep/state-machine';
 import { ErrorCode } from '../wire/errors.ts';
 import { baseName, isValidPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
 import { adminChange, createWithParents } from './admin-change.ts';
@@ -17,7 +17,6 @@ import {
 import type { TreeChange } from './tree-change.ts';
 
 const DIGITS = 10;
-const OWNER_BYTES_MAX = 200;
 /** How Curator, kazoo and go-zookeeper name the nodes of locks, readers, writers and latches. */
 const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
 const MIRROR = /\/\d{10}__WRIT__\d{10}__lock__\d{10}(?:\/|$)/;
@@ -49,7 +48,7 @@ export const zookeeperPlace: QueuePlace = {
   },
   ownerOf(reader, key) {
     const node = nodeAt(reader, key)!;
-    const data = readData(reader, key.slice(1), node)?.subarray(0, OWNER_BYTES_MAX);
+    const data = readData(reader, key.slice(1), node)?.subarray(0, BRIDGED_OWNER_BYTES_MAX);
     return data?.length ? toByteString(data) : `0x${BigInt.asUintN(64, node.owner).toString(16)}`;
   },
   addMirror(tx, location, { owner, ownKey }) {

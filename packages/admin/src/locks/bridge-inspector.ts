@@ -170,7 +170,8 @@ export class BridgeInspector implements LockInspector {
   }
 
   #owner(name: ByteString, contender: BridgeContender): ByteString {
-    const who = contender.role === BridgeRole.Turn ? 'the next client that polls' : contender.owner;
+    const isShared = contender.role === BridgeRole.Turn && contender.key === '';
+    const who = isShared ? 'the next client that polls' : contender.owner;
     return `${this.#placeKind(name, contender).kind.name}: ${who}`;
   }
 

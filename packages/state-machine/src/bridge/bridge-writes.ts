@@ -7,6 +7,7 @@ import type {
   PlaceKind,
   Waiter,
 } from '../contract.ts';
+import type { KeyspaceTable } from '../keyspace.ts';
 import { isClosed } from '../lock/closed-lock.ts';
 import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
 import type { MachineTransaction } from '../transaction.ts';
@@ -23,7 +24,16 @@ import {
   Role,
   spotAtKey,
 } from './queue.ts';
-import { dequeue, enqueue, kindOf, showHead, takeOver } from './queue-writes.ts';
+import {
+  dequeue,
+  enqueue,
+  kindOf,
+  mirroredOwner,
+  shortened,
+  showHead,
+  takeOver,
+} from './queue-writes.ts';
+import { ANYONE, dropSilentTurns, queueTurn, reservedTurn, turnTaken } from './turns.ts';
 
 /** Steps of the budget for each bridged lock that a cleared keyspace may concern. */
 const CLEARED_LOCK_STEPS = 40;
@@ -47,6 +57,7 @@ interface Touched extends Spot {
  */
 export class BridgeWrites implements BridgeRequests {
   readonly #tx: MachineTransaction;
+  readonly #bindings: KeyspaceTable;
   /** Events before this one are dealt with, or are the bridge's own. */
   #seen = 0;
   #mayRefuse = true;
@@ -57,24 +68,50 @@ export class BridgeWrites implements BridgeRequests {
 
   /** Tickets that this transaction gave to clients' records. */
   #given: NameMap<true> | undefined;
+  /** Who attempts to take a lock in this transaction, by the lock's name. */
+  #claimants: NameMap<ByteString> | undefined;
 
   constructor(tx: MachineTransaction) {
     this.#tx = tx;
+    this.#bindings = tx.store.table(BINDINGS);
   }
 
   begin(): void {
     this.#seen = 0;
     this.#given = undefined;
+    this.#claimants = undefined;
     if (this.#requests.length > 0) this.#requests = [];
   }
 
   get isActive(): boolean {
-    return this.#tx.size(BINDINGS) !== 0;
+    return this.#bindings.generation.slots.size !== 0;
   }
 
-  refused(keyspace: AnyKeyspace, key: ByteString): void {
-    const spot = spotAtKey(this.#tx, keyspace, key);
-    if (spot !== undefined) this.#requests.push(() => this.#queueTurn(spot));
+  attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void {
+    const tx = this.#tx;
+    const spot = spotAtKey(tx, keyspace, key);
+    if (spot === undefined || this.#claimants?.has(spot.lock.name)) return;
+    const { lock, place } = spot;
+    this.#claimants = (this.#claimants ?? new NameMap()).set(lock.name, shortened(claimant));
+    const turn = reservedTurn(tx, spot, this.#claimantAt(spot));
+    const kind = kindOf(tx, lock, place);
+    if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
+    // Scripts look before they write, so only a record refuses them. `showHead` deletes it again.
+    mark('bridged turn kept for its claimant');
+    kind.putMirror(tx, key, mirroredOwner(tx, lock, turn), turn.deadline);
+    this.acceptChanges();
+    this.#requests.push(() => this.#moved.set(lock.name, lock));
+  }
+
+  #claimantAt({ lock }: Spot): ByteString {
+    return this.#claimants?.get(lock.name) ?? ANYONE;
+  }
+
+  refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease = false): void {
+    const tx = this.#tx;
+    const spot = spotAtKey(tx, keyspace, key);
+    if (spot === undefined) return;
+    this.#requests.push(() => queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease));
   }
 
   evict(keyspace: AnyKeyspace, key: ByteString): void {
@@ -172,6 +209,7 @@ export class BridgeWrites implements BridgeRequests {
     mark('bridged turn unused');
     const entry = record!.value as QueueEntry;
     dequeue(this.#tx, lock, { ...entry, ticket, deadline: 0 });
+    dropSilentTurns(this.#tx, { lock, place: entry.place });
     this.#moved.set(name, lock);
   }
 
@@ -223,14 +261,17 @@ export class BridgeWrites implements BridgeRequests {
     this.#moved.set(lock.name, lock);
     if (record === undefined) {
       // Taken and released within the transaction: the ticket is used up.
-      if (isItsTurn && head.role === Role.Turn && change.before === undefined)
+      if (isItsTurn && head.role === Role.Turn && change.before === undefined) {
         dequeue(tx, lock, head);
+        turnTaken(tx, change, head, this.#claimantAt(change));
+      }
       return;
     }
     const owner = kind.ownerOf(tx, key);
     if (tx.lockNote(kind.keyspace, key)?.sharers === undefined) {
       if (isItsTurn && record.token === head.ticket) {
         takeOver(tx, lock, head, key, owner);
+        if (head.role === Role.Turn) turnTaken(tx, change, head, this.#claimantAt(change));
         return;
       }
       const isLast = kind.form === 'queue' ? (kind.isNewest?.(tx, key) ?? true) : !head;
@@ -250,14 +291,6 @@ export class BridgeWrites implements BridgeRequests {
     if (contender !== undefined && !isWaiting) dequeue(tx, lock, contender);
     if (contender !== undefined || !isWaiting) return;
     if (asked.shared || !enqueue(tx, lock, claim, tx.takeRevision(), asked.owner)) this.#refuse();
-  }
-
-  #queueTurn({ lock, place }: Spot): void {
-    const tx = this.#tx;
-    const claim: Claim = { place, role: Role.Turn, key: '' };
-    if (!headOf(tx, lock.name) || contenderOf(tx, lock.name, claim) !== undefined) return;
-    // Without a turn the client is only refused, as it expects to be.
-    if (!tx.outOfSpace) enqueue(tx, lock, claim, tx.takeRevision(), '');
   }
 
   #dropTurns(): void {

@@ -26,13 +26,17 @@ export const TURN_MS_OPTION: ClusterOption<number> = {
 };
 
 /** Mirrors show no more of an owner. */
-const OWNER_BYTES_MAX = 200;
+export const BRIDGED_OWNER_BYTES_MAX = 200;
 
 export function kindOf(tx: MachineTransaction, lock: BridgedLock, place: number): PlaceKind {
   return tx.registry.placeKind(lock.places[place]!.keyspace)!;
 }
 
-function mirroredOwner(tx: MachineTransaction, lock: BridgedLock, entry: QueueEntry): ByteString {
+export function mirroredOwner(
+  tx: MachineTransaction,
+  lock: BridgedLock,
+  entry: QueueEntry,
+): ByteString {
   const who = entry.role === Role.Turn ? 'turn' : entry.owner;
   return `${kindOf(tx, lock, entry.place).name} ${who}`;
 }
@@ -66,7 +70,7 @@ export function enqueue(
   return true;
 }
 
-const shortened = (owner: ByteString): ByteString => owner.slice(0, OWNER_BYTES_MAX);
+export const shortened = (owner: ByteString): ByteString => owner.slice(0, BRIDGED_OWNER_BYTES_MAX);
 
 function removeMirrors(
   tx: MachineTransaction,
@@ -123,10 +127,10 @@ function beginTurn(
   tx: MachineTransaction,
   lock: BridgedLock,
   kind: KeyPlace,
-  { ticket, place }: Contender,
+  { ticket, place, key: claimant }: Contender,
 ): void {
   const key = queueKey(lock.name, ticket);
   const deadline = tx.time + tx.option(TURN_MS_OPTION);
   tx.put(QUEUE, key, tx.get(QUEUE, key)!.value, { deadline });
-  kind.turnBegins?.(tx, lock.places[place]!.location, deadline);
+  kind.turnBegins?.(tx, lock.places[place]!.location, deadline, claimant !== '');
 }

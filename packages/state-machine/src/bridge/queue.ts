@@ -11,7 +11,7 @@ import { BRIDGE_LEVEL, bindingIndex, hasBindings, type Spot } from './bindings.t
 export const Role = {
   /** It has a record of its own at its place. */
   Record: 0,
-  /** It stands for the clients that poll a key. */
+  /** It stands for one client that polls a key, or for all that have no turn of their own. */
   Turn: 1,
   /** It waits in the lock table's queue of a key. */
   Waiter: 2,
@@ -22,7 +22,7 @@ export type Role = (typeof Role)[keyof typeof Role];
 export interface Claim {
   readonly place: number;
   readonly role: Role;
-  /** The key of the record, or the waiter's claimant; empty for a turn. */
+  /** The key of the record, or the claimant of a waiter or a turn; empty for a shared turn. */
   readonly key: ByteString;
 }
 
@@ -70,12 +70,23 @@ export const TICKETS: KeyspaceDefinition<Token> = {
   since: BRIDGE_LEVEL,
   unnumbered: true,
   history: false,
-  ordered: false,
+  ordered: true,
   codec: {
     encode: (writer, ticket) => void writer.varint(ticket),
     decode: (reader) => reader.varint(),
     sizeBytes: () => 8,
   },
+};
+
+/** The claims to turns that were asked for within `bridge-turn-ms`, under their keys in TICKETS. */
+export const POLLERS: KeyspaceDefinition<true> = {
+  id: 14,
+  name: 'bridge/pollers',
+  since: BRIDGE_LEVEL,
+  unnumbered: true,
+  history: false,
+  ordered: true,
+  codec: { encode: () => {}, decode: () => true, sizeBytes: () => 0 },
 };
 
 const TICKET_BYTES = 8;

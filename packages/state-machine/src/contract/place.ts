@@ -55,16 +55,38 @@ export interface Mirrored {
 /** The location is one key, and whoever has its record holds the lock. */
 export interface KeyPlace extends Place {
   readonly form: 'key';
-  /** Creates the record, which must not look like any client's own. */
-  putMirror(tx: Transaction, key: ByteString, owner: ByteString): void;
-  /** The key is free for a turn, until `deadline`: wakes the clients that wait for a message. */
-  turnBegins?(tx: Transaction, key: ByteString, deadline: ClusterTimeMs): void;
+  /**
+   * Creates the record, which must not look like any client's own. A mirror of a turn that is
+   * reserved for another claimant has that turn's `deadline`.
+   */
+  putMirror(tx: Transaction, key: ByteString, owner: ByteString, deadline?: ClusterTimeMs): void;
+  /**
+   * The key is free for a turn, until `deadline`: wakes the clients that wait for a message. If
+   * the turn has a claimant, waking just any one of them is not enough.
+   */
+  turnBegins?(
+    tx: Transaction,
+    key: ByteString,
+    deadline: ClusterTimeMs,
+    hasClaimant: boolean,
+  ): void;
 }
 
 /** What a procedure can ask of the bridge. It happens at the end of the transaction. */
 export interface BridgeRequests {
-  /** A client failed to take this key. If the key is bridged, its place gets a turn. */
-  refused(keyspace: AnyKeyspace, key: ByteString): void;
+  /** Whether any name is bridged. */
+  readonly isActive?: boolean;
+  /**
+   * A client is about to try this key. Call it before the transaction's first write: if the key
+   * is free for another claimant's turn, it gets a mirror at once, for this transaction only.
+   * `claimant` is what the client will repeat if it tries again, or empty.
+   */
+  attempts?(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void;
+  /**
+   * A client failed to take this key. If the key is bridged, the client gets or shares a turn. A
+   * command that `mayBeRelease` does not show that its claimant will come again.
+   */
+  refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease?: boolean): void;
   /** Takes the lock at this bridged key from its holder, whatever the holder's place. */
   evict(keyspace: AnyKeyspace, key: ByteString): void;
 }

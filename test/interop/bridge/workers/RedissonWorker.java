@@ -27,8 +27,6 @@ public class RedissonWorker {
         if (token != null) Worker.use(client, token);
         // Redisson repeats a request whose reply was lost, which takes the lock twice.
         while (lock.isHeldByCurrentThread()) lock.unlock();
-        // A message wakes Redisson, so without a rest it takes the turns of libraries that poll.
-        Thread.sleep(3000);
       }
     });
   }

@@ -2,6 +2,7 @@ import type { Mutant } from '../mutant.ts';
 
 const WRITES = 'packages/state-machine/src/bridge/bridge-writes.ts';
 const PROCEDURES = 'packages/state-machine/src/bridge/procedures.ts';
+const TURNS = 'packages/state-machine/src/bridge/turns.ts';
 const ZOOKEEPER_PLACE = 'packages/adapter-zookeeper/src/state/bridge-place.ts';
 
 /** The simulator's first seed that can have bridged locks. */
@@ -50,8 +51,21 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: WRITES,
-        find: 'if (spot !== undefined) this.#requests.push(() => this.#queueTurn(spot));',
+        find: 'this.#requests.push(() => queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease));',
         replace: '',
+      },
+    ],
+  },
+  {
+    name: 'fastest-poller-wins',
+    title: 'any poller can take the turn of another',
+    firstSeed,
+    killedBy: ['PollersGetTurns'],
+    edits: [
+      {
+        file: TURNS,
+        find: 'return isNew || isPolling(reader, spot, head.key) ? head : undefined;',
+        replace: 'return undefined;',
       },
     ],
   },

@@ -4,11 +4,9 @@ import type { AppliedTransaction, StateMachine } from '@lockstep/state-machine';
 import { bridgedLock, hasBindings } from '@lockstep/state-machine';
 import type { World } from '../world.ts';
 import { BRIDGED_LOCKS, BridgedPlaces, type Holder, type Queued, TURN } from './bridged-places.ts';
+import { BridgedTurns } from './bridged-turns.ts';
 import type { History } from './history.ts';
 import { REDIS } from './registers.ts';
-
-/** The workload never sets `bridge-turn-ms` lower. */
-export const TURN_MS_MIN = 100;
 
 /** One bridged lock on the canonical history. */
 export class BridgedLock {
@@ -18,21 +16,20 @@ export class BridgedLock {
   grants = 0;
   readonly #world: World;
   readonly #places: BridgedPlaces;
+  readonly #turns: BridgedTurns;
   /** The token of each client that has held the lock by its recipe. */
   readonly #held = new Map<string, Token>();
   #last: Holder | undefined;
   #queue: Queued[] = [];
-  /** The turn that no client has taken yet, and since when it is the head. */
-  #turn: { readonly ticket: Token; readonly headSince: number | undefined } | undefined;
   #revision: Revision = 0;
   #boundAtUs = 0;
-  #turnEndedAtUs = -1;
 
   constructor(world: World, history: History, { name, binding }: (typeof BRIDGED_LOCKS)[number]) {
     this.name = name;
     this.binding = binding;
     this.#world = world;
     this.#places = new BridgedPlaces(name);
+    this.#turns = new BridgedTurns(world, name);
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
   }
 
@@ -54,11 +51,11 @@ export class BridgedLock {
 
   /** PollersGetTurns: an attempt that was refused leaves a turn in the queue. */
   refused(owner: string, sentUs: number): void {
-    if (!this.isBoundSince(sentUs) || this.#turn || this.#turnEndedAtUs >= sentUs) return;
+    if (!this.isBoundSince(sentUs) || this.#turns.hadOneSince(sentUs)) return;
     this.#fail('PollersGetTurns', `${owner} was refused, and no turn was queued`);
   }
 
-  #transaction({ events, revision, time }: AppliedTransaction): void {
+  #transaction({ events, revision, time, args }: AppliedTransaction): void {
     const wasBound = this.isBound;
     let isTouched = false;
     for (const event of events) {
@@ -75,10 +72,12 @@ export class BridgedLock {
       else this.#checkUnbound();
     }
     this.#revision = Math.max(this.#revision, revision);
+    if (this.isBound) this.#turns.applied(args, this.#places, this.#revision, time);
   }
 
   #checkUnbound(): void {
-    [this.#queue, this.#turn] = [[], undefined];
+    this.#queue = [];
+    this.#turns.clear();
     const mirrors = this.#places.mirrors();
     if (mirrors.length > 0) this.#fail('MirrorsMatch', `it is not bound, but has ${mirrors}`);
   }
@@ -86,7 +85,7 @@ export class BridgedLock {
   #checkBound(holders: readonly Holder[], wasBound: boolean, time: number): void {
     const [holder, second] = holders;
     if (second !== undefined) this.#fail('OneHolder', `${holder!.id} and ${second.id} hold`);
-    if (holder !== undefined) this.#checkToken(holder);
+    if (holder !== undefined) this.#checkToken(holder, time);
     const mismatch = this.#places.mismatch();
     if (mismatch !== undefined) this.#fail('MirrorsMatch', mismatch);
     const queue = this.#places.queue();
@@ -100,34 +99,18 @@ export class BridgedLock {
     if (holder?.token !== (isHeadIdle ? undefined : head?.ticket)) {
       this.#fail('FirstComeFirstServed', `${head?.label} is first, ${holder?.id} holds`);
     }
-    this.#followTurn(time);
+    this.#turns.follow(queue, this.#places.isRedisFree, time);
     this.#world.trace(() => `${this.name}: ${queue.map((one) => `${one.ticket} ${one.label}`)}`);
   }
 
-  #checkToken(holder: Holder): void {
+  #checkToken(holder: Holder, time: number): void {
     const last = this.#last;
     if (last?.id === holder.id && last.token === holder.token) return;
     this.grants += 1;
+    this.#turns.granted(holder, time);
     this.#last = holder;
     if (last === undefined || holder.token > last.token) return;
     this.#fail('FencingMonotone', `${holder.id} holds under ${holder.token} after ${last.token}`);
-  }
-
-  /** PollersGetTurns: a turn that is not taken keeps the key free for its whole time. */
-  #followTurn(time: number): void {
-    const [queue, before] = [this.#queue, this.#turn];
-    const at = queue.findIndex(
-      ({ label }, at) => label === TURN && (at > 0 || this.#places.isRedisFree),
-    );
-    const ticket = queue[at]?.ticket;
-    const isSame = before?.ticket === ticket;
-    const headSince = at === 0 ? ((isSame ? before?.headSince : undefined) ?? time) : undefined;
-    this.#turn = ticket === undefined ? undefined : { ticket, headSince };
-    if (before === undefined || isSame) return;
-    this.#turnEndedAtUs = this.#world.nowUs;
-    const lastedMs = time - (before.headSince ?? time);
-    if (queue[0]?.ticket === before.ticket || lastedMs >= TURN_MS_MIN) return;
-    this.#fail('PollersGetTurns', `turn ${before.ticket} ends unused after ${lastedMs} ms`);
   }
 
   #fail(invariant: string, what: string): void {

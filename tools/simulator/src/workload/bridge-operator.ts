@@ -8,7 +8,8 @@ import {
   encodeUnbind,
   TURN_MS_OPTION,
 } from '@lockstep/state-machine';
-import { type BridgedLock, TURN_MS_MIN } from '../invariants/bridged-locks.ts';
+import type { BridgedLock } from '../invariants/bridged-locks.ts';
+import { TURN_MS_MIN } from '../invariants/bridged-turns.ts';
 import { REDIS } from '../invariants/registers.ts';
 import { DoorClient, type DoorContext } from './door-client.ts';
 

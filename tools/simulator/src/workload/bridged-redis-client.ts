@@ -20,6 +20,8 @@ const RECIPES = ['SET NX', 'hash script', 'LOCK ACQUIRE', 'LOCK ACQUIRE BLOCK'] 
 interface Contender {
   readonly lock: BridgedLock;
   readonly recipe: (typeof RECIPES)[number];
+  /** Undefined if each attempt has a new owner. */
+  readonly owner: string | undefined;
   /** How it releases the lock; set once it holds. */
   release: readonly string[] | undefined;
 }
@@ -27,6 +29,7 @@ interface Contender {
 /** Polls or queues for a bridged lock in each way that Redis clients do, and disturbs others. */
 export class BridgedRedisClient extends RedisDoorClient {
   #contender: Contender | undefined;
+  readonly #pollMs = this.context.stream.pick([20, 40, 80]);
 
   protected use(connection: RedisConnection): void {
     const { stream } = this.context;
@@ -37,7 +40,12 @@ export class BridgedRedisClient extends RedisDoorClient {
       this.done();
       return;
     }
-    this.#contender ??= { lock, recipe: stream.pick(RECIPES), release: undefined };
+    this.#contender ??= {
+      lock,
+      recipe: stream.pick(RECIPES),
+      owner: stream.chance(0.8) ? this.unique() : undefined,
+      release: undefined,
+    };
     const contender = this.#contender;
     if (stream.chance(0.04)) this.#vanish();
     else if (stream.chance(0.06)) this.#disturb(connection, lock);
@@ -57,7 +65,9 @@ export class BridgedRedisClient extends RedisDoorClient {
   #acquire(connection: RedisConnection, contender: Contender): void {
     const { stream, world } = this.context;
     const { lock, recipe } = contender;
-    const [owner, ttl] = [this.unique(), String(stream.between(200, 1500))];
+    const blocks = recipe === 'LOCK ACQUIRE BLOCK';
+    const owner = (blocks ? undefined : contender.owner) ?? this.unique();
+    const ttl = String(stream.between(200, 1500));
     let words = ['LOCK', 'ACQUIRE', lock.name, owner, 'PX', ttl];
     let release = ['LOCK', 'RELEASE', lock.name, owner];
     if (recipe === 'SET NX') {
@@ -67,13 +77,16 @@ export class BridgedRedisClient extends RedisDoorClient {
       words = ['EVAL', HASH_ACQUIRE, '1', lock.name, owner, ttl];
       release = ['EVAL', HASH_RELEASE, '1', lock.name, owner];
     } else if (stream.chance(0.4)) words.push('SESSION');
-    const blocks = recipe === 'LOCK ACQUIRE BLOCK';
     if (blocks) words.push('BLOCK', String(stream.between(20, 3000)));
     const sentUs = world.nowUs;
     let waits = true;
     this.#ask(connection, lock, words, (value) => {
       waits = false;
-      if (value === undefined || value instanceof RespError) return;
+      if (value === undefined || value instanceof RespError) {
+        // The request may still take the lock, so its owner must not be used again.
+        if (this.#contender === contender) this.#contender = undefined;
+        return;
+      }
       if (value === null || value === 0) {
         if (!blocks) lock.refused(owner, sentUs);
         return;
@@ -117,7 +130,7 @@ export class BridgedRedisClient extends RedisDoorClient {
         if (!isUnbridged && !isDenied) world.fail('ExpectedReply', `${words}: ${value.text}`);
       }
       then(value);
-      this.done(80);
+      this.done(this.#contender?.release === undefined ? this.#pollMs : 80);
     });
   }
 }
