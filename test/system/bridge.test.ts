@@ -264,6 +264,7 @@ describe('a bridged lock', () => {
     await holder.release();
     for (const [at, next] of order.entries()) {
       expect(await setNx(name, `try-once-${at}`)).toBeNull();
+      expect(await failure(redis.call('SET', name, 'thief'))).toMatch(/^NOPERM/);
       for (const client of order.slice(at + 1)) {
         const reply = await attempts[client]();
         // Redisson never asks again after a PTTL of -1.

@@ -257,9 +257,11 @@ export class BridgeWrites implements BridgeRequests {
     if (change.isMirror || contenderOf(tx, lock.name, claim) !== undefined) return;
     const record = tx.get(kind.keyspace, key);
     const head = headOf(tx, lock.name);
-    const isItsTurn = head?.place === place && head.role !== Role.Record;
+    const isReserved = reservedTurn(tx, change, this.#claimantAt(change)) !== undefined;
+    const isItsTurn = head?.place === place && head.role !== Role.Record && !isReserved;
     this.#moved.set(lock.name, lock);
     if (record === undefined) {
+      if (isReserved && change.before === undefined) this.#refuse();
       // Taken and released within the transaction: the ticket is used up.
       if (isItsTurn && head.role === Role.Turn && change.before === undefined) {
         dequeue(tx, lock, head);
