@@ -183,7 +183,7 @@ describe('keys and leases at the admin port', () => {
     expect(await pages({ protocol: 'redis', prefix: 'user' })).toEqual(['user:']);
     await put('redis/3', 'other', 'x');
     const names = (await get('protocols')).protocols.map(({ name }) => name);
-    expect(names).toEqual(['etcd', 'zookeeper', 'redis', 'redis/3']);
+    expect(names).toEqual(['etcd', 'zookeeper', 'redis', 'redis/3', 'consul']);
   });
 
   it('keeps the rules of the ZooKeeper tree', async () => {
@@ -213,6 +213,6 @@ describe('keys and leases at the admin port', () => {
       { protocol: 'zookeeper', kind: 'session', id: `0x${zookeeper.sessionId.toString(16)}` },
       { protocol: 'redis', kind: 'connection', id: String(await redis.call('CLIENT', 'ID')) },
     ]);
-    expect((await get('leases', { protocol: 'consul' })).hint).toMatch(/etcd, zookeeper, redis/);
+    expect((await get('leases', { protocol: 'chubby' })).hint).toMatch(/etcd, zookeeper, redis/);
   });
 });

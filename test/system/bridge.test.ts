@@ -455,9 +455,9 @@ describe('a bridged lock', () => {
       return (await promisify(execFile)(process.execPath, args)).stdout;
     };
     expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
-      'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*\n',
+      'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*\n',
     );
-    expect(await run('list')).toContain('etcd job/*, zookeeper /job/*, redis job/*');
+    expect(await run('list')).toContain('etcd job/*, zookeeper /job/*, redis job/*, consul job/*');
     expect(await run('remove', 'mail:*')).toBe('mail:* is no longer bridged\n');
   });
 

@@ -229,7 +229,7 @@ it.skipIf(!isLong)(
   'the tour refuses the late write, and the lock outlives the leader',
   async () => {
     let ports: number[];
-    do ports = await freePorts(15);
+    do ports = await freePorts(18);
     while (ports.some((port, i) => port !== ports[0]! + i));
     const words = ['demo', '--tour', '--base-port', String(ports[0])];
     const tour = spawnTied(process.execPath, [MAIN, ...words], { env: memberEnvironment() });

@@ -42,7 +42,7 @@ it.runIf(isLong)('promtool accepts the alert rules, and they pass their tests', 
 it.runIf(isLong)('every query works on a Prometheus that scrapes the demo', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const [base, port] = [await freePortRange(15), await freePort()];
+  const [base, port] = [await freePortRange(18), await freePort()];
   start(process.execPath, [
     MAIN,
     'demo',

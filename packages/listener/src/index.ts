@@ -1,8 +1,10 @@
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
+export { keepFilesFree } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { endSocket } from './end-socket.ts';
+export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer } from './http-server.ts';
 export {
   bind,

@@ -19,6 +19,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   'adapter-etcd': ['model', 'state-machine', 'replica', 'listener'],
   'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener'],
   'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener'],
+  'adapter-consul': ['model', 'state-machine', 'replica', 'listener'],
   admin: ['model', 'state-machine', 'replica', 'listener'],
 };
 

@@ -3,6 +3,7 @@
  * from those before it, types included. Files at the root that are not listed may import anything.
  */
 export const LAYERS: Readonly<Record<string, string>> = {
+  'packages/adapter-consul': 'wire state procedures local session',
   'packages/adapter-etcd': 'gen wire http2 state procedures backup local services session',
   'packages/adapter-redis': 'wire state values acl scripting local commands procedures session',
   'packages/adapter-zookeeper': 'wire state procedures local requests import restore session admin',

@@ -1,6 +1,7 @@
 import type { Extension } from '@lockstep/state-machine';
 import type { Settings } from '../settings/settings.ts';
 import { adminPort } from './admin.ts';
+import { consul } from './consul.ts';
 import { etcd } from './etcd.ts';
 import type { Port } from './port.ts';
 import { redis } from './redis.ts';
@@ -8,7 +9,7 @@ import type { Registration } from './registration.ts';
 import { zookeeper } from './zookeeper.ts';
 
 /** Every protocol that a member serves. A new adapter is one more entry. */
-export const ADAPTERS: readonly Registration[] = [etcd, zookeeper, redis];
+export const ADAPTERS: readonly Registration[] = [etcd, zookeeper, redis, consul];
 
 /** What the adapters add to the state machine, the same wherever a state is made or read. */
 export const EXTENSIONS: readonly Extension[] = ADAPTERS.map(({ adapter }) => adapter.extension);

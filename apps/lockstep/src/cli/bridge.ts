@@ -11,12 +11,19 @@ interface AddFlags extends AdminFlags {
   readonly zookeeper?: string[];
   readonly redis?: string[];
   readonly redisDb?: number;
+  readonly consul?: string[];
+}
+
+/** `consul lock NAME` takes the key NAME/.lock, whose place is named without that ending. */
+function consulPlace(key: string): { protocol: string; location: string } {
+  const location = key.replace(/\/\.lock$/, '');
+  return { protocol: location === key ? 'consul/key' : 'consul', location };
 }
 
 export function declareBridge(program: Command): void {
   const bridge = program
     .command('bridge')
-    .description('Make etcd, ZooKeeper and Redis clients contend for the same lock.');
+    .description('Make etcd, ZooKeeper, Redis and Consul clients contend for the same lock.');
   const command = (usage: string, description: string): Command =>
     bridge
       .command(usage)
@@ -29,6 +36,7 @@ export function declareBridge(program: Command): void {
     .option('--zookeeper <path>', 'The parent node. Defaults to /NAME. Can be repeated.', collect)
     .option('--redis <key>', 'The Redis key. Defaults to NAME. Can be repeated.', collect)
     .option('--redis-db <n>', 'The database of the Redis key. Defaults to 0.', wholeNumber(0, 15))
+    .option('--consul <key>', 'The Consul key. Defaults to NAME/.lock. Can be repeated.', collect)
     .addOption(reasonOption())
     .action(async (name: string, flags: AddFlags) => {
       const { etcd = [], zookeeper = [], redisDb, redis = redisDb ? [name] : [] } = flags;
@@ -37,6 +45,7 @@ export function declareBridge(program: Command): void {
         ...etcd.map(at('etcd')),
         ...zookeeper.map(at('zookeeper')),
         ...redis.map(at(redisDb ? `redis/${redisDb}` : 'redis')),
+        ...(flags.consul ?? []).map(consulPlace),
       ];
       await (await loadBridgeCommands()).changeBridge({ action: 'add', name, places }, flags);
     });

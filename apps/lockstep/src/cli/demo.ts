@@ -16,7 +16,7 @@ export function declareDemo(program: Command): void {
     .option('--dir <dir>', 'Data directory. Defaults to a temporary one.', expandHome)
     .option(
       '--base-port <port>',
-      'First of five consecutive ports for each member. Defaults to the standard ports.',
+      "First of the demo's ports, six for each member. Defaults to the standard ports.",
       wholeNumber(1, DEMO_BASE_PORT_MAX),
     )
     .option(

@@ -10,24 +10,25 @@ import { EXIT_NOT_A_MEMBER } from '../exit-code.ts';
 
 /** First member on the standard ports, the others 20000 and 30000 above (etcd's demo habit). */
 const PORTS = [
-  { peer: 2380, etcd: 2379, zookeeper: 2181, redis: 6379, admin: 7070 },
-  { peer: 22380, etcd: 22379, zookeeper: 22181, redis: 26379, admin: 27070 },
-  { peer: 32380, etcd: 32379, zookeeper: 32181, redis: 36379, admin: 37070 },
-  { peer: 42380, etcd: 42379, zookeeper: 42181, redis: 46379, admin: 47070 },
-  { peer: 52380, etcd: 52379, zookeeper: 52181, redis: 56379, admin: 57070 },
+  { peer: 2380, etcd: 2379, zookeeper: 2181, redis: 6379, admin: 7070, consul: 8500 },
+  { peer: 22380, etcd: 22379, zookeeper: 22181, redis: 26379, admin: 27070, consul: 28500 },
+  { peer: 32380, etcd: 32379, zookeeper: 32181, redis: 36379, admin: 37070, consul: 38500 },
+  { peer: 42380, etcd: 42379, zookeeper: 42181, redis: 46379, admin: 47070, consul: 48500 },
+  { peer: 52380, etcd: 52379, zookeeper: 52181, redis: 56379, admin: 57070, consul: 58500 },
 ] as const;
 export const DEMO_MEMBERS_MAX = PORTS.length;
 
 type Ports = Readonly<Record<keyof (typeof PORTS)[number], number>>;
 
-/** The highest `--base-port` that leaves five ports for each member. */
-export const DEMO_BASE_PORT_MAX = 65_536 - 5 * DEMO_MEMBERS_MAX;
+/** The highest `--base-port` that leaves six ports for each member. */
+export const DEMO_BASE_PORT_MAX = 65_536 - 6 * DEMO_MEMBERS_MAX;
 
 function portsOf(count: number, basePort: number | undefined): readonly Ports[] {
   if (basePort === undefined) return PORTS.slice(0, count);
   return Array.from({ length: count }, (_, i) => {
     const peer = basePort + 5 * i;
-    return { peer, etcd: peer + 1, zookeeper: peer + 2, redis: peer + 3, admin: peer + 4 };
+    const consul = basePort + 5 * count + i;
+    return { peer, etcd: peer + 1, zookeeper: peer + 2, redis: peer + 3, admin: peer + 4, consul };
   });
 }
 
@@ -223,6 +224,9 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
     colors.dim('  # Redis: the lock you know, with a token'),
     `  redis-cli -p ${ports[0]?.redis} SET order:7 me NX PX 30000 FENCE`,
     `  redis-cli -p ${ports.at(-1)?.redis} LOCK INFO order:7`,
+    '',
+    colors.dim('  # Consul: keys, sessions and locks; token: the header X-Lockstep-Token'),
+    `  consul lock -http-addr 127.0.0.1:${ports[0]?.consul} backup echo holding backup`,
     '',
     colors.dim(`  # Locks named ${BRIDGED} are bridged: etcd waits here for the Redis holder`),
     `  redis-cli -p ${ports[0]?.redis} SET jobs/report me NX PX 5000 FENCE`,

@@ -26,6 +26,11 @@ export function readAdminToken(
   return checked(`--admin-token-file ${path}`, text);
 }
 
+/** The token of another port, by the same rules. */
+export function readTokenFile(flag: string, path: string): string {
+  return checked(`${flag} ${path}`, readTextFile(flag, path).trim());
+}
+
 function checked(place: string, token: string): string {
   if (/^[ -~]+$/.test(token) && token.length >= LENGTH_MIN) return token;
   const why =

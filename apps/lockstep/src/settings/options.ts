@@ -34,7 +34,7 @@ const version = <N extends string>(name: N, otherwise: string, doc: string) => {
 
 /** Certificates; named as in etcd. */
 const SECURITY = [
-  file('cert-file', 'Server certificate (PEM). Enables TLS on the etcd port.'),
+  file('cert-file', 'Server certificate (PEM). Enables TLS on the etcd and Consul ports.'),
   file('key-file', 'Private key of --cert-file (PEM).'),
   file('trusted-ca-file', 'CA for client certificates (PEM). TLS clients must then present one.'),
   flag(
@@ -65,7 +65,7 @@ const SECURITY = [
 ] as const;
 
 /** The protocols that have a `--listen-NAME` and an `--advertise-NAME` flag. */
-export const PROTOCOLS = ['etcd', 'zookeeper', 'redis'] as const;
+export const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'] as const;
 
 const ADVERTISED = ['peer', ...PROTOCOLS, 'admin', 'redis-sentinel', 'redis-cluster'] as const;
 
@@ -183,6 +183,20 @@ export const OPTIONS = [
     doc: 'One address for each Redlock instance, in the same order on every member.',
   },
   {
+    name: 'listen-consul',
+    type: closable,
+    default: 'none',
+    scope: 'member',
+    doc: "Address for Consul's HTTP API: keys, sessions and locks. Clients expect port 8500.",
+  },
+  {
+    name: 'consul-datacenter',
+    type: { kind: 'name' },
+    default: 'dc1',
+    scope: 'member',
+    doc: 'Datacenter name that the Consul port reports and accepts.',
+  },
+  {
     name: 'listen-admin',
     type: closable,
     default: '127.0.0.1:7070',
@@ -221,14 +235,14 @@ export const OPTIONS = [
     type: { kind: 'list' },
     default: '',
     scope: 'member',
-    doc: 'Origins of web pages that may send requests to the etcd port. * allows all.',
+    doc: 'Origins of web pages that may use the etcd and Consul ports. * allows all.',
   },
   {
     name: 'host-whitelist',
     type: { kind: 'list' },
     default: '*',
     scope: 'member',
-    doc: 'Host names that the etcd port accepts over plain HTTP. * allows all.',
+    doc: 'Host names that the etcd and Consul ports accept over plain HTTP. * allows all.',
   },
   ...ADVERTISED.map((door) => ({
     name: `advertise-${door}` as const,
@@ -338,6 +352,7 @@ export const OPTIONS = [
       'flags, so prefer --redis-password-file.',
   },
   file('redis-password-file', 'File that contains the password of the default Redis user.'),
+  file('consul-token-file', 'File that contains the token that Consul clients must send.'),
   file(
     'admin-token-file',
     'File that contains the admin token. Alternatively, set LOCKSTEP_ADMIN_TOKEN to the token.',

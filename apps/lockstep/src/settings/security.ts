@@ -170,15 +170,16 @@ export interface Place {
   readonly credentials?: Credentials | undefined;
 }
 
-type HttpListener = 'listen-etcd' | 'listen-metrics' | 'listen-admin';
+type HttpListener = 'listen-etcd' | 'listen-consul' | 'listen-metrics' | 'listen-admin';
 
 /**
- * The scheme of the address decides. Without a scheme, the etcd port uses TLS if there is a
- * certificate, as its clients expect; the other ports do not.
+ * The scheme of the address decides. Without a scheme, the etcd and Consul ports use TLS if there
+ * is a certificate; the other ports do not.
  */
 export function speaksTls(settings: Settings, listener: HttpListener, address: string): boolean {
   if (address.startsWith('https://')) return true;
-  const isUsual = listener === 'listen-etcd' && settings['cert-file'] !== '';
+  const isUsual =
+    ['listen-etcd', 'listen-consul'].includes(listener) && settings['cert-file'] !== '';
   return isUsual && !address.startsWith('http://') && !isSocket(address);
 }
 

@@ -1,10 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
 import { AggregatorRegistry } from 'prom-client';
 import type { Door } from '../local/door.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 import type { Gateway } from './gateway/gateway.ts';
-import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 import { answerProbe } from './probes.ts';
 
 /** Supplies the Prometheus text of /metrics. */

@@ -1,13 +1,18 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { describeSocket, isTrustedSocket } from '@lockstep/listener';
+import {
+  describeSocket,
+  FOREIGN_ORIGIN,
+  HttpRules,
+  isTrustedSocket,
+  UNKNOWN_HOST,
+} from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Door } from '../../local/door.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
 import type { RpcError, StreamCall } from '../../wire/call.ts';
 import { refusal } from '../admission.ts';
-import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '../http-rules.ts';
 import type { Endpoint, Gateway } from './gateway.ts';
 import { metadataOf } from './http-call.ts';
 import { toJson } from './json-codec.ts';

@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { EtcdDoorSettings } from '../local/door.ts';
 
 const ANY = '*';
 
@@ -17,7 +16,10 @@ export class HttpRules {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string>;
 
-  constructor({ corsOrigins, hosts }: EtcdDoorSettings) {
+  constructor({
+    corsOrigins,
+    hosts,
+  }: Readonly<Record<'corsOrigins' | 'hosts', readonly string[]>>) {
     this.#origins = new Set(corsOrigins.map(canonicalOrigin).filter((origin) => origin !== ''));
     this.#hosts = new Set(hosts.map((host) => host.trim().toLowerCase()));
   }

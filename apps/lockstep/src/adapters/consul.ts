@@ -1,0 +1,33 @@
+import { consulAdapter } from '@lockstep/adapter-consul';
+import { readTokenFile } from '../settings/admin-token.ts';
+import { placesOf, speaksTls } from '../settings/security.ts';
+import { publishedPortOf } from './port.ts';
+import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
+
+export const consul: Registration = {
+  adapter: consulAdapter,
+  ports: (settings) => [
+    publishedPortOf(settings, 'consul', (address) => speaksTls(settings, 'listen-consul', address)),
+  ],
+  requiresAuthentication: (settings) => settings['consul-token-file'] !== '',
+  prepare({ settings, meter }) {
+    const path = settings['consul-token-file'];
+    const token = path === '' ? undefined : readTokenFile('--consul-token-file', path);
+    return {
+      async open({ security, replica }) {
+        const [place] = placesOf(settings, 'listen-consul', security);
+        if (place === undefined) return undefined;
+        return openWith(consulAdapter, {
+          ...ADAPTER_PORTS,
+          ...place,
+          replica,
+          meter,
+          token,
+          datacenter: settings['consul-datacenter'],
+          corsOrigins: settings.cors.split(','),
+          hosts: settings['host-whitelist'].split(','),
+        });
+      },
+    };
+  },
+};

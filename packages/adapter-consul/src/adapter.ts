@@ -1,0 +1,15 @@
+import type { Adapter } from '@lockstep/replica';
+import { type ConsulOptions, openConsul } from './listener.ts';
+import { consulKeyStore, nameSession } from './local/key-store.ts';
+import { inspectConsulLocks, listConsulLocks } from './local/lock-inspector.ts';
+import { consulExtension } from './procedures/extension.ts';
+
+export const consulAdapter: Adapter<ConsulOptions> = {
+  name: 'consul',
+  extension: consulExtension,
+  keys: [consulKeyStore],
+  nameLease: nameSession,
+  open: openConsul,
+  listLocks: listConsulLocks,
+  inspectLocks: inspectConsulLocks,
+};

@@ -1,0 +1,69 @@
+import type { ServerOptions } from 'node:http';
+import { bind, type Credentials, createHttpServer, keepFilesFree } from '@lockstep/listener';
+import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
+import { Access, type AccessOptions } from './session/access.ts';
+import { ConsulApi, type ConsulApiOptions } from './session/api.ts';
+import { HttpFront } from './session/http.ts';
+
+export interface ConsulOptions extends ConsulApiOptions, AccessOptions {
+  /** `host:port`; port 0 takes a free one. */
+  readonly address: string;
+  /** Left out: plain HTTP. */
+  readonly credentials?: Credentials | undefined;
+  readonly meter?: RequestMeter;
+  /** How long a client may take to send a request. Defaults to a minute. */
+  readonly receiveTimeoutMs?: number;
+}
+
+export interface OpenConsul extends OpenAdapter {
+  readonly port: number;
+}
+
+function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOptions {
+  return {
+    requestTimeout: receiveTimeoutMs,
+    headersTimeout: receiveTimeoutMs,
+    connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
+    // A client cannot tell whether a write on a connection that closes just then was applied.
+    keepAliveTimeout: 0,
+    keepAlive: true,
+    keepAliveInitialDelay: 300_000,
+    // The longest key, with every byte escaped.
+    maxHeaderSize: 32 * 1024,
+  };
+}
+
+export function openConsul(
+  options: ConsulOptions,
+  done: (error: Error | undefined, open?: OpenConsul) => void,
+): void {
+  const api = new ConsulApi(options);
+  const front = new HttpFront(api, new Access(options), options.meter);
+  const server = createHttpServer(
+    serverOptions(options),
+    options.credentials,
+    (request, response) => front.serve(request, response),
+  );
+  keepFilesFree(server);
+  bind(server, { address: options.address, flag: '--listen-consul' }, (error, listener) => {
+    if (listener === undefined) {
+      api.queries.close();
+      done(error);
+      return;
+    }
+    done(undefined, {
+      port: listener.port,
+      counts: () => ({ connections: front.connections, watches: api.queries.size }),
+      drain(drained) {
+        front.isDraining = true;
+        api.queries.drain();
+        listener.close(drained);
+      },
+      close(closed) {
+        api.queries.close();
+        listener.close(closed);
+        server.closeAllConnections();
+      },
+    });
+  });
+}

@@ -1,0 +1,63 @@
+import { NO_LEASE } from '@lockstep/model';
+import type { KeyStore, LeaseName } from '@lockstep/replica';
+import type { Lease } from '@lockstep/state-machine';
+import { sessionIdOf } from '../procedures/sessions.ts';
+import { encodeTxn } from '../procedures/txn.ts';
+import { holdOf } from '../state/holds.ts';
+import { CONSUL_LEVEL, ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { type Operation, operation } from '../state/operation.ts';
+import type { Evaluation } from '../state/verbs.ts';
+import { BODY_BYTES_MAX } from '../wire/errors.ts';
+
+export const nameSession = (lease: Lease): LeaseName => ({
+  id: sessionIdOf(lease),
+  kind: 'session',
+});
+
+export const consulKeyStore: KeyStore = {
+  name: 'consul',
+  keyspace: ENTRIES,
+  separators: '/',
+
+  read(state, key) {
+    const record = state.get(ENTRIES, key);
+    if (record === undefined) return undefined;
+    const { createRevision, modRevision } = record;
+    const { value, flags, lockIndex, session } = record.value;
+    const facts = { flags: `${flags}`, 'lock index': `${lockIndex}`, ...(session && { session }) };
+    const lease = holdOf(state, key)?.lease ?? NO_LEASE;
+    return { value, createRevision, modRevision, lease, deadline: 0, facts };
+  },
+
+  /** As with any put in Consul, a held key stays held. Its flags stay too. */
+  encode(state, { key, value, ifRevision: index }) {
+    if (state.featureLevel < CONSUL_LEVEL) {
+      return { refused: `Consul keys need feature level ${CONSUL_LEVEL}` };
+    }
+    if (key === '' || key.length > KEY_BYTES_MAX) {
+      return { refused: `a Consul key has 1 to ${KEY_BYTES_MAX} bytes` };
+    }
+    if (value !== undefined && value.length > BODY_BYTES_MAX) {
+      return { refused: `a Consul value has at most ${BODY_BYTES_MAX} bytes` };
+    }
+    const operations: Operation[] = [];
+    if (index !== undefined) {
+      operations.push(operation(index === 0 ? 'check-not-exists' : 'check-index', key, { index }));
+    }
+    const flags = state.get(ENTRIES, key)?.value.flags ?? 0n;
+    if (value === undefined) operations.push(operation('get', key), operation('delete', key));
+    else operations.push(operation('set', key, { value, flags }));
+    return encodeTxn({ seen: { revision: 0, time: 0 }, operations });
+  },
+
+  outcomeOf(result) {
+    const { failures, results } = result as Evaluation;
+    const fault = failures[0]?.fault;
+    if (fault === undefined) return 'changed';
+    if (fault === 'mirror') return { refused: 'the key shows the holder of a bridged lock' };
+    if (fault === 'no-space') return { refused: 'the store is full' };
+    // Of a delete, only the `get` has failed.
+    const isDelete = results.at(-1)?.length === 0;
+    return fault === 'absent' && isDelete && failures.length === 1 ? 'absent' : 'conflict';
+  },
+};

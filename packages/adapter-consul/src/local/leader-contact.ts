@@ -1,0 +1,31 @@
+import type { Clock } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import type { ReadOptions } from '../wire/read-options.ts';
+
+const IN_CONTACT: readonly string[] = ['X-Consul-KnownLeader', 'true', 'X-Consul-LastContact', '0'];
+
+/** Tells the clients of stale reads how old their result may be. */
+export class LeaderContact {
+  readonly #replica: Replica;
+  readonly #clock: Clock;
+  #lostAtMs: number | undefined;
+
+  constructor(replica: Replica, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.update();
+  }
+
+  update(): void {
+    if (this.#replica.inContact) this.#lostAtMs = undefined;
+    else this.#lostAtMs ??= this.#clock.monotonicMs();
+  }
+
+  headers(consistency: ReadOptions['consistency']): readonly string[] {
+    if (consistency !== 'stale') return IN_CONTACT;
+    this.update();
+    if (this.#lostAtMs === undefined) return IN_CONTACT;
+    const ms = Math.ceil(this.#clock.monotonicMs() - this.#lostAtMs);
+    return ['X-Consul-KnownLeader', 'false', 'X-Consul-LastContact', String(ms)];
+  }
+}

@@ -1,0 +1,41 @@
+import type { ByteString } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { BridgeRole, contendersOf, spotAtKey } from '@lockstep/state-machine';
+import { encodeAskForTurn } from '../procedures/turn.ts';
+import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
+import { SESSION_LEASE } from '../state/keyspaces.ts';
+import type { ReadOptions } from '../wire/read-options.ts';
+
+/**
+ * Go's Lock and Patroni do not try to acquire a held key: they wait in a blocking query. On a
+ * bridged key such a query asks for a turn, or clients that queue would keep the lock for ever.
+ */
+export class TurnRequests {
+  readonly #replica: Replica;
+  /** Keys with a request under way. */
+  readonly #asked = new Set<ByteString>();
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  /** A query has begun to wait for this key. */
+  waits(key: ByteString, options: ReadOptions): void {
+    if (this.#asked.has(key) || !this.#needsTurn(key, options)) return;
+    this.#asked.add(key);
+    const done = (): void => void this.#asked.delete(key);
+    this.#replica.submit(encodeAskForTurn(key), { applied: done, failed: done });
+  }
+
+  #needsTurn(key: ByteString, { consistency }: ReadOptions): boolean {
+    const { state } = this.#replica;
+    const spot = spotAtKey(state, ...holdPlaceOf(key));
+    const hold = spot && holdOf(state, key)?.value;
+    // Without a session, the client only watches.
+    if (!spot || !hold || state.leaseCount(SESSION_LEASE) === 0) return false;
+    // That is how the holder of a Go lock watches its own key.
+    if (consistency === 'consistent' && hold.session !== MIRROR_SESSION) return false;
+    const contenders = contendersOf(state, spot.lock.name);
+    return !contenders.some(({ place, role }) => place === spot.place && role === BridgeRole.Turn);
+  }
+}

@@ -1,0 +1,90 @@
+import {
+  BinaryWriter,
+  type ByteString,
+  fromByteString,
+  NO_LEASE,
+  toByteString,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
+import { vacate } from '../state/entry-writes.ts';
+import { heldKeyAt, holdOf, holdPlaceOf } from '../state/holds.ts';
+import { CONSUL_LEVEL, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';
+import { millisecondsOf } from '../wire/duration.ts';
+import { ProcedureId } from './ids.ts';
+
+const LOCK_DELAY_MS_MAX = 60_000;
+/** Consul ends a session after twice its TTL, and Patroni asks for half of what it needs. */
+const TTL_FACTOR = 2;
+
+export interface NewSession {
+  readonly id: ByteString;
+  /** 0: it ends only when it is destroyed. */
+  readonly ttlMs: number;
+  readonly session: Session;
+}
+
+export type CreateResult = 'created' | 'id-taken' | 'no-space';
+
+export function encodeCreateSession({ id, ttlMs, session }: NewSession): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(128), ProcedureId.CreateSession, 1);
+  SESSIONS.codec.encode(writer.byteString(id).varint(ttlMs), session);
+  return writer.take();
+}
+
+export const createSession: Procedure<NewSession, CreateResult> = {
+  id: ProcedureId.CreateSession,
+  version: 1,
+  name: 'consul.create-session',
+  since: CONSUL_LEVEL,
+  readOnly: false,
+  decode: (reader) => ({
+    id: reader.byteString(),
+    ttlMs: reader.varint(),
+    session: SESSIONS.codec.decode(reader),
+  }),
+  run(tx, { id, ttlMs, session }) {
+    if (tx.get(SESSIONS, id) !== undefined) return 'id-taken';
+    if (tx.outOfSpace) return 'no-space';
+    const number = BigInt(tx.takeRevision());
+    const lease = tx.grantLease(SESSION_LEASE, number, TTL_FACTOR * ttlMs, fromByteString(id));
+    tx.put(SESSIONS, id, session, { lease: lease.handle });
+    return 'created';
+  },
+};
+
+export function encodeDestroySession(id: ByteString): Uint8Array {
+  return writeCommandHead(new BinaryWriter(64), ProcedureId.DestroySession, 1)
+    .byteString(id)
+    .take();
+}
+
+export const destroySession: Procedure<ByteString, void> = {
+  id: ProcedureId.DestroySession,
+  version: 1,
+  name: 'consul.destroy-session',
+  since: CONSUL_LEVEL,
+  readOnly: false,
+  decode: (reader) => reader.byteString(),
+  run(tx, id) {
+    const record = tx.get(SESSIONS, id);
+    if (record !== undefined) tx.revokeLease(record.lease);
+  },
+};
+
+export const sessionIdOf = (lease: Lease): ByteString => toByteString(lease.payload);
+
+/** Each hold of the session stays as the lock-delay, and so keeps its place in a bridge's queue. */
+export function sessionEnded(tx: Transaction, lease: Lease): void {
+  const { lockDelayNs, deletesKeys } = tx.delete(SESSIONS, sessionIdOf(lease))!.value;
+  const delayMs = Math.min(millisecondsOf(lockDelayNs), LOCK_DELAY_MS_MAX);
+  const keys = tx.leaseKeys(lease.handle).map(({ keyspace, key }) => heldKeyAt(keyspace, key));
+  vacate(tx, keys, deletesKeys);
+  for (const key of keys) {
+    if (delayMs <= 0) tx.delete(...holdPlaceOf(key));
+    else {
+      const delay = { ...holdOf(tx, key)!.value, session: '' };
+      tx.put(...holdPlaceOf(key), delay, { lease: NO_LEASE, deadline: tx.time + delayMs });
+    }
+  }
+}

@@ -1,0 +1,22 @@
+import { BinaryWriter, type ByteString, writeCommandHead } from '@lockstep/model';
+import type { Procedure } from '@lockstep/state-machine';
+import { holdOf, holdPlaceOf } from '../state/holds.ts';
+import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { ProcedureId } from './ids.ts';
+
+export function encodeAskForTurn(key: ByteString): Uint8Array {
+  return writeCommandHead(new BinaryWriter(64), ProcedureId.AskForTurn, 1).byteString(key).take();
+}
+
+/** A client waits in a blocking query for a bridged key: that counts as a refused attempt. */
+export const askForTurn: Procedure<ByteString, void> = {
+  id: ProcedureId.AskForTurn,
+  version: 1,
+  name: 'consul.ask-for-turn',
+  since: CONSUL_LEVEL,
+  readOnly: false,
+  decode: (reader) => reader.byteString(),
+  run(tx, key) {
+    if (holdOf(tx, key) !== undefined) tx.bridge?.refused(...holdPlaceOf(key));
+  },
+};

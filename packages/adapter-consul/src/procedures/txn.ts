@@ -1,0 +1,77 @@
+import { BinaryWriter, type ClusterTimeMs, type Revision, writeCommandHead } from '@lockstep/model';
+import type { Procedure, Transaction } from '@lockstep/state-machine';
+import { Draft } from '../state/draft.ts';
+import { holdOf, holdPlaceOf } from '../state/holds.ts';
+import { keyIndexes } from '../state/indexes.ts';
+import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { type Operation, readOperation, writeOperation } from '../state/operation.ts';
+import { type Evaluation, evaluate } from '../state/verbs.ts';
+import { ProcedureId } from './ids.ts';
+
+/** How far the submitting member had applied the log. */
+export interface Seen {
+  /** 0: the command is never outdated. */
+  readonly revision: Revision;
+  readonly time: ClusterTimeMs;
+}
+
+export interface Txn {
+  readonly seen: Seen;
+  readonly operations: readonly Operation[];
+}
+
+/** `outdated`: nothing was written. The member submits it again if its client still waits. */
+export type TxnResult = Evaluation | 'outdated';
+
+/** A command that took longer to reach the log may have been given up and repeated elsewhere. */
+const LATE_MS = 1000;
+
+export function encodeTxn({ seen, operations }: Txn): Uint8Array {
+  let bytes = 32;
+  for (const { key, value, session } of operations) {
+    bytes += 32 + key.length + value.length + session.length;
+  }
+  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, 1);
+  writer.varint(seen.revision).f64(seen.time).varint(operations.length);
+  for (const one of operations) writeOperation(writer, one);
+  return writer.take();
+}
+
+/**
+ * Consul's requests have no numbers, so only its member knows whether a command is still wanted. A
+ * release must not end a later acquire of its session, nor a late write undo a newer one.
+ */
+function isOutdated(tx: Transaction, { seen, operations }: Txn, draft: Draft): boolean {
+  if (seen.revision === 0) return false;
+  for (const { verb, key } of operations) {
+    if (verb === 'unlock' && (holdOf(tx, key)?.modRevision ?? 0) > seen.revision) return true;
+  }
+  if (tx.time - seen.time <= LATE_MS) return false;
+  return [...draft.changedKeys].some((key) => keyIndexes(tx, key).changedAt > seen.revision);
+}
+
+export const txnProcedure: Procedure<Txn, TxnResult> = {
+  id: ProcedureId.Txn,
+  version: 1,
+  name: 'consul.txn',
+  since: CONSUL_LEVEL,
+  readOnly: false,
+  decode(reader) {
+    const seen = { revision: reader.varint(), time: reader.f64() };
+    const operations: Operation[] = [];
+    for (let left = reader.varint(); left > 0; left--) operations.push(readOperation(reader));
+    return { seen, operations };
+  },
+  run(tx, txn) {
+    const draft = new Draft(tx, tx.nextRevision);
+    const evaluation = evaluate(draft, txn.operations);
+    for (const { at, fault } of evaluation.failures) {
+      if (fault !== 'held' && fault !== 'lock-delay') continue;
+      tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));
+    }
+    if (evaluation.failures.length > 0) return evaluation;
+    if (isOutdated(tx, txn, draft)) return 'outdated';
+    draft.commit(tx);
+    return evaluation;
+  },
+};

@@ -1,0 +1,60 @@
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
+import { type Query, type Reply, TOKEN_HEADER, textReply } from '../wire/call.ts';
+
+export interface AccessOptions {
+  /** Grants all keys and sessions of this port. Left out: none is needed, and any is ignored. */
+  readonly token?: string | undefined;
+  readonly corsOrigins?: readonly string[];
+  /** Host names accepted over plain HTTP. Left out: all. */
+  readonly hosts?: readonly string[];
+}
+
+/** Digests have one length, so the comparison does not show that of the token either. */
+const digestOf = (token: string): Buffer => createHash('sha256').update(token, 'latin1').digest();
+
+const EXPOSED = `X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, ${TOKEN_HEADER}`;
+const NO_HEADERS: readonly string[] = [];
+
+/** Who may use the port. No request on it affects the whole cluster. */
+export class Access {
+  readonly #rules: HttpRules;
+  readonly #digest: Buffer | undefined;
+
+  constructor({ token, corsOrigins = [], hosts = ['*'] }: AccessOptions) {
+    this.#rules = new HttpRules({ corsOrigins, hosts });
+    this.#digest = token === undefined ? undefined : digestOf(token);
+  }
+
+  refusal(request: IncomingMessage, path: string, query: Query): Reply | undefined {
+    if (!this.#rules.allowsOrigin(request)) return textReply(403, FOREIGN_ORIGIN);
+    if (!this.#rules.knowsHost(request)) return textReply(421, UNKNOWN_HOST);
+    // As in Consul, probes need no token. Browsers send none with a preflight.
+    const isOpen = path.startsWith('/v1/status/') || request.method === 'OPTIONS';
+    if (this.#digest === undefined || isOpen) return undefined;
+    const token = tokenOf(request, query);
+    if (token === '') return textReply(403, 'Permission denied');
+    if (timingSafeEqual(digestOf(token), this.#digest)) return undefined;
+    return textReply(403, 'ACL not found');
+  }
+
+  /** For a page whose origin `--cors` lists. */
+  corsHeaders(request: IncomingMessage): readonly string[] {
+    const origin = request.headers.origin && this.#rules.originFor(request);
+    if (!origin) return NO_HEADERS;
+    return Object.entries({
+      'Access-Control-Allow-Origin': origin,
+      'Access-Control-Allow-Methods': 'GET, PUT, DELETE',
+      'Access-Control-Allow-Headers': 'Authorization, Content-Type, X-Consul-Token',
+      'Access-Control-Expose-Headers': EXPOSED,
+      Vary: 'Origin',
+    }).flat();
+  }
+}
+
+/** In Consul's order of precedence. */
+function tokenOf({ headers }: IncomingMessage, query: Query): string {
+  const bearer = /^bearer +(.*)$/i.exec(headers.authorization ?? '')?.[1];
+  return query.get('token') || (headers['x-consul-token'] as string | undefined) || bearer || '';
+}

@@ -1,0 +1,129 @@
+import { type ByteString, LockstepError } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
+import { TurnRequests } from '../local/turn-requests.ts';
+import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { type Call, type Reply, textReply } from '../wire/call.ts';
+import { failureReply, notServed, RequestError } from '../wire/errors.ts';
+import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
+import type { Context } from './context.ts';
+import { deleteKv, getKv, putKv } from './kv.ts';
+import {
+  createSession,
+  destroySession,
+  getSession,
+  listNodeSessions,
+  listSessions,
+  renewSession,
+} from './sessions.ts';
+import { putTxn } from './txn.ts';
+
+/** `rest` is what follows the route in the path. Throws RequestError. */
+type Endpoint = (context: Context, call: Call, rest: ByteString) => void;
+
+interface Route {
+  /** With a final slash, every path that begins so. */
+  readonly path: string;
+  readonly methods: Readonly<Record<string, Endpoint>>;
+  /** It uses no keys or sessions, and so works at any feature level. */
+  readonly isStatus?: true;
+}
+
+const ROUTES: readonly Route[] = [
+  { path: '/v1/kv/', methods: { GET: getKv, PUT: putKv, DELETE: deleteKv } },
+  { path: '/v1/txn', methods: { PUT: putTxn } },
+  { path: '/v1/session/create', methods: { PUT: createSession } },
+  { path: '/v1/session/renew/', methods: { PUT: renewSession } },
+  { path: '/v1/session/destroy/', methods: { PUT: destroySession } },
+  { path: '/v1/session/info/', methods: { GET: getSession } },
+  { path: '/v1/session/list', methods: { GET: listSessions } },
+  { path: '/v1/session/node/', methods: { GET: listNodeSessions } },
+  { path: '/v1/status/leader', methods: { GET: getLeader }, isStatus: true },
+  { path: '/v1/status/peers', methods: { GET: getPeers }, isStatus: true },
+  { path: '/v1/agent/self', methods: { GET: getSelf }, isStatus: true },
+  { path: '/v1/catalog/datacenters', methods: { GET: getDatacenters }, isStatus: true },
+];
+
+/** The rest of Consul's API, by the first word of its path. */
+const NOT_SERVED = new Map([
+  ['acl', 'Managing ACLs'],
+  ['agent', 'Managing an agent, its services and its checks'],
+  ['catalog', 'Service discovery'],
+  ['config', 'Connect'],
+  ['connect', 'Connect'],
+  ['coordinate', 'Reading network coordinates'],
+  ['discovery-chain', 'Connect'],
+  ['event', 'Sending user events'],
+  ['health', 'Health checking'],
+  ['internal', "Consul's web interface"],
+  ['operator', 'Operating the cluster through this port (see `lockstep member`)'],
+  ['query', 'Service discovery'],
+  ['snapshot', "Consul's snapshot format (see `lockstep snapshot`)"],
+]);
+
+/** A new cluster reaches its feature level moments after it begins to serve. */
+const LEVEL_WAITS = 20;
+const LEVEL_WAIT_MS = 100;
+
+export interface ConsulApiOptions extends Ports {
+  readonly replica: Replica;
+  readonly datacenter: string;
+}
+
+/** Consul's HTTP API of one member, without sockets or access control. */
+export class ConsulApi {
+  readonly queries: BlockingQueries;
+  readonly #context: Context;
+
+  constructor({ replica, datacenter, clock, random, scheduler }: ConsulApiOptions) {
+    const ports = { clock, random, scheduler };
+    this.queries = new BlockingQueries(replica, ports);
+    const turns = new TurnRequests(replica);
+    this.#context = { replica, ports, datacenter, queries: this.queries, turns };
+  }
+
+  handle(call: Call): void {
+    const { path, method, query } = call;
+    const route = ROUTES.find((one) =>
+      one.path.endsWith('/') ? path.startsWith(one.path) : path === one.path,
+    );
+    if (route === undefined) call.reply(unrouted(call));
+    else if (!Object.hasOwn(route.methods, method)) call.reply(wrongMethod(route, method));
+    else if ((query.get('dc') || this.#context.datacenter) !== this.#context.datacenter) {
+      call.reply(textReply(500, 'No path to datacenter'));
+    } else if (query.get('ns') || query.get('partition')) {
+      call.reply(textReply(400, 'Namespaces and partitions are not supported. Remove them.'));
+    } else this.#run(route, call, LEVEL_WAITS);
+  }
+
+  #run(route: Route, call: Call, waits: number): void {
+    const { replica, ports } = this.#context;
+    const { featureLevel } = replica.state;
+    if (route.isStatus || featureLevel >= CONSUL_LEVEL) {
+      try {
+        route.methods[call.method]!(this.#context, call, call.path.slice(route.path.length));
+      } catch (error) {
+        if (!(error instanceof RequestError)) throw error;
+        call.reply(error.reply);
+      }
+    } else if (waits > 0) {
+      ports.clock.setTimer(LEVEL_WAIT_MS, () => {
+        if (!call.isAbandoned) this.#run(route, call, waits - 1);
+      });
+    } else if (!replica.inContact) call.reply(failureReply(new LockstepError('NO_LEADER')));
+    else call.reply(failureReply(new LockstepError('FEATURE_LEVEL', CONSUL_LEVEL, featureLevel)));
+  }
+}
+
+function unrouted({ path }: Call): Reply {
+  const folder = ROUTES.find((route) => route.path === `${path}/`);
+  if (folder !== undefined) return textReply(301, '', ['Location', folder.path]);
+  const what = NOT_SERVED.get(/^\/v1\/([^/]*)/.exec(path)?.[1] ?? '');
+  return what === undefined ? { status: 404, headers: [], body: '' } : notServed(what);
+}
+
+function wrongMethod({ methods }: Route, method: string): Reply {
+  const allow = ['Allow', ['OPTIONS', ...Object.keys(methods)].join(',')];
+  if (method === 'OPTIONS') return { status: 200, headers: allow, body: '' };
+  return textReply(405, `method ${method} not allowed`, allow);
+}

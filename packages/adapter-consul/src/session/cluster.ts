@@ -1,0 +1,45 @@
+// What clients ask about the cluster before they use keys. A member is a server and its own agent.
+import { type Call, jsonReply } from '../wire/call.ts';
+import { type Context, nodeName } from './context.ts';
+import { TTL_NS_MIN } from './session-request.ts';
+
+/** The version whose behaviour this port follows. */
+const VERSION = '1.7.3';
+const MEMBER_ALIVE = 1;
+
+const send = (call: Call, value: unknown): void => call.reply(jsonReply(JSON.stringify(value)));
+
+/** Empty without a leader. */
+export function getLeader({ replica }: Context, call: Call): void {
+  const { leader } = replica.status();
+  const member = replica.state.members().find(({ id }) => id === leader);
+  send(call, (replica.inContact && member?.peerAddress) || '');
+}
+
+export function getPeers({ replica }: Context, call: Call): void {
+  const voters = replica.state.members().filter(({ learner }) => !learner);
+  const addresses = voters.map(({ peerAddress }) => peerAddress);
+  send(call, addresses);
+}
+
+export function getDatacenters({ datacenter }: Context, call: Call): void {
+  send(call, [datacenter]);
+}
+
+export function getSelf(context: Context, call: Call): void {
+  const { replica, datacenter } = context;
+  const self = replica.state.members().find(({ id }) => id === replica.member);
+  const [, host = '', port = 0] = /^\[?(.*?)\]?:(\d+)$/.exec(self?.peerAddress ?? '') ?? [];
+  const name = nodeName(context);
+  send(call, {
+    Config: {
+      Datacenter: datacenter,
+      NodeName: name,
+      Server: true,
+      Version: VERSION,
+      SessionTTLMin: Number(TTL_NS_MIN),
+    },
+    Member: { Name: name, Addr: host, Port: Number(port), Status: MEMBER_ALIVE },
+    Meta: { 'lockstep-version': self?.version ?? '' },
+  });
+}

@@ -1,0 +1,147 @@
+import type { ByteString } from '@lockstep/model';
+import type { StateView } from '@lockstep/state-machine';
+import type { Read } from '../local/blocking-queries.ts';
+import { holdOf } from '../state/holds.ts';
+import { keyIndexes, pairsUnder, prefixIndexes } from '../state/indexes.ts';
+import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { type Operation, operation } from '../state/operation.ts';
+import type { Evaluation } from '../state/verbs.ts';
+import {
+  type Call,
+  FALSE,
+  jsonReply,
+  type Query,
+  type Reply,
+  TEXT_TYPE,
+  TOKEN_HEADER,
+  TRUE,
+  textReply,
+} from '../wire/call.ts';
+import { BRIDGED, NO_SPACE, RequestError } from '../wire/errors.ts';
+import { jsonArray, quoted } from '../wire/json.ts';
+import { parseUint64, toIndex } from '../wire/numbers.ts';
+import { readOptionsOf } from '../wire/read-options.ts';
+import type { Context } from './context.ts';
+import { entryJson } from './entry-json.ts';
+import { submitTxn } from './submit.ts';
+
+export const KEY_TOO_LONG = `A key has at most ${KEY_BYTES_MAX} bytes. Use a shorter one.`;
+
+function checkKey(key: ByteString, isPrefix: boolean): void {
+  if (key === '' && !isPrefix) throw new RequestError(400, 'Missing key name');
+  if (key.length > KEY_BYTES_MAX) throw new RequestError(400, KEY_TOO_LONG);
+}
+
+const notFound = (headers: readonly string[]): Reply => ({ status: 404, headers, body: '' });
+
+const tokenHeader = (state: StateView, key: ByteString): string[] => [
+  TOKEN_HEADER,
+  String(holdOf(state, key)!.token),
+];
+
+export function getKv(context: Context, call: Call, key: ByteString): void {
+  const { query } = call;
+  const options = readOptionsOf(query);
+  const isPrefix = query.has('keys') || query.has('recurse');
+  checkKey(key, isPrefix);
+  const answer = query.has('keys') ? answerNames : isPrefix ? answerTree : answerKey;
+  const read: Read = {
+    keyspace: ENTRIES,
+    key,
+    isPrefix,
+    indexes: (state) => (isPrefix ? prefixIndexes : keyIndexes)(state, key),
+    answer: (state, headers) => answer(state, key, headers, query),
+    waits: () => isPrefix || context.turns.waits(key, options),
+  };
+  context.queries.serve(call, options, read);
+}
+
+type Answer = (
+  state: StateView,
+  key: ByteString,
+  headers: readonly string[],
+  query: Query,
+) => Reply;
+
+const answerKey: Answer = (state, key, common, query) => {
+  const record = state.get(ENTRIES, key);
+  if (record === undefined) return notFound(common);
+  const { session, value } = record.value;
+  const headers = session === '' ? common : [...common, ...tokenHeader(state, key)];
+  if (query.has('raw')) return { status: 200, headers: [...TEXT_TYPE, ...headers], body: value };
+  return jsonReply(`[${entryJson([key, record])}]`, headers);
+};
+
+const answerTree: Answer = (state, prefix, headers) => {
+  const pairs = pairsUnder(state, prefix);
+  return pairs.length === 0 ? notFound(headers) : jsonReply(jsonArray(pairs, entryJson), headers);
+};
+
+const answerNames: Answer = (state, prefix, headers, query) => {
+  // Consul still accepts the misspelling of its first releases.
+  const separator = query.get('separator') ?? query.get('seperator') ?? '';
+  const names: ByteString[] = [];
+  state.range(ENTRIES, prefix, undefined, (key) => {
+    if (!key.startsWith(prefix)) return false;
+    const cut = separator === '' ? -1 : key.indexOf(separator, prefix.length);
+    const name = cut < 0 ? key : key.slice(0, cut + separator.length);
+    if (name !== names.at(-1)) names.push(name);
+    return true;
+  });
+  if (names.length === 0 && prefix !== '') return notFound(headers);
+  return jsonReply(jsonArray(names, quoted), headers);
+};
+
+function refuseTogether(query: Query, names: readonly string[]): void {
+  const given = names.filter((name) => query.has(name));
+  if (given.length > 1) throw new RequestError(400, `Conflicting flags: ${given.join(', ')}`);
+}
+
+/** Consul answers a malformed number with 500. */
+function numberOf(query: Query, name: string): bigint {
+  const text = query.get(name);
+  const value = text === undefined ? 0n : parseUint64(text);
+  if (value !== undefined) return value;
+  throw new RequestError(500, `${name} must be an unsigned 64-bit integer, not ${quoted(text!)}`);
+}
+
+export function putKv(context: Context, call: Call, key: ByteString): void {
+  const { query, body: value } = call;
+  checkKey(key, false);
+  refuseTogether(query, ['cas', 'acquire', 'release']);
+  const flags = numberOf(query, 'flags');
+  const index = toIndex(numberOf(query, 'cas'));
+  const session = query.get('acquire') ?? query.get('release') ?? '';
+  const lockVerb = query.has('acquire') ? 'lock' : query.has('release') ? 'unlock' : undefined;
+  const verb = lockVerb ?? (query.has('cas') ? 'cas' : 'set');
+  write(context, call, { verb, key, value, flags, index, session });
+}
+
+export function deleteKv(context: Context, call: Call, key: ByteString): void {
+  const { query } = call;
+  refuseTogether(query, ['recurse', 'cas']);
+  checkKey(key, query.has('recurse'));
+  const verb = query.has('recurse') ? 'delete-tree' : query.has('cas') ? 'delete-cas' : 'delete';
+  write(context, call, operation(verb, key, { index: toIndex(numberOf(query, 'cas')) }));
+}
+
+export const sessionFault = (session: ByteString): string =>
+  session === '' ? 'missing session' : `invalid session ${quoted(session)}`;
+
+function write(context: Context, call: Call, one: Operation): void {
+  submitTxn(context, call, [one], ({ failures }: Evaluation): Reply => {
+    switch (failures[0]?.fault) {
+      case undefined:
+        if (one.verb !== 'lock') return TRUE;
+        return jsonReply('true', tokenHeader(context.replica.state, one.key));
+      case 'no-session':
+        return textReply(500, sessionFault(one.session));
+      case 'no-space':
+        return NO_SPACE;
+      case 'mirror':
+        return BRIDGED;
+      default:
+        return FALSE;
+    }
+  });
+}

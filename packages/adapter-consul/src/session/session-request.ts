@@ -1,0 +1,83 @@
+import type { NewSession } from '../procedures/sessions.ts';
+import { millisecondsOf, parseDuration } from '../wire/duration.ts';
+import { RequestError } from '../wire/errors.ts';
+import { bytesOf, JsonFields, parseJson } from '../wire/json.ts';
+
+const SECOND = 1_000_000_000n;
+export const TTL_NS_MIN = 10n * SECOND;
+const TTL_NS_MAX = 86_400n * SECOND;
+const LOCK_DELAY_NS_DEFAULT = 15n * SECOND;
+/** A smaller number is a lock-delay in seconds, any other in nanoseconds. */
+const SECONDS_BELOW = 1000n;
+
+/** The only check. It always passes: there is no agent on the client's machine. */
+export const HEALTH_CHECK = 'serfHealth';
+
+/** The body of `session/create`. The first of `nodes` is the default. Throws RequestError. */
+export function parseNewSession(
+  body: Uint8Array,
+  nodes: readonly string[],
+): Omit<NewSession, 'id'> {
+  try {
+    return newSession(new JsonFields(body.length === 0 ? {} : parseJson(body), 'a session'), nodes);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new RequestError(400, `Request decode failed: ${error.message}`);
+  }
+}
+
+function newSession(fields: JsonFields, nodes: readonly string[]): Omit<NewSession, 'id'> {
+  const name = fields.text('Name') ?? '';
+  const node = fields.text('Node') ?? nodes[0]!;
+  const ttl = fields.text('TTL') ?? '';
+  const behavior = fields.text('Behavior') || 'release';
+  const lockDelayNs = lockDelayOf(fields);
+  const checks = checksOf(fields);
+  if (behavior !== 'release' && behavior !== 'delete') {
+    throw new RequestError(500, `Invalid Behavior setting '${behavior}'`);
+  }
+  const ttlMs = ttlMsOf(ttl);
+  if (!nodes.includes(node)) throw new RequestError(500, 'Missing node registration');
+  const unknown = checks.find((check) => check !== HEALTH_CHECK);
+  if (unknown !== undefined) throw new RequestError(500, `Missing check '${unknown}' registration`);
+  const session = {
+    name: bytesOf(name),
+    node: bytesOf(node),
+    ttl: bytesOf(ttl),
+    lockDelayNs,
+    deletesKeys: behavior === 'delete',
+    hasHealthCheck: checks.length > 0,
+  };
+  return { ttlMs, session };
+}
+
+function ttlMsOf(text: string): number {
+  const ttl = text === '' ? 0n : parseDuration(text);
+  if (ttl === undefined) {
+    throw new RequestError(500, `Session TTL '${text}' invalid: use a duration such as 15s`);
+  }
+  if (ttl === 0n || (ttl >= TTL_NS_MIN && ttl <= TTL_NS_MAX)) return millisecondsOf(ttl);
+  throw new RequestError(500, `Invalid Session TTL '${ttl}', must be between [10s=24h0m0s]`);
+}
+
+function lockDelayOf(fields: JsonFields): bigint {
+  const given = fields.get('LockDelay');
+  if (typeof given === 'string') {
+    const delay = parseDuration(given);
+    if (delay === undefined) throw new SyntaxError('LockDelay must be a duration such as 15s');
+    return delay;
+  }
+  const number = fields.integer('LockDelay', 0n, 2n ** 63n - 1n);
+  if (number === undefined) return LOCK_DELAY_NS_DEFAULT;
+  return number < SECONDS_BELOW ? number * SECOND : number;
+}
+
+function checksOf(fields: JsonFields): string[] {
+  const [older, ofNode] = [fields.list('Checks'), fields.list('NodeChecks')];
+  const ofServices = (fields.list('ServiceChecks') ?? []).map(
+    (check) => new JsonFields(check, 'a service check').text('ID') ?? '',
+  );
+  const checks = [...(older ?? []), ...(ofNode ?? (older ? [] : [HEALTH_CHECK])), ...ofServices];
+  if (checks.every((check) => typeof check === 'string')) return checks;
+  throw new SyntaxError('a check must be a string');
+}

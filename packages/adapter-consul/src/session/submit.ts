@@ -1,0 +1,48 @@
+import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
+import type { Operation } from '../state/operation.ts';
+import type { Evaluation } from '../state/verbs.ts';
+import { type Call, type Reply, textReply } from '../wire/call.ts';
+import { BRIDGED, failureReply, NO_SPACE } from '../wire/errors.ts';
+import type { Context } from './context.ts';
+
+function voidReply(reason: string): Reply {
+  if (reason === 'no-space') return NO_SPACE;
+  if (reason === 'bridged') return BRIDGED;
+  return textReply(500, `The request was not applied (${reason}). Retry it.`);
+}
+
+/** Calls `applied` with the procedure's result, or fails the call. */
+export function submit<R>(
+  { replica }: Context,
+  call: Call,
+  command: Uint8Array,
+  applied: (result: R) => void,
+): void {
+  replica.submit(command, {
+    applied(outcome) {
+      if (outcome.kind === 'done') applied(outcome.result as R);
+      else call.reply(voidReply(outcome.reason));
+    },
+    failed: (error) => call.reply(failureReply(error)),
+  });
+}
+
+/** `answer` runs right after the transaction, before the state changes again. */
+export function submitTxn(
+  context: Context,
+  call: Call,
+  operations: readonly Operation[],
+  answer: (evaluation: Evaluation) => Reply,
+): void {
+  if (call.isAbandoned) return;
+  const { revision, time } = context.replica.state;
+  submit<TxnResult>(
+    context,
+    call,
+    encodeTxn({ seen: { revision, time }, operations }),
+    (result) => {
+      if (result === 'outdated') submitTxn(context, call, operations, answer);
+      else call.reply(answer(result));
+    },
+  );
+}

@@ -1,0 +1,161 @@
+import type { StateView } from '@lockstep/state-machine';
+import { Draft } from '../state/draft.ts';
+import { holdOf } from '../state/holds.ts';
+import { KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
+import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
+import { type Call, JSON_TYPE, jsonReply, type Reply, TOKEN_HEADER } from '../wire/call.ts';
+import { BRIDGED, NO_SPACE, notServed, RequestError } from '../wire/errors.ts';
+import { bytesOf, JsonFields, jsonArray, parseJson, quoted } from '../wire/json.ts';
+import { toIndex } from '../wire/numbers.ts';
+import { readOptionsOf } from '../wire/read-options.ts';
+import type { Context } from './context.ts';
+import { entryJson } from './entry-json.ts';
+import { KEY_TOO_LONG, sessionFault } from './kv.ts';
+import { submitTxn } from './submit.ts';
+
+const OPERATIONS_MAX = 128;
+const UINT64_MAX = 2n ** 64n - 1n;
+
+interface OperationError {
+  readonly OpIndex: number;
+  readonly What: string;
+}
+
+export function putTxn(context: Context, call: Call): void {
+  const operations = parseOperations(call.body);
+  const errors = operations.flatMap((one, OpIndex) => {
+    const What = mistakeIn(one);
+    return What === undefined ? [] : { OpIndex, What };
+  });
+  const { replica, queries } = context;
+  if (errors.length > 0) call.reply(conflict(errors, []));
+  else if (operations.some(({ verb }) => isWrite(verb))) {
+    submitTxn(context, call, operations, (evaluation) => {
+      const isDone = evaluation.failures.length === 0;
+      return answer(operations, evaluation, isDone ? tokenHeader(replica.state, operations) : []);
+    });
+  } else {
+    const options = readOptionsOf(call.query);
+    queries.whenCurrent(call, options, () => {
+      const evaluation = evaluate(new Draft(replica.state, 0), operations);
+      call.reply(answer(operations, evaluation, queries.contact.headers(options.consistency)));
+    });
+  }
+}
+
+function parseOperations(body: Uint8Array): Operation[] {
+  try {
+    const list = parseJson(body) ?? [];
+    if (!Array.isArray(list)) throw new SyntaxError('a transaction must be an array');
+    if (list.length <= OPERATIONS_MAX) return list.map(parseOperation);
+    const counts = `${list.length} > ${OPERATIONS_MAX}`;
+    throw new RequestError(413, `Transaction contains too many operations (${counts})`);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new RequestError(400, `Failed to parse body: ${error.message}`);
+  }
+}
+
+/** Its verb is not checked yet. */
+function parseOperation(item: unknown): Operation {
+  const kinds = new JsonFields(item, 'an operation');
+  const other = ['Node', 'Service', 'Check', 'Session'].find((kind) => kinds.get(kind));
+  if (other !== undefined) throw new RequestError(501, `${notServed(`A ${other} operation`).body}`);
+  const fields = new JsonFields(kinds.get('KV'), 'KV');
+  const base64 = (fields.text('Value') ?? '').replace(/[\r\n]/g, '');
+  if (base64.length % 4 !== 0 || !/^[A-Za-z\d+/]*={0,2}$/.test(base64)) {
+    throw new SyntaxError('Value must be base64');
+  }
+  return {
+    verb: (fields.text('Verb') ?? '') as Verb,
+    key: bytesOf(fields.text('Key') ?? ''),
+    value: Buffer.from(base64, 'base64'),
+    flags: fields.integer('Flags', 0n, UINT64_MAX) ?? 0n,
+    index: toIndex(fields.integer('Index', 0n, UINT64_MAX) ?? 0n),
+    session: bytesOf(fields.text('Session') ?? ''),
+  };
+}
+
+function mistakeIn({ verb, key }: Operation): string | undefined {
+  if (key === '' && verb !== 'delete-tree') return 'Must provide key';
+  if (key.length > KEY_BYTES_MAX) return KEY_TOO_LONG;
+  return VERBS.includes(verb) ? undefined : `unknown KV verb ${JSON.stringify(verb)}`;
+}
+
+/** One token for each `lock`, in their order; 0 where a later operation has freed the key. */
+function tokenHeader(state: StateView, operations: readonly Operation[]): string[] {
+  const tokens = operations.flatMap(({ verb, key, session }) => {
+    if (verb !== 'lock') return [];
+    const hold = holdOf(state, key);
+    return hold?.value.session === session ? hold.token : 0;
+  });
+  return tokens.length === 0 ? [] : [TOKEN_HEADER, tokens.join(', ')];
+}
+
+function conflict(Errors: readonly OperationError[], headers: readonly string[]): Reply {
+  const body = JSON.stringify({ Results: null, Errors });
+  return { status: 409, headers: [...JSON_TYPE, ...headers], body };
+}
+
+function answer(
+  operations: readonly Operation[],
+  { results, failures }: Evaluation,
+  headers: readonly string[],
+): Reply {
+  if (failures.length === 0) return jsonReply(resultsJson(operations, results), headers);
+  if (failures.some(({ fault }) => fault === 'no-space')) return NO_SPACE;
+  // Consul checks the lock-delays first, and then runs nothing.
+  const delayed = failures.filter(({ fault }) => fault === 'lock-delay');
+  const errors = (delayed.length > 0 ? delayed : failures).map((failure) => ({
+    OpIndex: failure.at,
+    What: describe(operations[failure.at]!, failure),
+  }));
+  return conflict(errors, headers);
+}
+
+function* resultsJson(
+  operations: readonly Operation[],
+  results: Evaluation['results'],
+): Iterable<string> {
+  const entries = results.flatMap((pairs, at) => {
+    const withValue = operations[at]!.verb.startsWith('get');
+    return pairs.map((pair) => ({ pair, withValue }));
+  });
+  yield '{"Results":';
+  yield* jsonArray(entries, ({ pair, withValue }) => `{"KV":${entryJson(pair, withValue)}}`);
+  yield ',"Errors":null}';
+}
+
+/** In Consul's words, which clients match. */
+function describe({ verb, key, index, session }: Operation, { fault, found }: Failure): string {
+  const name = `key ${quoted(key)}`;
+  switch (fault) {
+    case 'stale-index':
+      return `failed to ${verb === 'cas' ? 'set' : 'delete'} ${name}, index is stale`;
+    case 'held':
+      return `failed to lock ${name}, lock is already held`;
+    case 'lock-delay':
+      return `failed to lock ${name} due to lock delay`;
+    case 'not-held':
+      return `failed to unlock ${name}, lock isn't held, or is held by another session`;
+    case 'no-session':
+      return sessionFault(session);
+    case 'absent':
+      return `${verb === 'get' ? '' : `failed to ${verb.replace('-', ' ')}, `}${name} doesn't exist`;
+    case 'exists':
+      return `${name} exists`;
+    case 'other-session': {
+      const sessions = `${quoted(found!.value.session)} != ${quoted(session)}`;
+      return `failed session check for ${name}, current session ${sessions}`;
+    }
+    case 'other-index':
+      return `failed index check for ${name}, current modify index ${found!.modRevision} != ${index}`;
+    case 'mirror':
+      return `${BRIDGED.body}`;
+    case 'no-space':
+      return `${NO_SPACE.body}`;
+    case 'too-many-keys':
+      return `earlier operations have scanned over ${SCANNED_KEYS_MAX} keys; split the transaction`;
+  }
+}

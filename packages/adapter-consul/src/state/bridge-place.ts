@@ -1,0 +1,39 @@
+import { type ByteString, fromByteString } from '@lockstep/model';
+import type { KeyPlace, KeyspaceDefinition } from '@lockstep/state-machine';
+import { breakHold, putEntry } from './entry-writes.ts';
+import { heldKeyAt, holdPlaceOf, MIRROR_SESSION } from './holds.ts';
+import { ENTRIES, type Hold, KEY_BYTES_MAX, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
+
+/** Go's Lock refuses a key with other flags. */
+export const LOCK_FLAGS = 3304740253564472344n;
+
+function placeOf(name: string, keyspace: KeyspaceDefinition<Hold>): KeyPlace {
+  return {
+    name,
+    form: 'key',
+    keyspace,
+    isLocation(location) {
+      const key = heldKeyAt(keyspace, location);
+      return key.length <= KEY_BYTES_MAX && holdPlaceOf(key)[0] === keyspace;
+    },
+    ownerOf: (reader, location) => reader.get(keyspace, location)!.value.session,
+    putMirror(tx, location, owner) {
+      const key = heldKeyAt(keyspace, location);
+      const present = tx.get(ENTRIES, key)?.value;
+      const session = MIRROR_SESSION;
+      tx.put(keyspace, location, { session, since: tx.time, ownsEntry: present === undefined });
+      const value = fromByteString(`bridge ${owner}`);
+      putEntry(tx, key, { value, flags: LOCK_FLAGS, lockIndex: 1, ...present, session });
+    },
+    remove(tx, location) {
+      breakHold(tx, heldKeyAt(keyspace, location));
+      return true;
+    },
+  };
+}
+
+/** `consul` is the lock that `consul lock LOCATION` takes, and `consul/key` any other key. */
+export const consulPlaces: readonly KeyPlace[] = [
+  { ...placeOf('consul', NAMED_HOLDS), defaultLocation: (name: ByteString) => name },
+  placeOf('consul/key', KEY_HOLDS),
+];

@@ -1,0 +1,96 @@
+import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
+import type { StateReader, Transaction } from '@lockstep/state-machine';
+import { deleteEntries, putEntry } from './entry-writes.ts';
+import { holdPlaceOf } from './holds.ts';
+import { pairsUnder } from './indexes.ts';
+import { ENTRIES, type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.ts';
+
+/** The keys as a transaction's operations have left them so far. Only `commit` writes. */
+export class Draft {
+  readonly reader: StateReader;
+  /** Keys that prefixes have been compared with. */
+  scanned = 0;
+  readonly #revision: Revision;
+  /** In the order of the operations. Undefined: deleted. */
+  readonly #changes = new Map<ByteString, EntryRecord | undefined>();
+  /** Keys that a session acquired, and whether it held them already. */
+  #acquired: Map<ByteString, 'granted' | 'repeated'> | undefined;
+
+  /** Changes will have `revision`. */
+  constructor(reader: StateReader, revision: Revision) {
+    this.reader = reader;
+    this.#revision = revision;
+  }
+
+  get changedKeys(): Iterable<ByteString> {
+    return this.#changes.keys();
+  }
+
+  get(key: ByteString): EntryRecord | undefined {
+    return this.#changes.has(key) ? this.#changes.get(key) : this.reader.get(ENTRIES, key);
+  }
+
+  under(prefix: ByteString): Pair[] {
+    const stored = pairsUnder(this.reader, prefix);
+    this.scanned += stored.length + this.#changes.size;
+    if (this.#changes.size === 0) return stored;
+    const pairs = stored.filter(([key]) => !this.#changes.has(key));
+    for (const [key, record] of this.#changes) {
+      if (record !== undefined && key.startsWith(prefix)) pairs.push([key, record]);
+    }
+    return pairs.sort(([a], [b]) => ascending(a, b));
+  }
+
+  /** A write that changes nothing leaves the index alone. */
+  put(key: ByteString, entry: Entry): EntryRecord {
+    const before = this.get(key);
+    if (before !== undefined && isSame(before.value, entry)) return before;
+    const record = {
+      value: { ...entry, value: copyBytes(entry.value) },
+      createRevision: before?.createRevision ?? this.#revision,
+      modRevision: this.#revision,
+    };
+    this.#changes.set(key, record);
+    return record;
+  }
+
+  acquire(key: ByteString, entry: Entry): EntryRecord {
+    this.#acquired ??= new Map();
+    if (this.get(key)?.value.session !== entry.session) this.#acquired.set(key, 'granted');
+    else if (!this.#acquired.has(key)) this.#acquired.set(key, 'repeated');
+    return this.put(key, entry);
+  }
+
+  delete(key: ByteString): void {
+    if (this.get(key) !== undefined) this.#changes.set(key, undefined);
+  }
+
+  commit(tx: Transaction): void {
+    const deleted: ByteString[] = [];
+    for (const [key, after] of this.#changes) {
+      const before = tx.get(ENTRIES, key);
+      if (before === undefined) continue;
+      const keepsHolder = after?.value.session && this.#acquired?.get(key) !== 'granted';
+      if (before.value.session !== '' && !keepsHolder) tx.delete(...holdPlaceOf(key));
+      if (after === undefined || after.createRevision === this.#revision) deleted.push(key);
+    }
+    deleteEntries(tx, deleted);
+    for (const [key, after] of this.#changes) if (after) putEntry(tx, key, after.value);
+    for (const key of this.#acquired?.keys() ?? []) this.#hold(tx, key);
+  }
+
+  /** A repeated acquire keeps the token. It writes the hold too, which voids older releases. */
+  #hold(tx: Transaction, key: ByteString): void {
+    const session = this.get(key)?.value.session;
+    if (!session) return;
+    const place = holdPlaceOf(key);
+    const hold = tx.get(...place)?.value ?? { session, since: tx.time, ownsEntry: false };
+    tx.put(...place, hold, { lease: tx.get(SESSIONS, session)!.lease });
+  }
+}
+
+const isSame = (a: Entry, b: Entry): boolean =>
+  a.flags === b.flags &&
+  a.lockIndex === b.lockIndex &&
+  a.session === b.session &&
+  equalBytes(a.value, b.value);

@@ -1,0 +1,37 @@
+import type { ByteString } from '@lockstep/model';
+import type { Transaction } from '@lockstep/state-machine';
+import { holdOf, holdPlaceOf } from './holds.ts';
+import { FORGOTTEN } from './indexes.ts';
+import { ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
+
+/** Dropping them all at once wakes a blocking query needlessly at most once per so many deletes. */
+export const TOMBSTONES_MAX = 10_000;
+
+export function putEntry(tx: Transaction, key: ByteString, entry: Entry): void {
+  if (tx.put(ENTRIES, key, entry).version === 1) tx.delete(TOMBSTONES, key);
+}
+
+/** The keys exist. A full store keeps no tombstones, so that a delete always frees space. */
+export function deleteEntries(tx: Transaction, keys: readonly ByteString[]): void {
+  if (keys.length === 0) return;
+  for (const key of keys) tx.delete(ENTRIES, key);
+  if (tx.outOfSpace || tx.size(TOMBSTONES) + keys.length > TOMBSTONES_MAX) {
+    tx.clear(TOMBSTONES);
+    tx.put(TOMBSTONES, FORGOTTEN, tx.revision);
+  } else for (const key of keys) tx.put(TOMBSTONES, key, tx.revision);
+}
+
+/** Shows held keys as free, or deletes them. Their holds are the caller's to end. */
+export function vacate(tx: Transaction, keys: readonly ByteString[], deletes: boolean): void {
+  if (deletes) deleteEntries(tx, keys);
+  else for (const key of keys) putEntry(tx, key, { ...tx.get(ENTRIES, key)!.value, session: '' });
+}
+
+/** Ends a holder's hold as the end of its session would, or a mirror or a lock-delay, at once. */
+export function breakHold(tx: Transaction, key: ByteString): void {
+  const hold = holdOf(tx, key)?.value;
+  if (hold === undefined) return;
+  tx.delete(...holdPlaceOf(key));
+  if (hold.session === '') return;
+  vacate(tx, [key], tx.get(SESSIONS, hold.session)?.value.deletesKeys ?? hold.ownsEntry);
+}

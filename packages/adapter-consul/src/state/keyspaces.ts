@@ -1,0 +1,129 @@
+import {
+  type ByteString,
+  type ClusterTimeMs,
+  copyBytes,
+  type LeaseKind,
+  type Revision,
+} from '@lockstep/model';
+import type { KeyspaceDefinition, LiveRecord } from '@lockstep/state-machine';
+
+export const CONSUL_LEVEL = 3;
+export const SESSION_LEASE: LeaseKind = 5;
+export const KEY_BYTES_MAX = 8192;
+
+const FIRST_TABLE = 0x0500;
+const TABLE = { since: CONSUL_LEVEL, history: false, ordered: true } as const;
+
+export interface Entry {
+  readonly value: Uint8Array;
+  readonly flags: bigint;
+  readonly lockIndex: number;
+  /** Empty unless the key has a `Hold` with this session. */
+  readonly session: ByteString;
+}
+
+export type EntryRecord = Pick<LiveRecord<Entry>, 'value' | 'createRevision' | 'modRevision'>;
+export type Pair = readonly [key: ByteString, record: EntryRecord];
+
+/** The object, its Buffer, flags and session id. A change needs a new feature level. */
+const ENTRY_MEMORY = 260;
+
+export const ENTRIES: KeyspaceDefinition<Entry> = {
+  ...TABLE,
+  id: FIRST_TABLE,
+  name: 'consul',
+  codec: {
+    encode(writer, { flags, lockIndex, session, value }) {
+      writer.i64(BigInt.asIntN(64, flags)).varint(lockIndex).byteString(session).raw(value);
+    },
+    decode: (reader) => ({
+      flags: BigInt.asUintN(64, reader.i64()),
+      lockIndex: reader.varint(),
+      session: reader.byteString(),
+      value: copyBytes(reader.rest()),
+    }),
+    sizeBytes: ({ value }) => 16 + value.length,
+    memoryBytes: ({ value }) => ENTRY_MEMORY + value.length,
+  },
+};
+
+/** When each key was deleted. The empty key has the newest deletion that is no longer listed. */
+export const TOMBSTONES: KeyspaceDefinition<Revision> = {
+  ...TABLE,
+  id: FIRST_TABLE + 1,
+  name: 'consul/tombstones',
+  unnumbered: true,
+  codec: {
+    encode: (writer, revision) => void writer.varint(revision),
+    decode: (reader) => reader.varint(),
+    sizeBytes: () => 8,
+  },
+};
+
+/** Its texts are UTF-8, as the client gave them. */
+export interface Session {
+  readonly name: ByteString;
+  readonly node: ByteString;
+  readonly ttl: ByteString;
+  readonly lockDelayNs: bigint;
+  readonly deletesKeys: boolean;
+  readonly hasHealthCheck: boolean;
+}
+
+/** By id. Each record is attached to its session's lease, whose payload is the id. */
+export const SESSIONS: KeyspaceDefinition<Session> = {
+  ...TABLE,
+  id: FIRST_TABLE + 2,
+  name: 'consul/sessions',
+  codec: {
+    encode(writer, { name, node, ttl, lockDelayNs, deletesKeys, hasHealthCheck }) {
+      writer.byteString(name).byteString(node).byteString(ttl).i64(lockDelayNs);
+      writer.u8(Number(deletesKeys)).u8(Number(hasHealthCheck));
+    },
+    decode: (reader) => ({
+      name: reader.byteString(),
+      node: reader.byteString(),
+      ttl: reader.byteString(),
+      lockDelayNs: reader.i64(),
+      deletesKeys: reader.u8() === 1,
+      hasHealthCheck: reader.u8() === 1,
+    }),
+    sizeBytes: ({ name, node, ttl }) => 128 + name.length + node.length + ttl.length,
+  },
+};
+
+/**
+ * Exists while a key cannot be acquired, so its record's token is the fencing token. A holder's is
+ * attached to the session's lease, and a lock-delay has a deadline.
+ */
+export interface Hold {
+  /** Empty during a lock-delay. */
+  readonly session: ByteString;
+  readonly since: ClusterTimeMs;
+  /** Of a bridge's mirror: the key did not exist before, and ends with the mirror. */
+  readonly ownsEntry: boolean;
+}
+
+const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
+  ...TABLE,
+  id,
+  name,
+  codec: {
+    encode(writer, { session, since, ownsEntry }) {
+      writer.byteString(session).f64(since).u8(Number(ownsEntry));
+    },
+    decode: (reader) => ({
+      session: reader.byteString(),
+      since: reader.f64(),
+      ownsEntry: reader.u8() === 1,
+    }),
+    sizeBytes: () => 128,
+  },
+});
+
+/**
+ * The holds of the keys `NAME/.lock`, by NAME. They are apart from the others because a bridge's
+ * `*` matches the end of a location.
+ */
+export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds');
+export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds');

@@ -1,0 +1,47 @@
+export type Query = ReadonlyMap<string, string>;
+
+/** One HTTP request whose body has arrived, whatever carries it. */
+export interface Call {
+  readonly method: string;
+  /** Decoded, one character for each byte. */
+  readonly path: string;
+  readonly query: Query;
+  readonly body: Uint8Array;
+  /** The client has closed its connection. */
+  readonly isAbandoned: boolean;
+  /** Called if the client closes its connection before the reply. */
+  onAbandoned: (() => void) | undefined;
+  /** At most once. */
+  reply(reply: Reply): void;
+}
+
+export interface Reply {
+  readonly status: number;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
+  /** Pieces are made as the client reads them. */
+  readonly body: string | Uint8Array | Iterable<string>;
+}
+
+export const JSON_TYPE: readonly string[] = ['Content-Type', 'application/json'];
+
+/** A browser must not run a key's value, or a client's text in an error, as a page. */
+export const TEXT_TYPE: readonly string[] = [
+  'Content-Type',
+  'text/plain; charset=utf-8',
+  'X-Content-Type-Options',
+  'nosniff',
+];
+
+export const TOKEN_HEADER = 'X-Lockstep-Token';
+
+export function jsonReply(body: Reply['body'], headers: readonly string[] = []): Reply {
+  return { status: 200, headers: [...JSON_TYPE, ...headers], body };
+}
+
+export function textReply(status: number, body: string, headers: readonly string[] = []): Reply {
+  return { status, headers: [...TEXT_TYPE, ...headers], body };
+}
+
+export const TRUE = jsonReply('true');
+export const FALSE = jsonReply('false');

@@ -1,0 +1,84 @@
+import {
+  type ByteString,
+  fromByteString,
+  toByteString,
+  utf8Bytes,
+  utf8Text,
+} from '@lockstep/model';
+
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
+/** The only field of an object that stands for an integer too long for a double. */
+const DIGITS = '\0digits';
+
+/** Keeps long integers exact for `JsonFields.integer`. Throws SyntaxError. */
+export function parseJson(bytes: Uint8Array): unknown {
+  const text = utf8Text(bytes);
+  // The pattern below takes linear time on valid JSON only.
+  const parsed: unknown = JSON.parse(text);
+  if (!/\d{16}/.test(text)) return parsed;
+  const exact = (token: string): string =>
+    /^-?\d{16,40}$/.test(token) ? JSON.stringify({ [DIGITS]: token }) : token;
+  return JSON.parse(text.replace(STRING_OR_NUMBER, exact));
+}
+
+/** An object as Go reads it: names match in any case, and null is absent. Throws SyntaxError. */
+export class JsonFields {
+  readonly #fields = new Map<string, unknown>();
+
+  constructor(value: unknown, what: string) {
+    if (typeof value !== 'object' || Array.isArray(value)) {
+      throw new SyntaxError(`${what} must be an object`);
+    }
+    for (const [name, field] of Object.entries(value ?? {})) {
+      if (field !== null) this.#fields.set(name.toLowerCase(), field);
+    }
+  }
+
+  get(name: string): unknown {
+    return this.#fields.get(name.toLowerCase());
+  }
+
+  text(name: string): string | undefined {
+    const value = this.get(name);
+    if (value === undefined || typeof value === 'string') return value;
+    throw new SyntaxError(`${name} must be a string`);
+  }
+
+  list(name: string): readonly unknown[] | undefined {
+    const value = this.get(name);
+    if (value === undefined || Array.isArray(value)) return value;
+    throw new SyntaxError(`${name} must be an array`);
+  }
+
+  integer(name: string, min: bigint, max: bigint): bigint | undefined {
+    const value = this.get(name);
+    if (value === undefined) return undefined;
+    const digits = typeof value === 'number' ? String(value) : Object(value)[DIGITS];
+    const integer = typeof digits === 'string' && /^-?\d{1,40}$/.test(digits) && BigInt(digits);
+    if (integer !== false && integer >= min && integer <= max) return integer;
+    throw new SyntaxError(`${name} must be a whole number from ${min} to ${max}`);
+  }
+}
+
+const NOT_ASCII = /[\u0080-\uffff]/;
+
+/** The UTF-8 of a text. */
+export const bytesOf = (text: string): ByteString =>
+  NOT_ASCII.test(text) ? toByteString(utf8Bytes(text)) : text;
+
+export const textOf = (bytes: ByteString): string =>
+  NOT_ASCII.test(bytes) ? utf8Text(fromByteString(bytes)) : bytes;
+
+/** Bytes as a JSON string. */
+export const quoted = (bytes: ByteString): string => JSON.stringify(textOf(bytes));
+
+/** A JSON array in pieces. */
+export function* jsonArray<T>(items: Iterable<T>, json: (item: T) => string): Iterable<string> {
+  let separator = '';
+  yield '[';
+  for (const item of items) {
+    yield separator + json(item);
+    separator = ',';
+  }
+  yield ']';
+}
