@@ -38,6 +38,7 @@ import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
+import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
@@ -71,6 +72,7 @@ export async function serve(
   adapters: readonly Registration[] = ADAPTERS,
 ): Promise<void> {
   boundHeapGrowth();
+  compileEarly();
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);

@@ -1,0 +1,22 @@
+import { setFlagsFromString } from 'node:v8';
+
+/**
+ * By V8 version, because the flags differ and V8 prints an error for an unknown one. Node.js 24
+ * needs none: its middle tier, Maglev, already compiles after 400 calls.
+ */
+const FLAGS: Readonly<Record<string, readonly string[]>> = {
+  // Node.js 20
+  '11.3': ['--interrupt-budget=8000'],
+  // Node.js 22
+  '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
+};
+
+/**
+ * V8 optimizes a function after a few thousand calls. With few clients, much of a member's code
+ * runs once for each commit, so a restarted member would stay slow for thousands of commits. This
+ * lowers the threshold to about an eighth.
+ */
+export function compileEarly(): void {
+  const version = process.versions.v8.split('.', 2).join('.');
+  for (const flag of FLAGS[version] ?? []) setFlagsFromString(flag);
+}
