@@ -53,6 +53,26 @@ describe('the position of an image', () => {
 });
 
 describe('the image writer', () => {
+  it('writes every 500 ms under load, and soon after the load ends', () => {
+    const { store, writes } = slowStore();
+    const clock = new VirtualTime();
+    const limits = { flushMs: 100, flushBytes: 1 << 20, syncMs: 10_000, syncBytes: 1 << 20 };
+    const writer = new ImageWriter(store, { clock, ...limits, written() {}, failed() {} });
+    const writtenAt: number[] = [];
+    for (let ms = 0; ms < 2000; ms += 10) {
+      if (ms < 1100) {
+        writer.set('', 'key', new Uint8Array(1024));
+        writer.entryDone({ index: ms + 1, term: 1, configuration });
+      }
+      clock.advance(10);
+      for (const done of writes.splice(0)) {
+        writtenAt.push(ms + 10);
+        done(undefined);
+      }
+    }
+    expect(writtenAt).toEqual([500, 1000, 1200]);
+  });
+
   it('lets a drain end when the member stops in the middle of a write', () => {
     const { store } = slowStore();
     const said: string[] = [];

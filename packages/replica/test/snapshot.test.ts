@@ -101,7 +101,14 @@ describe('a member that lags behind the log', () => {
 
   it('survives a crash at any moment of the installation', () => {
     const marks = new Set<string>();
-    for (const steps of [0, 3, 9, 20, 30, 34, 35, 36, 37, 38, 39, 40, 41]) {
+    const trial = lagging();
+    trial.world.start(trial.late);
+    stepUntilStream(trial.world, trial.late);
+    const { image } = trial.late.disk;
+    let switched = 0;
+    for (; trial.late.disk.image === image && switched < 1000; switched++) trial.world.time.step();
+    const around = [-4, -3, -2, -1, 0, 1, 2, 3, 4].map((offset) => switched + offset);
+    for (const steps of [0, 3, 9, 20, 30, ...around]) {
       const { world, leader, late } = lagging();
       world.start(late);
       stepUntilStream(world, late);

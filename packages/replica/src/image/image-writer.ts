@@ -85,10 +85,17 @@ export interface ImageWriterOptions {
 }
 
 /**
- * Writes the state image behind apply: changes are coalesced per key and written as
- * one batch every 100 ms or 4 MiB, cut only at the end of an entry. Every batch is synced before
- * the next is written, because a power loss may drop an unsynced batch and keep later ones. Every
- * few seconds a position is reported as durable; then log entries up to it may go.
+ * A batch that grew by this much in one interval waits for another, up to a limit. Under load, the
+ * syncs compete with the log's, and a longer batch replaces more of its own rows.
+ */
+const BUSY_BYTES = 8 * 1024;
+const INTERVALS_MAX = 5;
+
+/**
+ * Writes the state image behind apply: changes are coalesced per key and written as one batch every
+ * 100 ms (500 ms under load) or 4 MiB, cut only at the end of an entry. Every batch is synced
+ * before the next is written, because a power loss may drop an unsynced batch and keep later ones.
+ * Every few seconds a position is reported as durable; then log entries up to it may go.
  */
 export class ImageWriter implements ImageSink {
   readonly #options: ImageWriterOptions;
@@ -102,6 +109,8 @@ export class ImageWriter implements ImageSink {
   #reportDueMs: number;
   #bytesUnreported = 0;
   #timer: Timer | undefined;
+  /** How many the gathered batch has waited for. */
+  #intervals = 0;
   #idle: (() => void) | undefined;
   #reportWanted = false;
   #closed = false;
@@ -192,9 +201,12 @@ export class ImageWriter implements ImageSink {
 
   #arm(): void {
     if (this.#timer !== undefined || this.#busy || this.#closed) return;
+    const { bytes } = this.#gathered;
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;
-      this.#flush();
+      const isBusy = this.#gathered.bytes - bytes >= BUSY_BYTES;
+      if (++this.#intervals < INTERVALS_MAX && isBusy) this.#arm();
+      else this.#flush();
     });
   }
 
@@ -210,6 +222,7 @@ export class ImageWriter implements ImageSink {
     const due = clock.monotonicMs() >= this.#reportDueMs || this.#bytesUnreported >= syncBytes;
     const report = this.#reportWanted || (due && (changed || this.#bytesUnreported > 0));
     if (position === undefined || !(changed || report)) {
+      this.#intervals = 0;
       this.#finish();
       return;
     }
@@ -217,6 +230,7 @@ export class ImageWriter implements ImageSink {
     this.#timer = undefined;
     this.#writing = this.#gathered;
     this.#gathered = new ImageChanges();
+    this.#intervals = 0;
     this.#busy = true;
     this.#reportWanted = false;
     if (report) this.#options.syncing?.();
