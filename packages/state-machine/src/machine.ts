@@ -212,8 +212,7 @@ class Machine extends StoreReader implements StateMachine {
     this.expiryPending = this.#dueSubject() !== undefined;
     if (this.expiryPending) mark('expiry left over for the next entry');
     this.#tail.finish(this.#index, this.#term);
-    const { a, b } = this.store.sums();
-    this.#ring.add(this.#index, (a + meta.a) | 0, (b + meta.b) | 0);
+    this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;
     this.#sink = undefined;
     return false;

@@ -54,12 +54,23 @@ const LOCK_BYTES = 200;
 /** Longer texts are no lock's name or owner. */
 const NAME_BYTES_MAX = 1024;
 
-/** Written over when it is forgotten. */
-type KeptEvent = { -readonly [Field in keyof LockEvent]: LockEvent[Field] };
+/** Where an event's fields are in the ring. Its time is split, so that V8 boxes neither part. */
+const NAME = 0;
+const TOKEN = 1;
+const OWNER = 2;
+const OWNER_BYTES = 3;
+const WALL_HIGH = 4;
+const WALL_LOW = 5;
+const CLIENT = 6;
+const FIELDS = 7;
+const WALL_SPLIT = 2 ** 30;
 
-/** The last events of one lock, in a ring. */
+/**
+ * The last events of one lock, in a ring. Their fields lie side by side in one array: with an
+ * object for each event, cache misses here took 8% of a busy member's time.
+ */
 class Remembered extends Recent {
-  readonly #ring: KeptEvent[] = [];
+  readonly #ring: (string | number | null)[] = [];
   /** Events so far; the newest are in the ring. */
   count = 0;
   /** What they take, with its name. */
@@ -68,31 +79,54 @@ class Remembered extends Recent {
   at = 0;
   /** Number of the one that gave it its place among the others. */
   placedAt = 0;
+  /** Of the last event. */
+  client: ByteString | null = null;
 
   get last(): LockEvent | undefined {
-    return this.count === 0 ? undefined : this.#ring[(this.count - 1) % EVENTS_MAX];
+    return this.count === 0 ? undefined : this.#event(0);
   }
 
   /** Newest first. */
   events(): LockEvent[] {
     const length = Math.min(this.count, EVENTS_MAX);
-    return Array.from({ length }, (_, back) => this.#ring[(this.count - 1 - back) % EVENTS_MAX]!);
+    return Array.from({ length }, (_, back) => this.#event(back));
   }
 
   add({ name, token, owner, wallMs, client }: LockEvent): void {
+    const ring = this.#ring;
     // One that is extended all the time shows the last time.
-    const isRepeated = name === 'extend' && this.last?.name === 'extend';
+    const isRepeated =
+      name === 'extend' && this.count > 0 && ring[this.#placeOf(0) + NAME] === 'extend';
     if (!isRepeated) this.count++;
-    const place = (this.count - 1) % EVENTS_MAX;
-    this.#ring[place] ??= { name, token, owner, wallMs, client };
-    const kept = this.#ring[place];
+    const place = this.#placeOf(0);
     const isReplaced = isRepeated || this.count > EVENTS_MAX;
-    this.bytes += owner.length + (isReplaced ? -kept.owner.length : EVENT_BYTES);
-    kept.name = name;
-    kept.token = token;
-    kept.owner = owner;
-    kept.wallMs = wallMs;
-    kept.client = client;
+    this.bytes +=
+      owner.length + (isReplaced ? -(ring[place + OWNER_BYTES] as number) : EVENT_BYTES);
+    const high = Math.floor(wallMs / WALL_SPLIT);
+    ring[place + NAME] = name;
+    ring[place + TOKEN] = token;
+    ring[place + OWNER] = owner;
+    ring[place + OWNER_BYTES] = owner.length;
+    ring[place + WALL_HIGH] = high;
+    ring[place + WALL_LOW] = wallMs - high * WALL_SPLIT;
+    ring[place + CLIENT] = client;
+    this.client = client;
+  }
+
+  /** `back` is 0 for the newest event. */
+  #placeOf(back: number): number {
+    return ((this.count - 1 - back) % EVENTS_MAX) * FIELDS;
+  }
+
+  #event(back: number): LockEvent {
+    const field = <T>(offset: number): T => this.#ring[this.#placeOf(back) + offset] as T;
+    return {
+      name: field(NAME),
+      token: field(TOKEN),
+      owner: field(OWNER),
+      wallMs: field<number>(WALL_HIGH) * WALL_SPLIT + field<number>(WALL_LOW),
+      client: field(CLIENT),
+    };
   }
 }
 
@@ -141,7 +175,7 @@ export class LockHistory {
     const flush = this.#flushOf(db, lock);
     if (flush !== undefined) lock.add(flush);
     const { wall: wallMs } = transaction;
-    const client = lock.last?.client ?? null;
+    const { client } = lock;
     if (previous !== undefined && record?.token === previous.token) {
       const owner = (after ?? before)!;
       const name = isShortened(event, owner, transaction) ? 'shorten' : 'extend';
@@ -180,6 +214,7 @@ export class LockHistory {
     if (lock === undefined) {
       lock = this.#spare.pop() ?? new Remembered();
       lock.count = 0;
+      lock.client = null;
       lock.bytes = LOCK_BYTES + name.length;
       this.#bytes += lock.bytes;
     } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.remove(lock);
@@ -209,7 +244,7 @@ export class LockHistory {
     if (lock.count <= SPARE_EVENTS_MAX && this.#spare.length < SPARE_MAX) this.#spare.push(lock);
   }
 
-  /** Newest first; good until the next change of any lock. */
+  /** Newest first. */
   of(db: number, key: ByteString): readonly LockEvent[] {
     const lock = this.#locks.get(lockKey(db, key));
     if (lock === undefined) return [];

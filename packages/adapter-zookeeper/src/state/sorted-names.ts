@@ -18,17 +18,21 @@ export class SortedNames {
   /** False when it was there. */
   add(name: ByteString): boolean {
     const blocks = this.#blocks;
+    const last = blocks[blocks.length - 1]!;
+    // Names often come in order: they need no search, and no room in the middle of a block.
+    if (last.length === 0 || last[last.length - 1]! < name) {
+      if (last.length < BLOCK_MAX) last.push(name);
+      else blocks.push([name]);
+      this.#size++;
+      return true;
+    }
     const at = this.#blockOf(name);
     const block = blocks[at]!;
     const position = positionOf(block, name);
     if (block[position] === name) return false;
     block.splice(position, 0, name);
     this.#size++;
-    if (block.length > BLOCK_MAX) {
-      // Names often come in order: what is behind the last one needs no room in the middle.
-      const isLast = at === blocks.length - 1 && position === block.length - 1;
-      blocks.splice(at + 1, 0, block.splice(isLast ? BLOCK_MAX : BLOCK_MAX / 2));
-    }
+    if (block.length > BLOCK_MAX) blocks.splice(at + 1, 0, block.splice(BLOCK_MAX / 2));
     return true;
   }
 
@@ -70,8 +74,6 @@ export class SortedNames {
 function positionOf(sorted: readonly ByteString[], name: ByteString): number {
   let low = 0;
   let high = sorted.length;
-  // Names often come in order.
-  if (high > 0 && sorted[high - 1]! < name) return high;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (sorted[middle]! < name) low = middle + 1;
