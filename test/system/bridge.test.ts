@@ -398,6 +398,7 @@ describe('a bridged lock', () => {
       { protocol: 'etcd', location: '/locks/report' },
       { protocol: 'zookeeper', location: '/report' },
       places[1],
+      { protocol: 'consul', location: 'report' },
     ]);
     const errors = [
       await add('job/one'),
