@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
+import { declareImportConsul } from './import-consul.ts';
 import { declareImportZooKeeper } from './import-zookeeper.ts';
 import { type OutputFlags, outputOption, passwordOption, redisOption } from './shared-flags.ts';
 import { redisOf, wholeNumber } from './values.ts';
@@ -38,6 +39,7 @@ export function declareImport(program: Command): void {
     });
 
   declareImportZooKeeper(importing);
+  declareImportConsul(importing);
 }
 
 interface ImportFlags extends OutputFlags {

@@ -65,7 +65,7 @@ const credentialOptions = (): Flag[] => [
 const has = (command: Command, flag: string): boolean =>
   command.options.some(({ long }) => long === flag);
 const connectsToMembers = (command: Command): boolean =>
-  has(command, '--admin') || has(command, '--redis') || has(command, '--endpoints');
+  ['--admin', '--redis', '--endpoints', '--consul'].some((flag) => has(command, flag));
 
 /** Every command below this one, at any depth. */
 export const commandsBelow = (command: Command): Command[] =>

@@ -68,7 +68,7 @@ export class ImportReport {
   }
 }
 
-const keysOf = (count: number): string =>
+export const keysOf = (count: number): string =>
   `${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}`;
 
 /** Bytes as text when they are text. */

@@ -1,0 +1,55 @@
+import { LockstepError } from '@lockstep/model';
+import type { Command } from 'commander';
+import type { ConsulAddress } from '../client/consul-client.ts';
+import type { ConsulImportFlags } from '../commands/import-consul.ts';
+import { accepted, parseAddress } from '../settings/option-value.ts';
+import { expandHome } from '../settings/text-file.ts';
+import { outputOption } from './shared-flags.ts';
+
+export function declareImportConsul(importing: Command): void {
+  importing
+    .command('consul <host:port>')
+    .description(
+      'Copy the keys of a running Consul with their flags. Existing keys are kept, so the ' +
+        'import can be repeated. Sessions and the locks that they hold are not copied.',
+    )
+    .requiredOption('--consul <host:port>', 'Consul address of a member. Use https:// for TLS.')
+    .option(
+      '--consul-token-file <file>',
+      "File with the token of the member's Consul port. [LOCKSTEP_CONSUL_TOKEN_FILE]",
+    )
+    .option('--prefix <text>', 'Copy only keys that begin with this text.')
+    .option('--replace', 'Overwrite existing keys.')
+    .option(
+      '--source-token-file <file>',
+      'File with an ACL token that may read keys and sessions. [or the token in CONSUL_HTTP_TOKEN]',
+    )
+    .option(
+      '--source-cacert <file>',
+      'CA that verifies the source. Like https:// before its address, it selects TLS.',
+      expandHome,
+    )
+    .option('--source-cert <file>', 'Client certificate to present to the source.', expandHome)
+    .option('--source-key <file>', 'Private key of --source-cert.', expandHome)
+    .addOption(outputOption())
+    .action(async (source: string, flags: ConsulImportFlags & { consul: string }) => {
+      const from = consulOf('Consul address', source);
+      const to = consulOf('--consul', flags.consul);
+      const { importConsul } = await import('../commands/import-consul.ts');
+      process.exitCode = await importConsul(from, to, flags);
+    });
+}
+
+/** An address as in CONSUL_HTTP_ADDR. */
+function consulOf(place: string, text: string): ConsulAddress {
+  const invalid = (why: string, shown = `'${text}'`): LockstepError =>
+    new LockstepError('INVALID_OPTION', place, shown, why);
+  if (/@|token=/.test(text)) {
+    throw invalid('use --source-token-file or --consul-token-file', 'with credentials');
+  }
+  const [, scheme, host = '', path = ''] = /^(https?:\/\/)?([^/]*)(.*)$/is.exec(text.trim())!;
+  if (path.length > 1) throw invalid('give only host:port, and select keys with --prefix');
+  const address = parseAddress(/^[^:]+$|\]$/.test(host) ? `${host}:8500` : host);
+  if (address === undefined) throw invalid(accepted({ kind: 'address' }));
+  return { ...address, secure: scheme?.toLowerCase() === 'https://' };
+}
