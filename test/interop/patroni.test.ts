@@ -17,12 +17,13 @@ import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 import { until } from '../support/until.ts';
+import { ConsulCluster } from './consul/servers.ts';
 import { Witness } from './zookeeper/witness.ts';
 
 /**
  * Patroni with two PostgreSQL servers, whose primary is whoever holds the leader key in Lockstep,
- * by the etcd door or by ZooKeeper's. Runs with LOCKSTEP_LONG=1: a failover takes as long as the
- * key's lease.
+ * over the etcd, ZooKeeper or Consul protocol. Runs with LOCKSTEP_LONG=1: a failover takes as long
+ * as the key's lease.
  */
 
 const PATRONI = join(TOOLS, 'patroni');
@@ -120,21 +121,28 @@ class Node {
   }
 }
 
-describe.runIf(isLong).each(['etcd', 'zookeeper'] as const)('Patroni by %s', (door) => {
+describe.runIf(isLong).each(['etcd', 'zookeeper', 'consul'] as const)('Patroni by %s', (door) => {
   const witness = door === 'zookeeper' ? new Witness() : undefined;
   let cluster: Cluster;
   let directory = '';
   let nodes: [Node, Node];
 
   beforeAll(async () => {
-    cluster = await (witness?.startCluster() ?? Cluster.start());
+    let store: object;
+    if (door === 'consul') {
+      const ours = await ConsulCluster.start(3);
+      cluster = ours.cluster;
+      store = { consul: { host: await ours.followerAddress() } };
+    } else {
+      cluster = await (witness?.startCluster() ?? Cluster.start());
+      const hosts =
+        witness?.addresses ?? cluster.members.map((member) => `127.0.0.1:${member.ports[door]}`);
+      store = { [SECTIONS[door]]: { hosts } };
+    }
     directory = mkdtempSync(join(tmpdir(), 'lockstep-patroni-'));
     // Where it was installed only this user may look.
     cpSync(PATRONI, join(directory, 'patroni'), { recursive: true });
     const ports = await freePorts(4);
-    const hosts =
-      witness?.addresses ?? cluster.members.map((member) => `127.0.0.1:${member.ports[door]}`);
-    const store = { [SECTIONS[door]]: { hosts } };
     nodes = [
       new Node('first', directory, store, ports.slice(0, 2)),
       new Node('second', directory, store, ports.slice(2)),
