@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -103,6 +103,8 @@ export interface LockstepServers extends Servers {
   readonly zookeeper: readonly number[];
   readonly redis: readonly number[];
   readonly admin: readonly number[];
+  /** Open only if asked for. */
+  readonly consul: readonly number[];
 }
 
 /** Three members with data on disk. Extra node flags (`--cpu-prof`) go to every member. */
@@ -111,6 +113,7 @@ export async function startLockstep(
   nodeArgs: string[],
   flags: readonly string[] = [],
   main: string = LOCKSTEP,
+  opensConsul = false,
 ): Promise<LockstepServers> {
   const group = new ServerGroup();
   const port = (member: number, door: number): number => base + member * 10 + door;
@@ -121,6 +124,7 @@ export async function startLockstep(
       `--listen-${door}`,
       `127.0.0.1:${port(m, i)}`,
     ]);
+    if (opensConsul) doors.push('--listen-consul', `127.0.0.1:${port(m, 5)}`);
     const name = `n${m + 1}`;
     const where = ['--name', name, '--data-dir', join(group.directory, name)];
     group.start(process.execPath, [
@@ -138,6 +142,7 @@ export async function startLockstep(
     zookeeper: portsOf(2),
     redis: portsOf(3),
     admin: portsOf(4),
+    consul: portsOf(5),
     cpuMs: () => group.cpuMs(),
     stop: () => group.stop(),
   };
@@ -198,6 +203,35 @@ export async function startZooKeeper(base: number): Promise<Servers> {
   await Promise.all(ports.map((each) => waitForPort(each)));
   await new Promise((resolve) => setTimeout(resolve, 4000));
   return { name: 'zookeeper', ports, cpuMs: () => group.cpuMs(), stop: () => group.stop() };
+}
+
+/** Three servers with data on disk, and with the Raft timing that Consul advises for production. */
+export async function startConsul(base: number, program: string): Promise<Servers> {
+  if (!existsSync(program)) throw new Error(`${program} is missing; run .ci/install-clients`);
+  const group = new ServerGroup();
+  const bases = [base, base + 10, base + 20];
+  for (const first of bases) {
+    const settings = {
+      server: true,
+      bootstrap_expect: 3,
+      node_name: `c${first}`,
+      data_dir: join(group.directory, `c${first}`),
+      bind_addr: '127.0.0.1',
+      client_addr: '127.0.0.1',
+      ports: { http: first, server: first + 1, serf_lan: first + 2, serf_wan: -1, dns: -1 },
+      retry_join: bases.map((each) => `127.0.0.1:${each + 2}`),
+      retry_interval: '200ms',
+      performance: { raft_multiplier: 1 },
+      limits: { http_max_conns_per_client: 1000 },
+      disable_update_check: true,
+      log_level: 'warn',
+    };
+    const file = join(group.directory, `c${first}.json`);
+    writeFileSync(file, JSON.stringify(settings));
+    group.start(program, ['agent', '-config-file', file], { CHECKPOINT_DISABLE: '1' });
+    await waitForPort(first);
+  }
+  return { name: 'consul', ports: bases, cpuMs: () => group.cpuMs(), stop: () => group.stop() };
 }
 
 /** One server with room for a million znodes, as the source of an import. */

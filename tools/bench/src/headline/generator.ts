@@ -1,12 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { type Members, PROTOCOL_OF, type Workload } from './rows.ts';
-import type { Side } from './sides.ts';
+import { type Side, TOOLS } from './sides.ts';
 
-const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
 const PROGRAM = join(TOOLS, 'bench-clients');
 const SETTLE_MS = 100;
 

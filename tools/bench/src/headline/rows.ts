@@ -1,8 +1,8 @@
-export type Protocol = 'etcd' | 'zookeeper' | 'redis';
+export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
 export type Baseline = Protocol | 'floor';
 export type Members = 'leader' | 'follower' | 'spread';
 
-/** The workloads of clients/workloads.go. */
+/** The workloads of the Go program in clients/. */
 export const PROTOCOL_OF = {
   'etcd-put': 'etcd',
   'etcd-mutex': 'etcd',
@@ -12,6 +12,9 @@ export const PROTOCOL_OF = {
   'redis-set': 'redis',
   'redis-lock': 'redis',
   'lock-acquire': 'redis',
+  'consul-put': 'consul',
+  'consul-read': 'consul',
+  'consul-lock': 'consul',
 } as const satisfies Record<string, Protocol>;
 export type Workload = keyof typeof PROTOCOL_OF;
 
@@ -61,6 +64,19 @@ export const ROWS: readonly Row[] = [
   single('redis-lock', 'Redis lock', 'redis-lock', 'follower'),
   many('redis-lock', 'Redis lock', 'redis-lock', 500),
   { ...single('floor', 'SET against the floor', 'redis-set', 'leader'), baseline: 'floor' },
+];
+
+const consulRows = (workload: Workload, title: string): Row[] => [
+  single(workload, title, workload, 'leader'),
+  single(workload, title, workload, 'follower'),
+  many(workload, title, workload, 100),
+];
+
+/** The rows of `npm run bench:consul`. */
+export const CONSUL_ROWS: readonly Row[] = [
+  ...consulRows('consul-put', 'Consul put'),
+  ...consulRows('consul-read', 'Consul consistent read'),
+  ...consulRows('consul-lock', 'Consul acquire and release'),
 ];
 
 /** The rows whose id starts with one of the comma-separated prefixes. */

@@ -1,6 +1,7 @@
 // Both sides of a row stay up and take short turns, so that a machine whose speed drifts affects
 // both alike.
 import { writeFileSync } from 'node:fs';
+import { LOCKSTEP } from '../processes.ts';
 import { drawChart } from './chart.ts';
 import { buildGenerator, type Generator, type Load, startGenerator } from './generator.ts';
 import type { Row } from './rows.ts';
@@ -79,7 +80,14 @@ export async function benchHeadline(options: HeadlineOptions): Promise<void> {
       against === undefined
         ? await startBaseline(baseline, BASELINE_PORTS)
         : await startLockstepSide(BASELINE_PORTS, [], [], against);
-    const sides = [await startLockstepSide(OUR_PORTS, nodeArgs, flags), other] as const;
+    const ours = await startLockstepSide(
+      OUR_PORTS,
+      nodeArgs,
+      flags,
+      LOCKSTEP,
+      baseline === 'consul',
+    );
+    const sides = [ours, other] as const;
     try {
       await warmUp(sides, rows, options);
       for (const row of rows) {

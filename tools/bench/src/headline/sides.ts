@@ -1,10 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { connect } from 'node:net';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import {
   type Servers,
+  startConsul,
   startEtcd,
   startFloor,
   startLockstep,
@@ -19,6 +22,7 @@ export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
   ports(protocol: Protocol): Promise<readonly number[]>;
 }
 
+export const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
 const BUILD_ETCD = fileURLToPath(
   new URL('../../../../test/interop/build-etcd.sh', import.meta.url),
 );
@@ -32,6 +36,12 @@ async function leadsZooKeeper(port: number): Promise<boolean> {
 async function leadsEtcd(port: number): Promise<boolean> {
   const metrics = await fetch(`http://127.0.0.1:${port}/metrics`);
   return /^etcd_server_is_leader 1$/m.test(await metrics.text());
+}
+
+/** A server's Raft port follows its HTTP port. */
+async function leadsConsul(port: number): Promise<boolean> {
+  const leader = await fetch(`http://127.0.0.1:${port}/v1/status/leader`);
+  return (await leader.json()) === `127.0.0.1:${port + 1}`;
 }
 
 async function findLeader(
@@ -74,6 +84,8 @@ export async function startBaseline(baseline: Baseline, base: number): Promise<S
       return side(await startZooKeeper(base), leadsZooKeeper);
     case 'redis':
       return side(await startRedis(base));
+    case 'consul':
+      return side(await startConsul(base, join(TOOLS, 'consul', 'bin', 'consul')), leadsConsul);
     case 'floor':
       return side(await startFloor(base));
   }
