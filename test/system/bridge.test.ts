@@ -1,9 +1,15 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { BoltReader } from '../../packages/adapter-etcd/src/backup/bolt-reader.ts';
+import { KeyValue } from '../../packages/adapter-etcd/src/gen/kv.ts';
+import { MAINTENANCE } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
+import { startRestored } from '../support/restore.ts';
 import { until } from '../support/until.ts';
 import { BodyReader, body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
@@ -33,6 +39,10 @@ describe('a bridged lock', () => {
   const add = (name, places?) => post('/api/bridges', { action: 'add', name, places });
   const remove = (name) => post('/api/bridges', { action: 'remove', name });
   const turnMs = (value) => post('/options', { name: 'bridge-turn-ms', value });
+  const lockstep = async (...words) => {
+    const args = [MAIN, ...words, '--admin', `127.0.0.1:${ports().admin}`];
+    return (await promisify(execFile)(process.execPath, args)).stdout;
+  };
 
   async function connect() {
     etcd = kept(new Etcd(ports().etcd));
@@ -438,8 +448,7 @@ describe('a bridged lock', () => {
       200,
     );
     expect(await waiter.holds()).toBe(true);
-    const args = [MAIN, 'inspect', name, '--admin', `127.0.0.1:${ports().admin}`];
-    const { stdout } = await promisify(execFile)(process.execPath, args);
+    const stdout = await lockstep('inspect', name);
     expect(stdout.match(/^\w+ lock .*/gm)).toEqual([`bridge lock '${name}' is held; 1 waiting`]);
     const { holders, queue, history } = await get(`/api/lock?protocol=bridge&name=${name}`);
     expect(holders).toMatchObject([{ owner: 'etcd: from etcd', lease: expect.any(String) }]);
@@ -450,11 +459,63 @@ describe('a bridged lock', () => {
     ]);
   });
 
-  it('is added, listed and removed from the command line', async () => {
-    const run = async (...words) => {
-      const args = [MAIN, 'bridge', ...words, '--admin', `127.0.0.1:${ports().admin}`];
-      return (await promisify(execFile)(process.execPath, args)).stdout;
+  it('counts its contenders under the bridge alone', async () => {
+    const gauges = async () => {
+      const text = await (await fetch(`http://127.0.0.1:${ports().admin}/metrics`)).text();
+      const lines = text.matchAll(/^lockstep_locks?_(held|waiters)\{protocol="(\w+)"\} (.*)$/gm);
+      return Object.fromEntries([...lines].map(([, what, of, n]) => [`${of} ${what}`, Number(n)]));
     };
+    const before = await gauges();
+    await setNx('job/counted-1');
+    await blocked('job/counted-1', 'waiter');
+    for (const contend of [etcdContender, zookeeperContender]) {
+      await contend('job/counted-2');
+      await contend('job/counted-2');
+    }
+    await blocked('job/counted-2', 'waiter');
+    await setNx('unbridged');
+    expect(await gauges()).toEqual({
+      ...before,
+      'bridge held': before['bridge held'] + 2,
+      'bridge waiters': before['bridge waiters'] + 5,
+      'redis held': before['redis held'] + 1,
+    });
+  });
+
+  it('ends its turns in a restored cluster, and keeps its holder and waiters', async () => {
+    const name = 'job/restored';
+    const holder = await etcdContender(name);
+    for (const owner of ['own', 'own', 'shared']) await setNx(name, owner);
+    const waiter = await etcdContender(name);
+    expect((await etcd.prefix(`${name}/`)).kvs).toHaveLength(4);
+    const file = join(cluster.directory, 'backup');
+    await lockstep('snapshot', 'save', file);
+    const restored = await startRestored(1, file);
+    onTestFinished(() => restored.stop());
+    const { kvs } = await kept(new Etcd(restored.members[0]!.ports.etcd)).prefix(`${name}/`);
+    const tickets = kvs.map(({ createRevision }) => createRevision).sort((a, b) => a - b);
+    expect(tickets).toEqual([holder.token, waiter.token]);
+  });
+
+  it("leaves its mirrors out of a snapshot in etcd's format", async () => {
+    const name = 'job/saved';
+    const holder = await setNx(name);
+    await etcdContender(name);
+    await etcd.put('unbridged/bridge-1', 'data');
+    const blobs = [];
+    const stream = etcd.stream(MAINTENANCE.snapshot, ({ blob }) => blobs.push(blob));
+    await once(stream.end({}), 'end');
+    const file = Buffer.concat(blobs);
+    const rows = new BoltReader((at, length) => file.subarray(at, at + length)).rows('key');
+    const saved = [...rows].map(([, value]) => Buffer.from(KeyValue.decode(value).key).toString());
+    const live = (await etcd.prefix(`${name}/`)).kvs.map(({ key }) => key.toString());
+    expect(live.filter((key) => !saved.includes(key))).toEqual([`${name}/bridge-${holder}`]);
+    expect(live).toHaveLength(2);
+    expect(saved).toContain('unbridged/bridge-1');
+  });
+
+  it('is added, listed and removed from the command line', async () => {
+    const run = (...words) => lockstep('bridge', ...words);
     expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
       'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*\n',
     );

@@ -60,6 +60,11 @@ export class RedisLockInspector implements LockInspector {
     return { keyspace: keyspaceOf(db).id, location };
   }
 
+  keyAt({ keyspace, location }: BoundPlace): string {
+    const db = redisKeyspaces.findIndex(({ id }) => id === keyspace);
+    return lockKey(db, location);
+  }
+
   summary(joined: string, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined {
     const [db, key] = splitLockKey(joined);
     const state = this.#state;

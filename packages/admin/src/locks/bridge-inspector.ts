@@ -36,6 +36,15 @@ export type BridgedAdapter = Pick<Adapter<never>, 'name' | 'nameLease'> &
 /** Where an adapter's lock is, if that adapter says so itself. */
 export type PlaceOf = (protocol: string, key: ByteString) => BoundPlace | undefined;
 
+/** The places that an adapter has in the bridged locks that have contenders. */
+export function* contendedPlaces(state: StateView, adapter: BridgedAdapter): Iterable<BoundPlace> {
+  const keyspaces = new Set(adapter.extension?.places?.map(({ keyspace }) => keyspace.id));
+  if (keyspaces.size === 0) return;
+  for (const name of queuedNames(state)) {
+    yield* bridgedLock(state, name)!.places.filter(({ keyspace }) => keyspaces.has(keyspace));
+  }
+}
+
 interface Grant {
   readonly owner: ByteString;
   readonly ticket: Token;

@@ -8,10 +8,16 @@ import {
 } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
 import { createSlicer } from '../slicer.ts';
-import { BRIDGE, type BridgedAdapter, BridgeInspector, type PlaceOf } from './bridge-inspector.ts';
+import {
+  BRIDGE,
+  type BridgedAdapter,
+  BridgeInspector,
+  contendedPlaces,
+  type PlaceOf,
+} from './bridge-inspector.ts';
 import { listedLocks } from './listed-locks.ts';
 import { LockLog } from './lock-log.ts';
-import { lockMetrics } from './lock-metrics.ts';
+import { type LockCounts, lockMetrics } from './lock-metrics.ts';
 import { LockSource } from './lock-source.ts';
 
 export interface FoundLock {
@@ -28,6 +34,7 @@ export class LockMonitor {
   readonly slicer = createSlicer();
   readonly #measured: readonly LockSource[];
   readonly #bridge: LockSource;
+  readonly #adapters: readonly BridgedAdapter[];
   readonly #unsubscribe: () => void;
   /** Undefined once the inspectors have loaded. */
   #waiting: (() => void)[] | undefined;
@@ -38,6 +45,7 @@ export class LockMonitor {
     adapters: readonly (Pick<Adapter<never>, 'listLocks' | 'inspectLocks'> & BridgedAdapter)[],
   ) {
     this.replica = replica;
+    this.#adapters = adapters;
     this.log = new LockLog(replica);
     const own = adapters.map((adapter, at) => {
       const inspect = adapter.inspectLocks ?? listedLocks(adapter);
@@ -105,7 +113,21 @@ export class LockMonitor {
   }
 
   metrics(): Metric[] {
-    return lockMetrics(this.#measured);
+    return lockMetrics(this.#measured, (source) => this.#counts(source));
+  }
+
+  /** The contenders of a bridged lock count under the bridge, and not under their adapters. */
+  #counts({ inspector, number }: LockSource): LockCounts {
+    const { state } = this.replica;
+    const adapter = this.#adapters[number];
+    let { held, waiters } = inspector.counts();
+    for (const place of adapter ? contendedPlaces(state, adapter) : []) {
+      const key = inspector.keyAt?.(place) ?? place.location;
+      const lock = inspector.summary(key, state.time, false);
+      if (lock !== undefined) held--;
+      waiters -= lock?.waiters ?? inspector.queue(key, state.time, Infinity).length;
+    }
+    return { held, waiters };
   }
 
   close(): void {
