@@ -115,6 +115,22 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await button('Close').click();
   });
 
+  it('offers the protocol of a bridged lock in the filter', async () => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` };
+    const body = JSON.stringify({ action: 'add', name: 'spanning' });
+    const url = `http://127.0.0.1:${member.ports.admin}/api/bridges`;
+    expect((await fetch(url, { method: 'POST', headers, body })).status).toBe(200);
+    for (const name of ['spanning', 'native'])
+      await callRedis(member, 'LOCK', 'ACQUIRE', name, 'me', 'EX', 3600);
+    await visit('locks');
+    await expectText(row('native'), 'redis');
+    await button('bridge').click();
+    await expect.poll(() => row('native').count(), PATIENCE).toBe(0);
+    await expectText(row('spanning'), 'bridge');
+    await button('All').click();
+    await callRedis(member, 'DEL', 'spanning', 'native');
+  });
+
   it('does not release a holder that came after the dialog was opened', async () => {
     await callRedis(member, 'LOCK', 'ACQUIRE', 'moving', 'early', 'EX', 3600);
     await visit('locks?protocol=redis&name=moving');

@@ -107,6 +107,8 @@ export class LockTable {
   /** Locks with at least one waiter. */
   contended = 0;
   waiters = 0;
+  /** Every protocol that a lock has had. One stays when its last lock goes, to keep the page calm. */
+  readonly protocols = new Set<string>();
   #rows = new Map<string, LockRow>();
   #sorted: readonly LockRow[] = [];
   /** The matching rows. It is `#sorted` itself while there is no filter. */
@@ -176,6 +178,7 @@ export class LockTable {
     this.#remove(row.id);
     this.#rows.set(row.id, row);
     this.#added.add(row);
+    this.protocols.add(row.lock.protocol);
     this.#count(row, 1);
   }
 

@@ -79,7 +79,7 @@ export function LocksPage(): VNode {
         </header>
         <div class="toolbar">
           <SearchBox label="Name, holder or token" />
-          <ProtocolFilter />
+          <ProtocolFilter seen={locks.protocols} />
           <div class="flags">
             <Flag param="contended" label="Contended" title="Only locks with waiters" />
             <Flag param="all" label="TTL keys" title="Also plain keys that merely have a TTL" />
