@@ -17,10 +17,23 @@ export function violationsOf({ turns, counter }: Resource, pauses: readonly Paus
     pauses.find(({ clients, from, to }) => clients.includes(client) && from < left && to > asked);
   const verdict = checkLocks(turns.flatMap((turn) => operationsOf(turn, pauseIn(turn))));
   const violations = verdict.violations.length > 0 || verdict.judged === 0 ? tell(verdict) : [];
+  const owners = new Map<number, string>();
   let highest = 0;
   for (const turn of turns) {
     const { client, token, isAccepted } = turn;
-    if (!Number.isSafeInteger(token)) violations.push(`${client} came without a token`);
+    if (!Number.isSafeInteger(token) || token <= 0) {
+      violations.push(`${client} came without a token`);
+      continue;
+    }
+    // A client that lost a reply may come again with the same grant.
+    const owner = owners.get(token) ?? client;
+    if (owner !== client) violations.push(`${client} got the token ${token} of ${owner}`);
+    owners.set(token, owner);
+    const newer = isAccepted && turns.find((one) => one.token > token && one.entered < turn.left!);
+    if (newer) {
+      const other = `${newer.client} came with ${newer.token}`;
+      violations.push(`${client} wrote under token ${token} after ${other}`);
+    }
     if (pauseIn(turn) === undefined) {
       if (token < highest) violations.push(`${client} got token ${token} after ${highest}`);
       if (isAccepted === false) violations.push(`${client} was rejected with token ${token}`);
