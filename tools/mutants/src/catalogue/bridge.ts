@@ -65,7 +65,8 @@ export const BRIDGE: readonly Mutant[] = [
       {
         file: TURNS,
         find: 'return isNew || isPolling(reader, spot, head.key) ? head : undefined;',
-        replace: 'return undefined;',
+        replace:
+          'return claimant === ANYONE && (isNew || isPolling(reader, spot, head.key)) ? head : undefined;',
       },
     ],
   },
