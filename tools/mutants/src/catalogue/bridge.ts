@@ -51,8 +51,8 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: WRITES,
-        find: 'this.#requests.push(() => queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease));',
-        replace: '',
+        find: 'queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease)',
+        replace: 'undefined',
       },
     ],
   },
@@ -64,9 +64,8 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: TURNS,
-        find: 'return isNew || isPolling(reader, spot, head.key) ? head : undefined;',
-        replace:
-          'return claimant === ANYONE && (isNew || isPolling(reader, spot, head.key)) ? head : undefined;',
+        find: 'return isNew ||',
+        replace: 'if (claimant !== ANYONE) return undefined; return isNew ||',
       },
     ],
   },
