@@ -8,6 +8,7 @@ import { KeyValue } from '../../packages/adapter-etcd/src/gen/kv.ts';
 import { MAINTENANCE } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
+import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { startRestored } from '../support/restore.ts';
 import { until } from '../support/until.ts';
@@ -24,6 +25,7 @@ describe('a bridged lock', () => {
   let etcd: Etcd;
   let redis: Redis;
   let zookeeper: ZooKeeper;
+  let consul: string;
   const opened: { close(): void }[] = [];
   const ports = () => cluster.members[0]!.ports;
   const kept = (client) => {
@@ -50,7 +52,8 @@ describe('a bridged lock', () => {
     zookeeper = kept(await ZooKeeper.open(ports().zookeeper, 40_000));
   }
   beforeAll(async () => {
-    cluster = await Cluster.start(1);
+    consul = `127.0.0.1:${await freePort()}`;
+    cluster = await Cluster.start(1, ['--listen-consul', consul]);
     await connect();
     await until(
       async () => (await add('job/*')).status === 200,
@@ -473,10 +476,14 @@ describe('a bridged lock', () => {
       await contend('job/counted-2');
     }
     await blocked('job/counted-2', 'waiter');
+    const put = async (path) =>
+      (await fetch(`http://${consul}/v1/${path}`, { method: 'PUT' })).json();
+    const { ID } = await put('session/create');
+    expect(await put(`kv/job/counted-3/.lock?acquire=${ID}`)).toBe(true);
     await setNx('unbridged');
     expect(await gauges()).toEqual({
       ...before,
-      'bridge held': before['bridge held'] + 2,
+      'bridge held': before['bridge held'] + 3,
       'bridge waiters': before['bridge waiters'] + 5,
       'redis held': before['redis held'] + 1,
     });

@@ -107,7 +107,7 @@ export class LockTable {
   /** Locks with at least one waiter. */
   contended = 0;
   waiters = 0;
-  /** Every protocol that a lock has had. One stays when its last lock goes, to keep the page calm. */
+  /** Every protocol that a lock has had. One stays after its last lock, so no button flickers. */
   readonly protocols = new Set<string>();
   #rows = new Map<string, LockRow>();
   #sorted: readonly LockRow[] = [];

@@ -98,6 +98,10 @@ export function inspectConsulLocks(state: StateView, observer: LockObserver): Lo
       held: state.leasedCount(NAMED_HOLDS) + state.leasedCount(KEY_HOLDS),
       waiters: 0,
     }),
+    countsAt({ keyspace, location }) {
+      const record = state.get(keyspace === NAMED_HOLDS.id ? NAMED_HOLDS : KEY_HOLDS, location);
+      return { held: holderOf(record) ? 1 : 0, waiters: 0 };
+    },
     releaseCommand(key, tokens, by, reason) {
       const holders = tokens.map((token) => ({ key, token }));
       return encodeForcedRelease(ProcedureId.ForcedRelease, new ForcedRelease(holders, by, reason));

@@ -60,9 +60,12 @@ export class RedisLockInspector implements LockInspector {
     return { keyspace: keyspaceOf(db).id, location };
   }
 
-  keyAt({ keyspace, location }: BoundPlace): string {
-    const db = redisKeyspaces.findIndex(({ id }) => id === keyspace);
-    return lockKey(db, location);
+  countsAt({ keyspace: id, location }: BoundPlace): { held: number; waiters: number } {
+    const keyspace = redisKeyspaces.find((one) => one.id === id)!;
+    const state = this.#state;
+    const isHeld =
+      state.lockNote(keyspace, location) || isClientLock(state.get(keyspace, location));
+    return { held: isHeld ? 1 : 0, waiters: lockQueue(state, keyspace, location).length };
   }
 
   summary(joined: string, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined {

@@ -122,10 +122,10 @@ export class LockMonitor {
     const adapter = this.#adapters[number];
     let { held, waiters } = inspector.counts();
     for (const place of adapter ? contendedPlaces(state, adapter) : []) {
-      const key = inspector.keyAt?.(place) ?? place.location;
-      const lock = inspector.summary(key, state.time, false);
-      if (lock !== undefined) held--;
-      waiters -= lock?.waiters ?? inspector.queue(key, state.time, Infinity).length;
+      const own = inspector.countsAt?.(place);
+      const lock = own ? undefined : inspector.summary(place.location, state.time, false);
+      held -= own?.held ?? (lock ? 1 : 0);
+      waiters -= (own ?? lock)?.waiters ?? 0;
     }
     return { held, waiters };
   }

@@ -28,8 +28,8 @@ export interface LockInspector {
   releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;
   /** Where a bridge would bind this lock. Left out: at the key, in the adapter's first keyspace. */
   placeOf?(key: ByteString): BoundPlace;
-  /** The inverse of `placeOf`. */
-  keyAt?(place: BoundPlace): ByteString;
+  /** What one place adds to `counts`. Left out: the summary of the key that is its location. */
+  countsAt?(place: BoundPlace): { readonly held: number; readonly waiters: number };
   /** Whether this adapter shows another adapter's lock under a row of its own, which hides it. */
   represents?(protocol: string, key: ByteString): boolean;
 }
