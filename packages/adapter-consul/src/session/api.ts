@@ -68,6 +68,8 @@ const LEVEL_WAIT_MS = 100;
 export interface ConsulApiOptions extends Ports {
   readonly replica: Replica;
   readonly datacenter: string;
+  /** Like Consul's `session_ttl_min`. Defaults to 10 s. */
+  readonly sessionTtlMinMs?: number;
 }
 
 /** Consul's HTTP API of one member, without sockets or access control. */
@@ -75,11 +77,12 @@ export class ConsulApi {
   readonly queries: BlockingQueries;
   readonly #context: Context;
 
-  constructor({ replica, datacenter, clock, random, scheduler }: ConsulApiOptions) {
+  constructor(options: ConsulApiOptions) {
+    const { replica, datacenter, sessionTtlMinMs = 10_000, clock, random, scheduler } = options;
     const ports = { clock, random, scheduler };
     this.queries = new BlockingQueries(replica, ports);
     const turns = new TurnRequests(replica);
-    this.#context = { replica, ports, datacenter, queries: this.queries, turns };
+    this.#context = { replica, ports, datacenter, sessionTtlMinMs, queries: this.queries, turns };
   }
 
   handle(call: Call): void {

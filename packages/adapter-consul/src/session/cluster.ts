@@ -1,7 +1,6 @@
 // What clients ask about the cluster before they use keys. A member is a server and its own agent.
 import { type Call, jsonReply } from '../wire/call.ts';
 import { type Context, nodeName } from './context.ts';
-import { TTL_NS_MIN } from './session-request.ts';
 
 /** The version whose behaviour this port follows. */
 const VERSION = '1.7.3';
@@ -37,7 +36,7 @@ export function getSelf(context: Context, call: Call): void {
       NodeName: name,
       Server: true,
       Version: VERSION,
-      SessionTTLMin: Number(TTL_NS_MIN),
+      SessionTTLMin: context.sessionTtlMinMs * 1e6,
     },
     Member: { Name: name, Addr: host, Port: Number(port), Status: MEMBER_ALIVE },
     Meta: { 'lockstep-version': self?.version ?? '' },

@@ -7,6 +7,7 @@ export interface Context {
   readonly replica: Replica;
   readonly ports: Ports;
   readonly datacenter: string;
+  readonly sessionTtlMinMs: number;
   readonly queries: BlockingQueries;
   readonly turns: TurnRequests;
 }

@@ -7,11 +7,11 @@ import { BODY_BYTES_MAX, RequestError, tooLarge } from '../wire/errors.ts';
 import { NO_QUERY, parseTarget } from '../wire/target.ts';
 import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
-import { send } from './send.ts';
+import { Sender } from './send.ts';
 
-/** For the bodies of all requests that are not answered yet. */
-export const BODIES_BYTES_MAX = 64 * 1024 * 1024;
-/** Locks and sessions have smaller bodies, and pass whatever others send. */
+/** For the headers and bodies of all requests that are not answered yet. */
+export const REQUESTS_BYTES_MAX = 64 * 1024 * 1024;
+/** Locks and sessions have smaller requests, and pass whatever others send. */
 const SMALL_BYTES = 4096;
 /** Each piece of a body costs a Buffer, however short it is. */
 const CHUNK_BYTES = 256;
@@ -27,7 +27,7 @@ class HttpCall implements Call {
   query: Query = NO_QUERY;
   body = EMPTY_BYTES;
   onAbandoned: (() => void) | undefined = undefined;
-  /** What it takes of BODIES_BYTES_MAX. */
+  /** What it takes of REQUESTS_BYTES_MAX. */
   heldBytes = 0;
   begun = NOT_TIMED;
   isAnswered = false;
@@ -60,6 +60,7 @@ export class HttpFront {
   readonly #meter: RequestMeter | undefined;
   /** The calls of each connection that has sent a request, until their replies are sent. */
   readonly #connections = new Map<Socket, Set<HttpCall>>();
+  readonly #sender = new Sender();
   #heldBytes = 0;
 
   constructor(api: ConsulApi, access: Access, meter: RequestMeter | undefined) {
@@ -96,7 +97,7 @@ export class HttpFront {
     this.#meter?.end(call.begun);
     if (call.isAbandoned) return;
     if (this.isDraining) call.response.shouldKeepAlive = false;
-    send(call.response, reply, this.#access.corsHeaders(call.request));
+    this.#sender.send(call.response, reply, this.#access.corsHeaders(call.request));
   }
 
   #callsOf(socket: Socket): Set<HttpCall> {
@@ -107,12 +108,20 @@ export class HttpFront {
     this.#connections.set(socket, calls);
     socket.once('close', () => {
       this.#connections.delete(socket);
+      this.#sender.forget(socket);
       for (const call of calls) {
         call.onAbandoned?.();
         this.#release(call);
       }
     });
     return calls;
+  }
+
+  /** False if there is no room for the call. */
+  #hold(call: HttpCall, bytes: number): boolean {
+    call.heldBytes += bytes;
+    this.#heldBytes += bytes;
+    return this.#heldBytes <= REQUESTS_BYTES_MAX || call.heldBytes <= SMALL_BYTES;
   }
 
   #release(call: HttpCall): void {
@@ -133,7 +142,10 @@ export class HttpFront {
     }
     const refusal = this.#access.refusal(request, call.path, call.query);
     const length = Number(request.headers['content-length'] ?? 0);
-    return refusal ?? (length > BODY_BYTES_MAX ? tooLarge(length, isTxn(call)) : undefined);
+    if (refusal !== undefined) return refusal;
+    if (length > BODY_BYTES_MAX) return tooLarge(length, isTxn(call));
+    const headBytes = request.rawHeaders.reduce((sum, text) => sum + text.length, 0);
+    return this.#hold(call, headBytes + (request.url?.length ?? 0)) ? undefined : BUSY;
   }
 
   #receive(call: HttpCall): void {
@@ -143,10 +155,8 @@ export class HttpFront {
       if (call.isAnswered) return;
       chunks.push(chunk);
       length += chunk.length;
-      call.heldBytes += chunk.length + CHUNK_BYTES;
-      this.#heldBytes += chunk.length + CHUNK_BYTES;
       if (length > BODY_BYTES_MAX) call.reply(tooLarge(length, isTxn(call)));
-      else if (this.#heldBytes > BODIES_BYTES_MAX && call.heldBytes > SMALL_BYTES) call.reply(BUSY);
+      else if (!this.#hold(call, chunk.length + CHUNK_BYTES)) call.reply(BUSY);
       if (call.isAnswered) chunks.length = 0;
     });
     call.request.on('end', () => {

@@ -10,6 +10,7 @@ import {
   type Call,
   FALSE,
   jsonReply,
+  listReply,
   type Query,
   type Reply,
   TEXT_TYPE,
@@ -18,7 +19,7 @@ import {
   textReply,
 } from '../wire/call.ts';
 import { BRIDGED, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { jsonArray, quoted } from '../wire/json.ts';
+import { quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import type { Context } from './context.ts';
@@ -74,7 +75,7 @@ const answerKey: Answer = (state, key, common, query) => {
 
 const answerTree: Answer = (state, prefix, headers) => {
   const pairs = pairsUnder(state, prefix);
-  return pairs.length === 0 ? notFound(headers) : jsonReply(jsonArray(pairs, entryJson), headers);
+  return pairs.length === 0 ? notFound(headers) : listReply(pairs, entryJson, headers);
 };
 
 const answerNames: Answer = (state, prefix, headers, query) => {
@@ -89,7 +90,7 @@ const answerNames: Answer = (state, prefix, headers, query) => {
     return true;
   });
   if (names.length === 0 && prefix !== '') return notFound(headers);
-  return jsonReply(jsonArray(names, quoted), headers);
+  return listReply(names, quoted, headers);
 };
 
 function refuseTogether(query: Query, names: readonly string[]): void {

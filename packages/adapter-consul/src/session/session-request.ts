@@ -4,7 +4,6 @@ import { RequestError } from '../wire/errors.ts';
 import { bytesOf, JsonFields, parseJson } from '../wire/json.ts';
 
 const SECOND = 1_000_000_000n;
-export const TTL_NS_MIN = 10n * SECOND;
 const TTL_NS_MAX = 86_400n * SECOND;
 const LOCK_DELAY_NS_DEFAULT = 15n * SECOND;
 /** A smaller number is a lock-delay in seconds, any other in nanoseconds. */
@@ -13,20 +12,24 @@ const SECONDS_BELOW = 1000n;
 /** The only check. It always passes: there is no agent on the client's machine. */
 export const HEALTH_CHECK = 'serfHealth';
 
-/** The body of `session/create`. The first of `nodes` is the default. Throws RequestError. */
-export function parseNewSession(
-  body: Uint8Array,
-  nodes: readonly string[],
-): Omit<NewSession, 'id'> {
+export interface SessionRules {
+  /** The first is the default. */
+  readonly nodes: readonly string[];
+  readonly ttlMinMs: number;
+}
+
+/** The body of `session/create`. Throws RequestError. */
+export function parseNewSession(body: Uint8Array, rules: SessionRules): Omit<NewSession, 'id'> {
   try {
-    return newSession(new JsonFields(body.length === 0 ? {} : parseJson(body), 'a session'), nodes);
+    return newSession(new JsonFields(body.length === 0 ? {} : parseJson(body), 'a session'), rules);
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new RequestError(400, `Request decode failed: ${error.message}`);
   }
 }
 
-function newSession(fields: JsonFields, nodes: readonly string[]): Omit<NewSession, 'id'> {
+function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, 'id'> {
+  const { nodes, ttlMinMs } = rules;
   const name = fields.text('Name') ?? '';
   const node = fields.text('Node') ?? nodes[0]!;
   const ttl = fields.text('TTL') ?? '';
@@ -36,7 +39,7 @@ function newSession(fields: JsonFields, nodes: readonly string[]): Omit<NewSessi
   if (behavior !== 'release' && behavior !== 'delete') {
     throw new RequestError(500, `Invalid Behavior setting '${behavior}'`);
   }
-  const ttlMs = ttlMsOf(ttl);
+  const ttlMs = ttlMsOf(ttl, ttlMinMs);
   if (!nodes.includes(node)) throw new RequestError(500, 'Missing node registration');
   const unknown = checks.find((check) => check !== HEALTH_CHECK);
   if (unknown !== undefined) throw new RequestError(500, `Missing check '${unknown}' registration`);
@@ -51,13 +54,14 @@ function newSession(fields: JsonFields, nodes: readonly string[]): Omit<NewSessi
   return { ttlMs, session };
 }
 
-function ttlMsOf(text: string): number {
+function ttlMsOf(text: string, minMs: number): number {
   const ttl = text === '' ? 0n : parseDuration(text);
   if (ttl === undefined) {
     throw new RequestError(500, `Session TTL '${text}' invalid: use a duration such as 15s`);
   }
-  if (ttl === 0n || (ttl >= TTL_NS_MIN && ttl <= TTL_NS_MAX)) return millisecondsOf(ttl);
-  throw new RequestError(500, `Invalid Session TTL '${ttl}', must be between [10s=24h0m0s]`);
+  if (ttl === 0n || (ttl >= minMs * 1e6 && ttl <= TTL_NS_MAX)) return millisecondsOf(ttl);
+  const range = `[${minMs / 1000}s=24h0m0s]`;
+  throw new RequestError(500, `Invalid Session TTL '${ttl}', must be between ${range}`);
 }
 
 function lockDelayOf(fields: JsonFields): bigint {

@@ -6,9 +6,9 @@ import {
   encodeDestroySession,
 } from '../procedures/sessions.ts';
 import { SESSIONS, type Session } from '../state/keyspaces.ts';
-import { type Call, jsonReply, TRUE, textReply } from '../wire/call.ts';
+import { type Call, jsonReply, listReply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { jsonArray, quoted, textOf } from '../wire/json.ts';
+import { quoted, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import { type Context, nodeName } from './context.ts';
 import { HEALTH_CHECK, parseNewSession } from './session-request.ts';
@@ -42,7 +42,8 @@ export function createSession(context: Context, call: Call): void {
   const { replica, ports } = context;
   const nodes = [nodeName(context), ...replica.state.members().map(({ name }) => name)];
   const id = newId(ports.random);
-  const command = encodeCreateSession({ id, ...parseNewSession(call.body, nodes) });
+  const rules = { nodes, ttlMinMs: context.sessionTtlMinMs };
+  const command = encodeCreateSession({ id, ...parseNewSession(call.body, rules) });
   submit<CreateResult>(context, call, command, (result) => {
     if (result === 'id-taken') call.reply(textReply(500, 'The new session id is taken. Retry.'));
     else if (result === 'no-space') call.reply(NO_SPACE);
@@ -95,7 +96,7 @@ function read(
       const index = Math.max(1, state.lastRevision(SESSIONS));
       return { index, changedAt: state.get(SESSIONS, id)?.createRevision ?? index };
     },
-    answer: (state, headers) => jsonReply(jsonArray(find(state), sessionJson), headers),
+    answer: (state, headers) => listReply(find(state), sessionJson, headers),
   });
 }
 

@@ -103,7 +103,10 @@ function answer(
   { results, failures }: Evaluation,
   headers: readonly string[],
 ): Reply {
-  if (failures.length === 0) return jsonReply(resultsJson(operations, results), headers);
+  if (failures.length === 0) {
+    const items = results.reduce((sum, pairs) => sum + pairs.length, 0);
+    return { ...jsonReply(resultsJson(operations, results), headers), items };
+  }
   if (failures.some(({ fault }) => fault === 'no-space')) return NO_SPACE;
   // Consul checks the lock-delays first, and then runs nothing.
   const delayed = failures.filter(({ fault }) => fault === 'lock-delay');

@@ -1,3 +1,5 @@
+import { jsonArray } from './json.ts';
+
 export type Query = ReadonlyMap<string, string>;
 
 /** One HTTP request whose body has arrived, whatever carries it. */
@@ -21,6 +23,8 @@ export interface Reply {
   readonly headers: readonly string[];
   /** Pieces are made as the client reads them. */
   readonly body: string | Uint8Array | Iterable<string>;
+  /** How many keys or sessions such pieces keep in memory. */
+  readonly items?: number;
 }
 
 export const JSON_TYPE: readonly string[] = ['Content-Type', 'application/json'];
@@ -37,6 +41,14 @@ export const TOKEN_HEADER = 'X-Lockstep-Token';
 
 export function jsonReply(body: Reply['body'], headers: readonly string[] = []): Reply {
   return { status: 200, headers: [...JSON_TYPE, ...headers], body };
+}
+
+export function listReply<T>(
+  items: readonly T[],
+  json: (item: T) => string,
+  headers: readonly string[],
+): Reply {
+  return { ...jsonReply(jsonArray(items, json), headers), items: items.length };
 }
 
 export function textReply(status: number, body: string, headers: readonly string[] = []): Reply {

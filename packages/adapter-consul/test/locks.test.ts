@@ -1,0 +1,168 @@
+import { encodeBind, encodeUnbind } from '@lockstep/state-machine';
+import { describe, expect, it } from 'vitest';
+import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS } from '../src/index.ts';
+import { encodeTxn } from '../src/procedures/txn.ts';
+import { operation } from '../src/state/operation.ts';
+import { apply, openPort } from './open-port.ts';
+
+describe('a lock', () => {
+  it('has the revision of its grant as its token, whatever happens to the key', async () => {
+    const { ask, text, entry, session } = await openPort();
+    const [me, other] = [await session(), await session()];
+    const { token } = await ask(`PUT kv/l?acquire=${me}`, '1');
+    expect(await entry('l')).toMatchObject({ ModifyIndex: token, LockIndex: 1, Session: me });
+    expect(await ask(`PUT kv/l?acquire=${other}`)).toMatchObject({ text: 'false', token: NaN });
+    expect(await text(`PUT kv/l?release=${other}`)).toBe('false');
+    expect((await ask(`PUT kv/l?acquire=${me}`, '2')).token).toBe(token);
+    await ask('PUT kv/l', '3');
+    expect((await ask('GET kv/l?raw')).token).toBe(token);
+    await ask('DELETE kv/l');
+    const next = await ask(`PUT kv/l?acquire=${other}`);
+    expect(next.token).toBeGreaterThan(token);
+    expect(await text(`PUT kv/l?release=${other}&flags=4`, 'x')).toBe('true');
+    expect(await entry('l')).not.toHaveProperty('Session');
+    expect(await entry('l')).toMatchObject({ LockIndex: 1, Flags: 4, Value: 'eA==' });
+    expect((await ask('GET kv/l')).token).toBeNaN();
+  });
+
+  it.each([
+    ['release', 200],
+    ['delete', 404],
+  ])('ends after twice the TTL, and then stays closed: %s', async (Behavior, status) => {
+    const { ask, text, session, pass } = await openPort();
+    const [me, other] = [await session({ ttl: '10.0s', lockdelay: 5, Behavior }), await session()];
+    await ask(`PUT kv/l?acquire=${me}`);
+    pass(19_000);
+    expect((await ask(`PUT session/renew/${me}`)).status).toBe(200);
+    pass(19_999);
+    expect(await text('GET kv/l')).toContain(me);
+    pass(1);
+    expect(await ask('GET kv/l')).toMatchObject({ status, text: expect.not.stringContaining(me) });
+    expect((await ask(`PUT session/renew/${me}`)).status).toBe(404);
+    await ask('DELETE kv/l');
+    pass(4999);
+    expect(await text(`PUT kv/l?acquire=${other}`)).toBe('false');
+    pass(1);
+    expect(await text(`PUT kv/l?acquire=${me}`)).toBe(`invalid session "${me}"`);
+    expect(await text(`PUT kv/l?acquire=${other}`)).toBe('true');
+  });
+
+  it('stays closed for at most a minute after a destroy, and not after a release', async () => {
+    const { ask, text, session, pass } = await openPort();
+    const [me, other] = [await session({ LockDelay: '5m' }), await session()];
+    for (const key of ['kept', 'released']) await ask(`PUT kv/${key}?acquire=${me}`);
+    await ask(`PUT kv/released?release=${me}`);
+    await ask(`PUT session/destroy/${me}`);
+    expect(await text(`PUT kv/released?acquire=${other}`)).toBe('true');
+    pass(59_999);
+    expect(await text(`PUT kv/kept?acquire=${other}`)).toBe('false');
+    pass(1);
+    expect(await text(`PUT kv/kept?acquire=${other}`)).toBe('true');
+  });
+});
+
+describe('a late request', () => {
+  it('does not release what the session has acquired again', async () => {
+    const { ask, entry, session, replica } = await openPort();
+    const me = await session();
+    await ask(`PUT kv/l?acquire=${me}`);
+    const { revision, time } = replica.state;
+    const operations = [operation('unlock', 'l', { session: me })];
+    await ask(`PUT kv/l?acquire=${me}`);
+    await apply(replica, encodeTxn({ seen: { revision, time }, operations }));
+    expect((await entry('l')).Session).toBe(me);
+  });
+
+  it('does not undo a newer write', async () => {
+    const { ask, text, replica, pass } = await openPort();
+    const { revision, time } = replica.state;
+    await ask('PUT kv/a', 'new');
+    pass(1500);
+    await apply(
+      replica,
+      encodeTxn({ seen: { revision, time }, operations: [operation('set', 'a')] }),
+    );
+    expect(await text('GET kv/a?raw')).toBe('new');
+  });
+
+  it('is applied after all if its client still waits', async () => {
+    const { ask, replica, clock } = await openPort();
+    replica.setContact(false);
+    const both = Promise.all([ask('PUT kv/a', '1'), ask('PUT kv/a', '2')]);
+    await expect.poll(() => replica.status().pendingCommands).toBe(2);
+    clock.advance(1500);
+    replica.setContact(true);
+    expect(await both).toMatchObject([{ text: 'true' }, { text: 'true' }]);
+    expect((await ask('GET kv/a')).index).toBe(3);
+  });
+
+  it('leaves no session behind if its client has gone', async () => {
+    const { raw, json, replica, server } = await openPort();
+    replica.setContact(false);
+    const socket = raw('PUT /v1/session/create HTTP/1.1\r\nHost: a\r\n\r\n');
+    await expect.poll(() => replica.status().pendingCommands).toBe(1);
+    socket.destroy();
+    await expect.poll(() => server.counts!().connections).toBe(0);
+    replica.setContact(true);
+    await expect.poll(() => replica.state.revision).toBe(3);
+    expect(await json('GET session/list')).toEqual([]);
+  });
+});
+
+describe('a bridged lock', () => {
+  async function bridged() {
+    const port = await openPort();
+    const places = [
+      { keyspace: CONSUL_NAMED_HOLDS.id, location: 'jobs/' },
+      { keyspace: CONSUL_KEY_HOLDS.id, location: 'leader/' },
+    ];
+    await apply(port.replica, encodeBind({ name: 'jobs/*', places }));
+    return { ...port, me: await port.session(), other: await port.session() };
+  }
+
+  it("shows another place's holder as Go's Lock expects, and lets no client change that", async () => {
+    const { ask, text, txn, entry, me, other, replica } = await bridged();
+    const { token } = await ask(`PUT kv/leader/a?acquire=${other}`);
+    const mirror = await ask('GET kv/jobs/a/.lock');
+    expect(mirror).toMatchObject({ token, text: expect.stringContaining(':3304740253564472344,') });
+    const { Session } = await entry('jobs/a/.lock');
+    for (const line of ['PUT kv/jobs/a/.lock', 'DELETE kv/jobs/a/.lock', 'DELETE kv/j?recurse']) {
+      expect((await ask(line)).status).toBe(403);
+    }
+    expect((await txn({ Verb: 'delete', Key: 'jobs/a/.lock' })).status).toBe(409);
+    expect(await text(`PUT kv/jobs/a/.lock?release=${Session}`)).toBe('false');
+    expect(await text(`PUT kv/jobs/a/.lock?acquire=${Session}`)).toContain('invalid session');
+    expect(await text(`PUT kv/jobs/a/.lock?acquire=${me}`)).toBe('false');
+    await apply(replica, encodeUnbind('jobs/*'));
+    expect((await ask('GET kv/jobs/a/.lock')).status).toBe(404);
+  });
+
+  it('gives a turn to a client that only waits in a read, and keeps its key', async () => {
+    const { ask, text, entry, me, other, queries, replica } = await bridged();
+    await ask('PUT kv/jobs/a/.lock?flags=7', 'mine');
+    await ask(`PUT kv/leader/a?acquire=${other}`);
+    const { index } = await ask('GET kv/jobs/a/.lock');
+    const waiting = ask(`GET kv/jobs/a/.lock?index=${index}`);
+    await expect.poll(() => [queries(), replica.state.revision]).toEqual([1, index + 1]);
+    await ask(`PUT kv/leader/a?release=${other}`);
+    expect(await text(`PUT kv/leader/a?acquire=${other}`)).toBe('false');
+    expect((await waiting).text).not.toContain('Session');
+    expect(await entry('jobs/a/.lock')).toMatchObject({ Flags: 7, Value: btoa('mine') });
+    const granted = await ask(`PUT kv/jobs/a/.lock?acquire=${me}`);
+    expect(granted).toMatchObject({ text: 'true', token: index + 1 });
+  });
+
+  it("gives the holder's own watch no turn, and closes all places in a lock-delay", async () => {
+    const { ask, text, me, other, queries, replica, pass } = await bridged();
+    const { token } = await ask(`PUT kv/jobs/a/.lock?acquire=${me}`);
+    const watch = ask(`GET kv/jobs/a/.lock?consistent&index=${token}`);
+    await expect.poll(queries).toBe(1);
+    await ask('GET kv/any');
+    expect(replica.state.revision).toBe(token);
+    await ask(`PUT session/destroy/${me}`);
+    expect((await watch).text).not.toContain('Session');
+    expect(await text(`PUT kv/leader/a?acquire=${other}`)).toBe('false');
+    pass(15_000);
+    expect(await text(`PUT kv/leader/a?acquire=${other}`)).toBe('true');
+  });
+});
