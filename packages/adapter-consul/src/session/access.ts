@@ -15,6 +15,7 @@ export interface AccessOptions {
 const digestOf = (token: string): Buffer => createHash('sha256').update(token, 'latin1').digest();
 
 const EXPOSED = `X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, ${TOKEN_HEADER}`;
+const OPEN_PATHS = /^\/v1\/(status\/|catalog\/datacenters$)/;
 const NO_HEADERS: readonly string[] = [];
 
 /** Who may use the port. No request on it affects the whole cluster. */
@@ -31,7 +32,7 @@ export class Access {
     if (!this.#rules.allowsOrigin(request)) return textReply(403, FOREIGN_ORIGIN);
     if (!this.#rules.knowsHost(request)) return textReply(421, UNKNOWN_HOST);
     // As in Consul, probes need no token. Browsers send none with a preflight.
-    const isOpen = path.startsWith('/v1/status/') || request.method === 'OPTIONS';
+    const isOpen = OPEN_PATHS.test(path) || request.method === 'OPTIONS';
     if (this.#digest === undefined || isOpen) return undefined;
     const token = tokenOf(request, query);
     if (token === '') return textReply(403, 'Permission denied');

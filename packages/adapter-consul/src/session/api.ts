@@ -4,7 +4,7 @@ import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import { failureReply, notServed, RequestError } from '../wire/errors.ts';
+import { failureReply, NO_NAMESPACES, notServed, RequestError } from '../wire/errors.ts';
 import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
 import type { Context } from './context.ts';
 import { deleteKv, getKv, putKv } from './kv.ts';
@@ -95,7 +95,7 @@ export class ConsulApi {
     else if ((query.get('dc') || this.#context.datacenter) !== this.#context.datacenter) {
       call.reply(textReply(500, 'No path to datacenter'));
     } else if (query.get('ns') || query.get('partition')) {
-      call.reply(textReply(400, 'Namespaces and partitions are not supported. Remove them.'));
+      call.reply(NO_NAMESPACES);
     } else this.#run(route, call, LEVEL_WAITS);
   }
 

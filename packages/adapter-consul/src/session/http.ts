@@ -3,7 +3,8 @@ import type { Socket } from 'node:net';
 import { EMPTY_BYTES } from '@lockstep/model';
 import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Query, type Reply, textReply } from '../wire/call.ts';
-import { BODY_BYTES_MAX, RequestError, tooLarge } from '../wire/errors.ts';
+import { BODY_BYTES_MAX, NO_NAMESPACES, RequestError, tooLarge } from '../wire/errors.ts';
+import { pretty } from '../wire/pretty.ts';
 import { NO_QUERY, parseTarget } from '../wire/target.ts';
 import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
@@ -97,7 +98,8 @@ export class HttpFront {
     this.#meter?.end(call.begun);
     if (call.isAbandoned) return;
     if (this.isDraining) call.response.shouldKeepAlive = false;
-    this.#sender.send(call.response, reply, this.#access.corsHeaders(call.request));
+    const laidOut = call.query.has('pretty') ? pretty(reply) : reply;
+    this.#sender.send(call.response, laidOut, this.#access.corsHeaders(call.request));
   }
 
   #callsOf(socket: Socket): Set<HttpCall> {
@@ -141,8 +143,10 @@ export class HttpFront {
       throw error;
     }
     const refusal = this.#access.refusal(request, call.path, call.query);
-    const length = Number(request.headers['content-length'] ?? 0);
     if (refusal !== undefined) return refusal;
+    const { headers } = request;
+    if (headers['x-consul-namespace'] || headers['x-consul-partition']) return NO_NAMESPACES;
+    const length = Number(headers['content-length'] ?? 0);
     if (length > BODY_BYTES_MAX) return tooLarge(length, isTxn(call));
     const headBytes = request.rawHeaders.reduce((sum, text) => sum + text.length, 0);
     return this.#hold(call, headBytes + (request.url?.length ?? 0)) ? undefined : BUSY;

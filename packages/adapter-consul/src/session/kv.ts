@@ -19,7 +19,7 @@ import {
   textReply,
 } from '../wire/call.ts';
 import { BRIDGED, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { quoted } from '../wire/json.ts';
+import { jsonString, quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import type { Context } from './context.ts';
@@ -90,7 +90,7 @@ const answerNames: Answer = (state, prefix, headers, query) => {
     return true;
   });
   if (names.length === 0 && prefix !== '') return notFound(headers);
-  return listReply(names, quoted, headers);
+  return listReply(names, jsonString, headers);
 };
 
 function refuseTogether(query: Query, names: readonly string[]): void {

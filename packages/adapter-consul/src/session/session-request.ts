@@ -66,14 +66,11 @@ function ttlMsOf(text: string, minMs: number): number {
 
 function lockDelayOf(fields: JsonFields): bigint {
   const given = fields.get('LockDelay');
-  if (typeof given === 'string') {
-    const delay = parseDuration(given);
-    if (delay === undefined) throw new SyntaxError('LockDelay must be a duration such as 15s');
-    return delay;
-  }
-  const number = fields.integer('LockDelay', 0n, 2n ** 63n - 1n);
-  if (number === undefined) return LOCK_DELAY_NS_DEFAULT;
-  return number < SECONDS_BELOW ? number * SECOND : number;
+  if (given === undefined) return LOCK_DELAY_NS_DEFAULT;
+  const isText = typeof given === 'string';
+  const delay = isText ? parseDuration(given) : fields.integer('LockDelay', 0n, 2n ** 63n - 1n);
+  if (delay === undefined) throw new SyntaxError('LockDelay must be a duration such as 15s');
+  return delay > 0n && delay < SECONDS_BELOW ? delay * SECOND : delay;
 }
 
 function checksOf(fields: JsonFields): string[] {

@@ -8,7 +8,7 @@ import {
 import { SESSIONS, type Session } from '../state/keyspaces.ts';
 import { type Call, jsonReply, listReply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { quoted, textOf } from '../wire/json.ts';
+import { jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import { type Context, nodeName } from './context.ts';
 import { HEALTH_CHECK, parseNewSession } from './session-request.ts';
@@ -20,8 +20,9 @@ function sessionJson([id, { value: session, createRevision }]: Listed): string {
   const behavior = session.deletesKeys ? 'delete' : 'release';
   const checks = session.hasHealthCheck ? `["${HEALTH_CHECK}"]` : '[]';
   return (
-    `{"ID":${quoted(id)},"Name":${quoted(session.name)},"Node":${quoted(session.node)},` +
-    `"LockDelay":${session.lockDelayNs},"Behavior":"${behavior}","TTL":${quoted(session.ttl)},` +
+    `{"ID":${jsonString(id)},"Name":${jsonString(session.name)},` +
+    `"Node":${jsonString(session.node)},"LockDelay":${session.lockDelayNs},` +
+    `"Behavior":"${behavior}","TTL":${jsonString(session.ttl)},` +
     `"NodeChecks":${checks},"ServiceChecks":null,` +
     `"CreateIndex":${createRevision},"ModifyIndex":${createRevision}}`
   );

@@ -5,21 +5,38 @@ import { KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
 import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
 import { type Call, JSON_TYPE, jsonReply, type Reply, TOKEN_HEADER } from '../wire/call.ts';
-import { BRIDGED, NO_SPACE, notServed, RequestError } from '../wire/errors.ts';
-import { bytesOf, JsonFields, jsonArray, parseJson, quoted } from '../wire/json.ts';
+import { BRIDGED, NO_NAMESPACES, NO_SPACE, notServed, RequestError } from '../wire/errors.ts';
+import { bytesOf, JsonFields, jsonArray, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
 import { toIndex } from '../wire/numbers.ts';
-import { readOptionsOf } from '../wire/read-options.ts';
+import { type ReadOptions, readOptionsOf } from '../wire/read-options.ts';
 import type { Context } from './context.ts';
 import { entryJson } from './entry-json.ts';
 import { KEY_TOO_LONG, sessionFault } from './kv.ts';
 import { submitTxn } from './submit.ts';
 
 const OPERATIONS_MAX = 128;
+const FIELDS = ['verb', 'key', 'value', 'flags', 'index', 'session', 'namespace', 'partition'];
 const UINT64_MAX = 2n ** 64n - 1n;
 
 interface OperationError {
   readonly OpIndex: number;
   readonly What: string;
+}
+
+/** What a reply has besides its results or errors. Each field begins with a comma. */
+interface Meta {
+  readonly headers: readonly string[];
+  readonly fields: string;
+}
+
+const writeMeta = (headers: readonly string[]): Meta => ({ headers, fields: '' });
+
+/** A transaction that only reads reports the contact with the leader in its body too. */
+function readMeta({ queries }: Context, consistency: ReadOptions['consistency']): Meta {
+  const headers = queries.contact.headers(consistency);
+  const [, knownLeader, , lastContactMs] = headers;
+  const contact = `"LastContact":${Number(lastContactMs) * 1e6},"KnownLeader":${knownLeader}`;
+  return { headers, fields: `,"Index":0,${contact},"ConsistencyLevel":""` };
 }
 
 export function putTxn(context: Context, call: Call): void {
@@ -29,17 +46,20 @@ export function putTxn(context: Context, call: Call): void {
     return What === undefined ? [] : { OpIndex, What };
   });
   const { replica, queries } = context;
-  if (errors.length > 0) call.reply(conflict(errors, []));
-  else if (operations.some(({ verb }) => isWrite(verb))) {
+  const writes = operations.some(({ verb }) => VERBS.includes(verb) && isWrite(verb));
+  if (errors.length > 0) {
+    call.reply(conflict(errors, writes ? writeMeta([]) : readMeta(context, 'stale')));
+  } else if (writes) {
     submitTxn(context, call, operations, (evaluation) => {
       const isDone = evaluation.failures.length === 0;
-      return answer(operations, evaluation, isDone ? tokenHeader(replica.state, operations) : []);
+      const headers = isDone ? tokenHeader(replica.state, operations) : [];
+      return answer(operations, evaluation, writeMeta(headers));
     });
   } else {
     const options = readOptionsOf(call.query);
     queries.whenCurrent(call, options, () => {
       const evaluation = evaluate(new Draft(replica.state, 0), operations);
-      call.reply(answer(operations, evaluation, queries.contact.headers(options.consistency)));
+      call.reply(answer(operations, evaluation, readMeta(context, options.consistency)));
     });
   }
 }
@@ -63,6 +83,11 @@ function parseOperation(item: unknown): Operation {
   const other = ['Node', 'Service', 'Check', 'Session'].find((kind) => kinds.get(kind));
   if (other !== undefined) throw new RequestError(501, `${notServed(`A ${other} operation`).body}`);
   const fields = new JsonFields(kinds.get('KV'), 'KV');
+  // A misspelled Index or Session must not turn into the default.
+  fields.allowOnly(FIELDS);
+  if (fields.text('Namespace') || fields.text('Partition')) {
+    throw new RequestError(400, `${NO_NAMESPACES.body}`);
+  }
   const base64 = (fields.text('Value') ?? '').replace(/[\r\n]/g, '');
   if (base64.length % 4 !== 0 || !/^[A-Za-z\d+/]*={0,2}$/.test(base64)) {
     throw new SyntaxError('Value must be base64');
@@ -93,19 +118,19 @@ function tokenHeader(state: StateView, operations: readonly Operation[]): string
   return tokens.length === 0 ? [] : [TOKEN_HEADER, tokens.join(', ')];
 }
 
-function conflict(Errors: readonly OperationError[], headers: readonly string[]): Reply {
-  const body = JSON.stringify({ Results: null, Errors });
+function conflict(Errors: readonly OperationError[], { headers, fields }: Meta): Reply {
+  const body = `{"Results":null,"Errors":${withoutMarkup(JSON.stringify(Errors))}${fields}}`;
   return { status: 409, headers: [...JSON_TYPE, ...headers], body };
 }
 
 function answer(
   operations: readonly Operation[],
   { results, failures }: Evaluation,
-  headers: readonly string[],
+  meta: Meta,
 ): Reply {
   if (failures.length === 0) {
     const items = results.reduce((sum, pairs) => sum + pairs.length, 0);
-    return { ...jsonReply(resultsJson(operations, results), headers), items };
+    return { ...jsonReply(resultsJson(operations, results, meta), meta.headers), items };
   }
   if (failures.some(({ fault }) => fault === 'no-space')) return NO_SPACE;
   // Consul checks the lock-delays first, and then runs nothing.
@@ -114,12 +139,13 @@ function answer(
     OpIndex: failure.at,
     What: describe(operations[failure.at]!, failure),
   }));
-  return conflict(errors, headers);
+  return conflict(errors, meta);
 }
 
 function* resultsJson(
   operations: readonly Operation[],
   results: Evaluation['results'],
+  { fields }: Meta,
 ): Iterable<string> {
   const entries = results.flatMap((pairs, at) => {
     const withValue = operations[at]!.verb.startsWith('get');
@@ -127,7 +153,7 @@ function* resultsJson(
   });
   yield '{"Results":';
   yield* jsonArray(entries, ({ pair, withValue }) => `{"KV":${entryJson(pair, withValue)}}`);
-  yield ',"Errors":null}';
+  yield `,"Errors":null${fields}}`;
 }
 
 /** In Consul's words, which clients match. */
@@ -145,15 +171,18 @@ function describe({ verb, key, index, session }: Operation, { fault, found }: Fa
     case 'no-session':
       return sessionFault(session);
     case 'absent':
-      return `${verb === 'get' ? '' : `failed to ${verb.replace('-', ' ')}, `}${name} doesn't exist`;
+      if (verb === 'get') return `${name} doesn't exist`;
+      return `failed to ${verb.replace('-', ' ')}, ${name} doesn't exist`;
     case 'exists':
       return `${name} exists`;
     case 'other-session': {
       const sessions = `${quoted(found!.value.session)} != ${quoted(session)}`;
       return `failed session check for ${name}, current session ${sessions}`;
     }
-    case 'other-index':
-      return `failed index check for ${name}, current modify index ${found!.modRevision} != ${index}`;
+    case 'other-index': {
+      const indexes = `${found!.modRevision} != ${index}`;
+      return `failed index check for ${name}, current modify index ${indexes}`;
+    }
     case 'mirror':
       return `${BRIDGED.body}`;
     case 'no-space':

@@ -28,6 +28,11 @@ export const BRIDGED = textReply(
     'See `lockstep locks`.',
 );
 
+export const NO_NAMESPACES = textReply(
+  400,
+  'Namespaces and partitions are not supported. Remove them.',
+);
+
 export const BODY_BYTES_MAX = 512 * 1024;
 
 /** Terraform looks for `too large`, and Vault, after a transaction, for `is too large`. */

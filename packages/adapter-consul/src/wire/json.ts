@@ -38,6 +38,12 @@ export class JsonFields {
     return this.#fields.get(name.toLowerCase());
   }
 
+  /** Refuses any field but these, which are in lower case. */
+  allowOnly(names: readonly string[]): void {
+    const unknown = [...this.#fields.keys()].find((name) => !names.includes(name));
+    if (unknown !== undefined) throw new SyntaxError(`unknown field ${JSON.stringify(unknown)}`);
+  }
+
   text(name: string): string | undefined {
     const value = this.get(name);
     if (value === undefined || typeof value === 'string') return value;
@@ -69,8 +75,24 @@ export const bytesOf = (text: string): ByteString =>
 export const textOf = (bytes: ByteString): string =>
   NOT_ASCII.test(bytes) ? utf8Text(fromByteString(bytes)) : bytes;
 
-/** Bytes as a JSON string. */
+/** Bytes in quotation marks, for a message. */
 export const quoted = (bytes: ByteString): string => JSON.stringify(textOf(bytes));
+
+const NEEDS_NO_ESCAPE = /^[ !#-%'-;=?-[\]-~]*$/;
+
+const escaped = (character: string): string =>
+  `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+
+/** Like Go, escapes what would be markup if the JSON ended up in a page. */
+export const withoutMarkup = (json: string): string => json.replace(/[<>&\u2028\u2029]/g, escaped);
+
+/** Bytes as a JSON string. An escaped U+FFFD shows that they were not UTF-8, as in Go. */
+export function jsonString(bytes: ByteString): string {
+  if (NEEDS_NO_ESCAPE.test(bytes)) return `"${bytes}"`;
+  const text = textOf(bytes);
+  const json = withoutMarkup(JSON.stringify(text));
+  return bytesOf(text) === bytes ? json : json.replace(/\ufffd/g, escaped);
+}
 
 /** A JSON array in pieces. */
 export function* jsonArray<T>(items: Iterable<T>, json: (item: T) => string): Iterable<string> {

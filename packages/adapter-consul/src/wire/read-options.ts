@@ -15,8 +15,10 @@ export interface ReadOptions {
 
 /** Throws RequestError. */
 export function readOptionsOf(query: Query): ReadOptions {
-  if (query.has('stale') && query.has('consistent')) {
-    throw new RequestError(400, 'Cannot specify ?stale with ?consistent, conflicting semantics.');
+  const weaker = query.has('consistent') && ['stale', 'cached'].find((name) => query.has(name));
+  if (weaker) {
+    const text = `Cannot specify ?${weaker} with ?consistent, conflicting semantics.`;
+    throw new RequestError(400, text);
   }
   const [waitText, indexText] = [query.get('wait'), query.get('index')];
   const wait = waitText ? parseDuration(waitText) : 0n;
