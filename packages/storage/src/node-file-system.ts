@@ -1,6 +1,8 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import type { Done, FileError, FileHandle, FileSystem } from '@lockstep/model';
+import { DiskPace } from './disk-pace.ts';
 import { runSteps } from './steps.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
@@ -34,6 +36,7 @@ export class NodeFileSystem implements FileSystem {
   readonly #queues = new Map<FileHandle, (() => void)[]>();
   /** A second descriptor of each file open for writing, whose writes are durable when they end. */
   readonly #durable = new Map<FileHandle, number>();
+  readonly #pace = new DiskPace();
 
   constructor(root: string) {
     this.root = root;
@@ -118,7 +121,7 @@ export class NodeFileSystem implements FileSystem {
     const durable = this.#durable.get(file);
     const start = (next: Done): void => {
       if (durable !== undefined) {
-        writeAll(durable, buffers, offset, next);
+        this.#writeThrough(durable, buffers, offset, next);
         return;
       }
       writeAll(file, buffers, offset, (error) => {
@@ -127,6 +130,31 @@ export class NodeFileSystem implements FileSystem {
       });
     };
     this.#run(file, start, done);
+  }
+
+  /** Writes to a descriptor opened with O_DSYNC. `done` is never called before this returns. */
+  #writeThrough(durable: number, buffers: readonly Uint8Array[], offset: number, done: Done): void {
+    const startMs = performance.now();
+    const ended: Done = (error) => {
+      this.#pace.wrote(performance.now() - startMs);
+      done(error);
+    };
+    const [bytes] = buffers;
+    if (bytes === undefined || buffers.length > 1 || !this.#pace.isInline(bytes.length)) {
+      writeAll(durable, buffers, offset, ended);
+      return;
+    }
+    try {
+      const written = fs.writeSync(durable, bytes, 0, bytes.length, offset);
+      if (written < bytes.length) {
+        writeAll(durable, [bytes.subarray(written)], offset + written, ended);
+        return;
+      }
+      this.#pace.wrote(performance.now() - startMs);
+      process.nextTick(done, undefined);
+    } catch (error) {
+      process.nextTick(ended, toFileError(error));
+    }
   }
 
   sync(file: FileHandle, done: Done): void {
