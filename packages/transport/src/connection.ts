@@ -1,6 +1,8 @@
+import type { Socket } from 'node:net';
 import { BinaryFormatError, type MemberId } from '@lockstep/model';
 import type { RawData, WebSocket } from 'ws';
 import { decodeHandshake, encodeHandshake, type Handshake, refusal } from './handshake.ts';
+import { SMALL_FRAME_BYTES_MAX, smallFrame } from './small-frame.ts';
 
 /** Close code of a refused handshake; the reason says why. */
 const CLOSE_REFUSED = 4001;
@@ -22,6 +24,7 @@ export interface ConnectionEvents {
 export class Connection {
   readonly dialled: boolean;
   readonly #socket: WebSocket;
+  readonly #tcp: Socket;
   readonly #own: Handshake;
   readonly #events: ConnectionEvents;
   readonly #timer: NodeJS.Timeout;
@@ -32,9 +35,16 @@ export class Connection {
   #heard = true;
   #pingedMs = 0;
 
-  /** `socket` is open. The dialling side speaks first. */
-  constructor(socket: WebSocket, dialled: boolean, own: Handshake, events: ConnectionEvents) {
+  /** `socket` is open, and runs over `tcp`. The dialling side speaks first. */
+  constructor(
+    socket: WebSocket,
+    tcp: Socket,
+    dialled: boolean,
+    own: Handshake,
+    events: ConnectionEvents,
+  ) {
     this.#socket = socket;
+    this.#tcp = tcp;
     this.dialled = dialled;
     this.#own = own;
     this.#events = events;
@@ -66,7 +76,11 @@ export class Connection {
 
   /** The frame is owned by the socket from here. */
   send(frame: Uint8Array): void {
-    this.#socket.send(frame);
+    const socket = this.#socket;
+    // Without compression ws queues nothing of its own, so both ways keep their order.
+    if (frame.length > SMALL_FRAME_BYTES_MAX || socket.readyState !== socket.OPEN)
+      socket.send(frame);
+    else this.#tcp.write(smallFrame(frame, this.dialled));
   }
 
   /** Ends a connection of which nothing was heard since the last call; asks for a sign of life. */

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { Credentials } from '@lockstep/listener';
 import WebSocket from 'ws';
 
@@ -20,7 +21,7 @@ export interface DiallerOptions {
    * `missed`. */
   isNeeded(): boolean;
   /** An open socket; the dialler rests until `lost`. */
-  opened(socket: WebSocket): void;
+  opened(socket: WebSocket, tcp: Socket): void;
   failed(reason: string): void;
 }
 
@@ -109,6 +110,10 @@ export class Dialler {
     };
     // Stays attached: a socket that is terminated while it connects reports an error.
     socket.on('error', (error) => failed(error.message));
+    let tcp: Socket;
+    socket.once('upgrade', (response) => {
+      tcp = response.socket;
+    });
     socket.once('open', () => {
       if (this.#socket !== socket) return;
       this.#socket = undefined;
@@ -118,7 +123,7 @@ export class Dialler {
         return;
       }
       this.#handedOver = true;
-      this.#options.opened(socket);
+      this.#options.opened(socket, tcp);
     });
   }
 }

@@ -253,7 +253,8 @@ class WebSocketMesh implements Mesh {
         patienceMs: () =>
           Math.max(peer.id < member ? dialPatienceMs : 0, this.#admission.restMs(peer.id)),
         isNeeded: () => peer.connections[channel] === undefined,
-        opened: (socket) => this.#attach(socket, channel, peer, this.#nameOf(peer.id), dialler),
+        opened: (socket, tcp) =>
+          this.#attach(socket, tcp, channel, peer, this.#nameOf(peer.id), dialler),
         failed: (reason) => {
           if (channel === 'control')
             this.#options.traffic?.connectionFailed?.(peer.id, address, reason);
@@ -283,7 +284,7 @@ class WebSocketMesh implements Mesh {
       return;
     }
     const begunBytes = tcp.bytesRead;
-    const connection = this.#attach(socket, 'control', undefined, from, undefined, () => {
+    const connection = this.#attach(socket, tcp, 'control', undefined, from, undefined, () => {
       place.leave();
       tcp.off('data', look);
     });
@@ -296,6 +297,7 @@ class WebSocketMesh implements Mesh {
 
   #attach(
     socket: WebSocket,
+    tcp: Socket,
     channel: Channel,
     peer: Peer | undefined,
     who: string,
@@ -329,7 +331,7 @@ class WebSocketMesh implements Mesh {
         dialler?.lost();
       },
     };
-    const connection = new Connection(socket, peer !== undefined, own, events);
+    const connection = new Connection(socket, tcp, peer !== undefined, own, events);
     this.#shaking.add(connection);
     return connection;
   }

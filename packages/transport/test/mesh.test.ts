@@ -97,6 +97,19 @@ describe('a mesh', () => {
     return { a, b, logs, probes };
   }
 
+  it('delivers frames of every length encoding in order, in both directions', async () => {
+    const { a, b, probes } = await pair({});
+    await until(() => probes.every(({ links }) => links.length > 0));
+    const texts = [0, 1, 125, 126, 2049, 127, 2048, 70_000, 2].map((length) => 'x'.repeat(length));
+    for (const text of texts) {
+      a.send(2, Buffer.from(text));
+      b.send(1, Buffer.from(text));
+    }
+    await until(() => probes.every(({ frames }) => frames.length === texts.length));
+    expect(probes[0]!.frames).toEqual(texts.map((text) => `2 control ${text}`));
+    expect(probes[1]!.frames).toEqual(texts.map((text) => `1 control ${text}`));
+  });
+
   it('refuses a member of another cluster and says so on both sides', async () => {
     const { logs, probes } = await pair({ cluster: '00000000000000bb' });
     await until(() => logs[0]!.length > 0 && logs[1]!.length > 0);
