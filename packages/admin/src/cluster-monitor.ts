@@ -58,6 +58,7 @@ export class ClusterMonitor {
     this.#options = options;
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({
+      idle: true,
       transaction: () => {},
       skipped: () => {},
       gossip: (from, name, payload) => {

@@ -92,6 +92,7 @@ function countExpiries(
   );
   const counts = new Map<MeasuredProtocol, number>();
   replica.subscribe({
+    idle: true,
     skipped: () => {},
     transaction({ origin, events }) {
       // No client's command expires a lease, and the replay of the log was counted before.

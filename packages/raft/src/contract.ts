@@ -255,6 +255,12 @@ export interface RaftConfig {
    */
   readonly applyLagMax?: number;
   /**
+   * Whether no client of that member waits for news. Given, a leader sends entries and read rounds
+   * at once only to a quorum and to members that are not idle, and the driver must serve
+   * `DeferringRaft`. Left out: every member gets everything at once.
+   */
+  readonly isIdle?: ((id: MemberId) => boolean) | undefined;
+  /**
    * Called before a message is acted on that a correct leader could not send to a member whose
    * disk kept its promises. The driver stops the member by throwing; otherwise the core goes on.
    */
@@ -403,4 +409,14 @@ export interface Raft {
   readonly lastIndex: Index;
   readonly commit: Index;
   status(): RaftStatus;
+}
+
+/** What a driver that gives `RaftConfig.isIdle` needs besides. */
+export interface DeferringRaft extends Raft {
+  /** Messages are held back: the driver calls `sendDeferred` within a few milliseconds. */
+  readonly deferring: boolean;
+  /** The next `Ready` has all that was held back. */
+  sendDeferred(): void;
+  /** A client of that member waits for the entries proposed so far. */
+  awaitedBy(id: MemberId): void;
 }

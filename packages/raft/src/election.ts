@@ -154,6 +154,7 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
     const granted = request.term > core.term && core.isUpToDate(request);
     // A grant is for the term asked for; a refusal carries ours, which the asker adopts.
     respond(core, request, granted ? request.term : core.term, !granted);
+    if (!granted && request.term > core.term) campaignInstead(core);
     return;
   }
   const granted = request.term === core.term && canVoteFor(core, request);
@@ -164,6 +165,17 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
     core.electionElapsed = 0;
   }
   respond(core, request, core.term, !granted);
+}
+
+/**
+ * Both members have lost their leader, and the other's log is older. With deferred entries that is
+ * the usual case, so this member does not wait for its own timer as well.
+ */
+function campaignInstead(core: Core): void {
+  if (core.config.isIdle === undefined || core.leader === NO_MEMBER) return;
+  mark('election in place of a member with an older log');
+  core.electionElapsed = Math.max(core.electionElapsed, core.electionTimeout);
+  electionTimeout(core);
 }
 
 /** The log is compared each time; an earlier vote proves nothing about this request. */

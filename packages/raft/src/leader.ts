@@ -3,6 +3,7 @@ import { dataBytes } from './config.ts';
 import type { Entry, Message, ProposeResult, ReadContext } from './contract.ts';
 import { EntryType } from './contract.ts';
 import type { Core } from './core.ts';
+import { chooseQuorum, noteDeferred } from './deferral.ts';
 import { becomeFollower } from './follower.ts';
 import { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
@@ -166,15 +167,29 @@ export function readOnLeader(
 
 /** End of a turn: what gathered leaves, one append per member, one round for all reads. */
 export function flushLeader(core: Core, leadership: Leadership): void {
-  if (leadership.appendsDue) sendAppends(core, leadership);
+  const { reads, appendsDue } = leadership;
+  if (!appendsDue && !reads.open) return;
+  chooseQuorum(core, leadership);
+  let deferred = appendsDue && sendAppends(core, leadership);
+  if (reads.open || (leadership.releasing && reads.waiting)) {
+    deferred = sendRound(core, leadership) || deferred;
+  }
+  leadership.releasing = false;
+  if (deferred) noteDeferred(leadership);
+}
+
+/** Asks the chosen quorum to confirm the newest read round. True when a voter was left out. */
+function sendRound(core: Core, leadership: Leadership): boolean {
   const { reads } = leadership;
-  if (!reads.open) return;
   reads.open = false;
+  let deferred = false;
   for (const peer of leadership.peers) {
     if (peer.roundSent < reads.round && core.membership.isVoter(peer.id)) {
-      sendHeartbeat(core, leadership, peer);
+      if (peer.inQuorum) sendHeartbeat(core, leadership, peer);
+      else deferred = true;
     }
   }
+  return deferred;
 }
 
 /** Messages of this term to a leader; the rest has nothing to tell it. */

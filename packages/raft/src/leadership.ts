@@ -17,6 +17,9 @@ export class Leadership {
   configurationIndex: Index = 0;
   /** Something changed that may let an append be sent; looked at once per turn. */
   appendsDue = true;
+  /** Messages are held back from idle followers; and this turn sends them. */
+  deferring = false;
+  releasing = false;
   transferTarget: MemberId = 0;
   transferTicks = 0;
   /** This member is no voter: it takes no proposals and hands over to one that is. */

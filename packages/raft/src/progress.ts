@@ -34,6 +34,16 @@ export class Progress {
   stalled = false;
   /** Send an append even when it is empty: its answer tells whether earlier ones were lost. */
   checkDue = false;
+  /** Newest index for which a client of this member waits. */
+  awaited: Index = 0;
+  /** This turn: it belongs to the chosen quorum; and otherwise its messages may be deferred. */
+  inQuorum = true;
+  mayWait = false;
+  /** What it must have answered when deferred messages are next released. */
+  indexDue: Index = 0;
+  roundDue = 0;
+  /** It missed that, and has not been part of a commit's quorum since. */
+  slow = false;
   #matchAtHeartbeat: Index = -1;
   readonly inflights: Inflights;
 

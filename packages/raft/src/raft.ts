@@ -2,10 +2,10 @@ import { type Index, invariant, type MemberId, NO_MEMBER, type Term } from '@loc
 import type {
   ConfChange,
   Configuration,
+  DeferringRaft,
   Entry,
   Message,
   ProposeResult,
-  Raft,
   RaftConfig,
   RaftStatus,
   ReadContext,
@@ -14,6 +14,7 @@ import type {
   SnapshotMeta,
 } from './contract.ts';
 import { Core } from './core.ts';
+import { expedite, releaseDeferred } from './deferral.ts';
 import { campaign, electionTimeout } from './election.ts';
 import { becomeFollower, forwardRead, installSnapshot } from './follower.ts';
 import {
@@ -28,12 +29,12 @@ import { step } from './step.ts';
 import { beginTransfer, forwardTransfer } from './transfer.ts';
 
 /** Makes a member of a cluster from what its log says; it starts as follower (Raft §5.2). */
-export function createRaft(config: RaftConfig): Raft {
+export function createRaft(config: RaftConfig): DeferringRaft {
   return new Member(config);
 }
 
 /** The one door to the core: checks arguments and hands on to the role in charge. */
-class Member implements Raft {
+class Member implements DeferringRaft {
   readonly #core: Core;
   readonly #readiness: Readiness;
 
@@ -60,6 +61,20 @@ class Member implements Raft {
 
   get commit(): Index {
     return this.#core.log.commit;
+  }
+
+  get deferring(): boolean {
+    return this.#core.leadership?.deferring === true;
+  }
+
+  sendDeferred(): void {
+    const { leadership } = this.#core;
+    if (leadership !== undefined) releaseDeferred(leadership);
+  }
+
+  awaitedBy(id: MemberId): void {
+    const { leadership, log } = this.#core;
+    if (leadership !== undefined) expedite(leadership, id, log.lastIndex);
   }
 
   tick(): void {

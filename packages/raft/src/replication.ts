@@ -2,6 +2,7 @@ import { type Index, invariant, type MemberId, mark } from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './contract.ts';
 import type { Core } from './core.ts';
+import { expedite } from './deferral.ts';
 import type { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
 
@@ -9,11 +10,19 @@ const NO_ENTRIES: readonly Entry[] = [];
 
 /**
  * Sends what each member can take now (Raft §5.3; pipelined as in thesis §10.2.2). Runs once per
- * turn, so that all proposals and commits of the turn share one append per member.
+ * turn, so that all proposals and commits of the turn share one append per member. True when
+ * something was deferred.
  */
-export function sendAppends(core: Core, leadership: Leadership): void {
+export function sendAppends(core: Core, leadership: Leadership): boolean {
   leadership.appendsDue = false;
+  const { commit, lastIndex } = core.log;
+  let deferred = false;
   for (const peer of leadership.peers) {
+    const lacksEntries = peer.next <= lastIndex;
+    if (peer.mayWait && !(peer.inQuorum && lacksEntries && commit < lastIndex)) {
+      deferred ||= lacksEntries || peer.commitSent < commit;
+      continue;
+    }
     while (!peer.paused && (peer.state === 'probe' || peer.next <= core.log.lastIndex)) {
       if (!sendAppend(core, leadership, peer)) break;
     }
@@ -21,6 +30,7 @@ export function sendAppends(core: Core, leadership: Leadership): void {
     const commitKnown = Math.min(core.log.commit, peer.next - 1);
     if (peer.checkDue || commitKnown > peer.commitSent) sendAppend(core, leadership, peer);
   }
+  return deferred;
 }
 
 /** Sends one append, possibly empty. False when the log cannot give what is needed now. */
@@ -151,6 +161,7 @@ function commitTo(core: Core, leadership: Leadership, index: Index): void {
   invariant(index !== Number.POSITIVE_INFINITY, 'a configuration without voters commits nothing');
   core.log.commitTo(index);
   leadership.committed(index);
+  for (const peer of leadership.peers) if (peer.match >= index) peer.slow = false;
   core.tracer?.event('Commit');
   leadership.appendsDue = true;
 }
@@ -164,7 +175,8 @@ export function answerReads(core: Core, leadership: Leadership): void {
 }
 
 export function answerRead(core: Core, context: ReadContext, to: MemberId, index: Index): void {
-  const { id, term } = core;
+  const { id, term, leadership } = core;
   if (to === id) core.outbox.readState({ context, index });
   else core.outbox.send({ kind: 'read-index-response', from: id, to, term, context, index });
+  if (leadership !== undefined) expedite(leadership, to, index);
 }

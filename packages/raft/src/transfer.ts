@@ -14,6 +14,8 @@ export function beginTransfer(core: Core, leadership: Leadership, target: Member
   if (leadership.transferTarget === target) return;
   leadership.transferTarget = target;
   leadership.transferTicks = 0;
+  // The target may lack entries that were deferred.
+  if (leadership.deferring) leadership.appendsDue = true;
   continueTransfer(core, leadership, target);
 }
 

@@ -34,8 +34,12 @@ export interface Replica {
    * the replica from here. Commands of one member apply in the order submitted, each at most once.
    * The waiter is called exactly once; without a waiter nobody waits for the result.
    * Returns the command's number, which names queued waiters (`Waiter.request`).
+   * An `unhurried` command waits up to 10 ms to share the entry of this member's next command.
    */
-  submit(command: Uint8Array, waiter?: CommandWaiter): Sequence;
+  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
+
+  /** Ends the wait of unhurried commands. */
+  hurry?(): void;
 
   /** Linearizable barrier: calls back once this member has applied all that was committed when it
    * was called, in the order of the calls. Barriers of one turn share one read index. */
@@ -60,6 +64,12 @@ export interface Replica {
   /** Adds a subscriber to the ordered event stream; the returned function removes it. */
   subscribe(sink: EventSink): () => void;
 
+  /**
+   * A client reads local state without a barrier, or has begun to watch. For the next second the
+   * leader sends this member every commit at once; otherwise it may lag by some milliseconds.
+   */
+  attend?(): void;
+
   /** Sends a small message to the same door on every other member; best effort, not ordered with
    * the log. The newest per door replaces one not yet sent. */
   gossip(door: string, payload: Uint8Array): void;
@@ -78,6 +88,12 @@ export interface Replica {
     done: (error: LockstepError | undefined) => void,
   ): void;
 }
+
+/**
+ * A lock's contender that finds so many others ahead of it loses nothing by an unhurried command:
+ * their hand-overs take longer than its wait.
+ */
+export const LONG_QUEUE_CONTENDERS = 8;
 
 export interface CommandWaiter {
   /** Applied here at its place in the log. */
@@ -111,6 +127,9 @@ export interface EventSink {
   gossip?(from: MemberId, door: string, payload: Uint8Array): void;
   /** Leader, contact, serving state or configuration changed; look at the replica. */
   changed?(): void;
+  /** True while no client waits for this sink's events, which may then come some milliseconds
+   * late. Read in every turn. Left out: a client always waits. */
+  readonly idle?: boolean;
 }
 
 export interface ReplicaStatus {

@@ -114,6 +114,9 @@ export interface Tuning {
   readonly uncommittedBytesMax: number;
   /** Page of committed entries handed to the state machine in one piece. */
   readonly committedBytesMax: number;
+  /** Longest time for which a leader holds back messages from an idle follower. An unhurried
+   * command waits twice as long. 0: nothing waits. */
+  readonly deferralMs?: number;
 }
 
 const MIB = 1024 * 1024;
@@ -141,6 +144,7 @@ export const DEFAULT_TUNING: Tuning = {
   inflightBytesMax: 16 * MIB,
   uncommittedBytesMax: 64 * MIB,
   committedBytesMax: 4 * MIB,
+  deferralMs: 5,
 };
 
 /** Options with every default filled in. */

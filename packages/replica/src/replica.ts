@@ -156,7 +156,7 @@ class Member implements MemberReplica {
     return this.#serving;
   }
 
-  submit(command: Uint8Array, waiter?: CommandWaiter): Sequence {
+  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
     const loop = this.#loop;
     const refusal = this.#refusal() ?? loop.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
@@ -164,7 +164,13 @@ class Member implements MemberReplica {
       return 0;
     }
     loop.wake();
-    return loop.forwarder.submit(command, waiter, this.#deadlineMs);
+    const waits = unhurried && Boolean(loop.settings.deferralMs);
+    return loop.forwarder.submit(command, waiter, this.#deadlineMs, waits);
+  }
+
+  hurry(): void {
+    this.#loop.forwarder.hurry();
+    this.#loop.wake();
   }
 
   barrier(waiter: BarrierWaiter): void {
@@ -195,6 +201,10 @@ class Member implements MemberReplica {
 
   subscribe(sink: EventSink): () => void {
     return this.#loop.subscribers.add(sink);
+  }
+
+  attend(): void {
+    this.#loop.attention.attend();
   }
 
   gossip(door: string, payload: Uint8Array): void {

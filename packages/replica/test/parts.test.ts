@@ -9,7 +9,7 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
-import type { ProposeResult, Raft } from '@lockstep/raft';
+import type { DeferringRaft, ProposeResult, Raft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { decodePosition, ImageWriter, POSITION_KEY } from '../src/image/image-writer.ts';
@@ -278,7 +278,7 @@ describe('the proposer', () => {
       if (answer === 'ok') entries.push(decodeEntry(data[0]!));
       return answer;
     };
-    const raft = { propose } as unknown as Raft;
+    const raft = { propose, awaitedBy: () => {} } as unknown as DeferringRaft;
     const proposer = new Proposer(1, forwarder);
     const times = { clusterMs: 10, wallMs: 20 };
     const go = (held = false) => proposer.propose(raft, () => times, held, 0);

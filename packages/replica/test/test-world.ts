@@ -27,6 +27,7 @@ import {
 } from '@lockstep/storage';
 import { LoopbackHub } from '@lockstep/transport';
 import {
+  type CommandWaiter,
   isLedByAnother,
   type MemberDirectory,
   type MemberReplica,
@@ -83,6 +84,8 @@ export class TestMember {
   lines: string[] = [];
   fatal: Error | undefined;
   joins = false;
+  /** Whether it says that no client waits for its events. */
+  idle = false;
   /** Its event loop stands still until then; what comes meanwhile waits, frames in their queue. */
   stalledUntilMs = 0;
 
@@ -98,14 +101,15 @@ export class TestMember {
   }
 
   /** Submits a text and notes its answer. */
-  write(text: string): void {
-    this.replica.submit(journalCommand(text), {
+  write(text: string, unhurried = false): void {
+    const waiter: CommandWaiter = {
       applied: (outcome) => {
         const told = outcome.kind === 'done' ? String(outcome.result) : outcome.reason;
         this.answers.push({ text, outcome: told });
       },
       failed: (error: LockstepError) => this.answers.push({ text, outcome: error.code }),
-    });
+    };
+    this.replica.submit(journalCommand(text), waiter, unhurried);
   }
 
   has(text: string): boolean {
@@ -222,6 +226,9 @@ export class World {
     this.#stepUntil(() => opened !== undefined);
     member.replica = opened!;
     opened!.subscribe({
+      get idle() {
+        return member.idle;
+      },
       transaction: ({ events }) => {
         for (const event of events) {
           if (event.kind === 'door') member.journal.push(String(event.payload));

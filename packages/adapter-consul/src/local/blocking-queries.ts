@@ -68,7 +68,11 @@ export class BlockingQueries {
     this.#ports = ports;
     this.#slicer = new TimeSlicer(ports);
     this.contact = new LeaderContact(replica, ports.clock);
+    const open = this.#open;
     this.#unsubscribe = replica.subscribe({
+      get idle() {
+        return open.size === 0;
+      },
       transaction: (transaction) => this.#applied(transaction),
       skipped: () => this.#open.forEach(this.#wake),
       changed: () => this.contact.update(),
@@ -81,6 +85,7 @@ export class BlockingQueries {
 
   /** Calls `then` once the state is new enough for the read, or fails the call. */
   whenCurrent(call: Call, { consistency }: ReadOptions, then: () => void): void {
+    if (consistency === 'stale') this.#replica.attend?.();
     if (consistency === 'stale' && this.#replica.serving) then();
     else this.#replica.barrier({ reached: then, failed: (why) => call.reply(failureReply(why)) });
   }

@@ -162,13 +162,18 @@ export class Door {
 
   /** Proposes what the writer of `command` holds, unless it is larger than a request may be or
    * nobody knows who asks. */
-  submit(writer: BinaryWriter, waiter: CommandWaiter, refused: Done<never>): void {
+  submit(
+    writer: BinaryWriter,
+    waiter: CommandWaiter,
+    refused: Done<never>,
+    unhurried = false,
+  ): void {
     const size = writer.length;
     // Held until it is applied: not long enough to need a copy. Empties the writer.
     const command = writer.cut();
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
-    else this.replica.submit(command, waiter);
+    else this.replica.submit(command, waiter, unhurried);
   }
 
   /** Runs `reached` once local state holds all that was committed before this call. */

@@ -27,6 +27,7 @@ export class WatchHub implements EventSink {
   readonly #ranges = new IntervalTree<Subscriber>();
   readonly #touched: Subscriber[] = [];
   readonly #changedListeners = new Set<() => void>();
+  readonly #replica: Replica;
   readonly #unsubscribe: () => void;
   #exactCount = 0;
   /** Keys put and deleted since the start, for metrics. */
@@ -36,6 +37,7 @@ export class WatchHub implements EventSink {
   #seen: Revision;
 
   constructor(replica: Replica) {
+    this.#replica = replica;
     this.#seen = replica.state.revision;
     this.#unsubscribe = replica.subscribe(this);
   }
@@ -47,6 +49,10 @@ export class WatchHub implements EventSink {
   /** Subscribers, for metrics. */
   get size(): number {
     return this.#exactCount + this.#ranges.size;
+  }
+
+  get idle(): boolean {
+    return this.size === 0;
   }
 
   /** How many are behind, for metrics. */
@@ -70,6 +76,7 @@ export class WatchHub implements EventSink {
   }
 
   add(subscriber: Subscriber): void {
+    this.#replica.attend?.();
     const { range } = subscriber;
     if (!range.single) {
       this.#ranges.insert(range.from, range.to, subscriber);

@@ -34,6 +34,7 @@ import { type Call, type Done, type Output, type RpcError, rpcError } from '../w
 import { ETCD_ERRORS, StatusCode } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
 import { isLarge, LargeRange } from './large-range.ts';
+import { joinsLongQueue } from './long-queue.ts';
 import { checkStream, RangeStream } from './range-stream.ts';
 import { answerTxn, deleteResponse, putResponse, rangeResponse, withHistory } from './replies.ts';
 import {
@@ -126,6 +127,7 @@ export class KvService {
         if (call.cancelled) failed(CANCELLED);
         else answer();
       });
+    if (serializable) this.#door.replica.attend?.();
     if (!serializable) this.#door.barrier(inTurn, failed);
     else if (this.#door.replica.serving) inTurn();
     else failed(rpcError('NO_LEADER'));
@@ -202,7 +204,7 @@ export class KvService {
     const reply = new CommandReply<TxnResult, TxnResponse>(done, (result) =>
       answerTxn(door, result, done),
     );
-    door.submit(writer, reply, done);
+    door.submit(writer, reply, done, joinsLongQueue(door.replica.state, request));
   }
 
   /** A transaction that cannot write is answered from local state and never enters the log. */

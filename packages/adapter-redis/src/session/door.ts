@@ -222,6 +222,11 @@ export class RedisDoorCore implements EventSink {
 
   // ---- the event stream -------------------------------------------------------------------
 
+  get idle(): boolean {
+    if (this.waits.size > 0 || this.#pubsub.subscriptionsHere > 0) return false;
+    return this.#tracking.isEmpty && this.door.lockNews.isEmpty && this.door.monitors.size === 0;
+  }
+
   transaction(transaction: AppliedTransaction): void {
     const { events } = transaction;
     if (events.length === 0) return;

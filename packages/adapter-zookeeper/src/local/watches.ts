@@ -210,6 +210,11 @@ export class Watches {
   }
 
   /** Number of watches of all kinds. */
+  get isEmpty(): boolean {
+    const { data, child, persistent, recursive } = this.#tables;
+    return data.size + child.size + persistent.size + recursive.size === 0;
+  }
+
   get size(): number {
     return Object.values(this.#tables).reduce((sum, table) => sum + table.size, 0);
   }

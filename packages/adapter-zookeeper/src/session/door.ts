@@ -105,6 +105,10 @@ export class Door implements EventSink {
     return this.#tokens.isEmpty();
   }
 
+  get idle(): boolean {
+    return this.watches.isEmpty;
+  }
+
   get connections(): ReadonlySet<Session> {
     return this.#connections;
   }

@@ -13,6 +13,7 @@ import type { Watcher } from '../local/watches.ts';
 import { needsOf, type Request, readRequest } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
 import { ConnectionIdentities } from '../requests/connection-identities.ts';
+import { joinsLongQueue } from '../requests/long-queue.ts';
 import { writeWatchEvent } from '../requests/records.ts';
 import { type Acl, type AclAuthor, type Identity, permits } from '../state/acl.ts';
 import type { Ensemble } from '../state/cluster-config.ts';
@@ -70,6 +71,8 @@ export class Session implements Watcher, AclAuthor, Consumer {
   #paused = false;
   #held = false;
   #pumpPosted = false;
+  /** The newest command was submitted as unhurried. */
+  #isUnhurried = false;
   #isCutOff = false;
   /** Reads are due, but wait until the client has taken earlier replies. */
   #readsWait = false;
@@ -346,10 +349,12 @@ export class Session implements Watcher, AclAuthor, Consumer {
       ? undefined
       : needsOf(request, this.door.settings.linearizableReads);
     const pending = new Pending(this, head, request, needs);
+    if (needs === undefined && request.kind !== 'ping') this.door.settings.replica.attend?.();
     if (needs === undefined && this.queue.isEmpty) {
       this.#answer(pending, head.arrivedMs);
       return;
     }
+    if (this.#isUnhurried && !this.queue.isEmpty) this.door.settings.replica.hurry?.();
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
       pending.command = commandOf(request, this.#command, this.#identities.encoded);
@@ -377,7 +382,10 @@ export class Session implements Watcher, AclAuthor, Consumer {
     pending.command = undefined;
     if (command !== undefined) {
       this.door.statistics.proposalSizes.add(command.length);
-      replica.submit(command, pending);
+      // A session with watches may be shared with the next holder, whose reads would wait too.
+      const isAlone = this.queue.count === 1 && this.door.watches.bytesOf(this) === 0;
+      this.#isUnhurried = isAlone && joinsLongQueue(replica.state, request);
+      replica.submit(command, pending, this.#isUnhurried);
     } else if (request.kind === 'reconfig') reconfigure(this, request, pending);
     else replica.barrier(pending);
   }

@@ -58,6 +58,7 @@ export class LockMonitor {
     this.sources = [...own, this.#bridge];
     this.#measured = [...own.filter((_, at) => adapters[at]!.inspectLocks), this.#bridge];
     this.#unsubscribe = replica.subscribe({
+      idle: true,
       transaction: (transaction) => this.#applied(transaction),
       skipped: () => {
         for (const source of this.sources) source.restart(replica.state);

@@ -20,6 +20,7 @@ export class Gatherer {
   readonly #turned: () => void;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
+  #holdTimer: Timer | undefined;
   #wasLeader = false;
 
   constructor(loop: Loop, proposer: Proposer, turned: () => void) {
@@ -47,6 +48,7 @@ export class Gatherer {
   gather(nowMs: number): void {
     if (this.#loop.leads) this.#propose(nowMs);
     else this.#forward(nowMs);
+    this.#limitHold();
     const delayMs = this.#loop.renewals.delayMs(nowMs);
     // Without delay they wait for a leader, whose news wakes the loop.
     if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
@@ -59,6 +61,23 @@ export class Gatherer {
   stop(): void {
     this.#renewalTimer?.cancel();
     this.#entryTimer?.cancel();
+    this.#holdTimer?.cancel();
+  }
+
+  /** Unhurried commands go alone when no other command has come in time. */
+  #limitHold(): void {
+    const { forwarder, options, settings } = this.#loop;
+    if (!forwarder.isHolding) {
+      this.#holdTimer?.cancel();
+      this.#holdTimer = undefined;
+      return;
+    }
+    this.#holdTimer ??= options.clock.setTimer(2 * (settings.deferralMs ?? 0), () => {
+      this.#holdTimer = undefined;
+      mark('unhurried command goes alone');
+      forwarder.hurry();
+      this.#loop.wake();
+    });
   }
 
   #takeRenewals(nowMs: number): RenewalGroup | undefined {

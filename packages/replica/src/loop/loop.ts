@@ -6,7 +6,7 @@ import {
   NO_MEMBER,
   type Timer,
 } from '@lockstep/model';
-import { type Configuration, createRaft, type Raft, type Ready } from '@lockstep/raft';
+import { type Configuration, createRaft, type DeferringRaft, type Ready } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { ImageWriter } from '../image/image-writer.ts';
@@ -29,12 +29,14 @@ import type { Recovered, Trust } from '../recovery/recovery.ts';
 import { Scrubber } from '../recovery/scrubber.ts';
 import { Applier } from '../requests/applier.ts';
 import { doorSinkOf } from '../requests/apply-sink.ts';
+import { Attention } from '../requests/attention.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { type EntryTimes, Proposer } from '../requests/proposer.ts';
 import { Reader } from '../requests/reader.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { Subscribers } from '../requests/subscribers.ts';
 import type { SnapshotTransfer } from '../snapshot/snapshot-transfer.ts';
+import { DeferralTimer } from './deferral-timer.ts';
 import type { Meter } from './meter.ts';
 import { PeerInput } from './peer-input.ts';
 import { PeerOutbox } from './peer-outbox.ts';
@@ -52,7 +54,7 @@ const LEADER_LOST_MS = 200;
 export class Loop implements NetworkHandler {
   readonly options: ReplicaOptions;
   readonly settings: Settings;
-  readonly raft: Raft;
+  readonly raft: DeferringRaft;
   readonly log: LogStore;
   readonly contact: Contact;
   readonly clusterClock: ClusterClock;
@@ -60,6 +62,7 @@ export class Loop implements NetworkHandler {
   readonly renewals: Renewals;
   readonly reader: Reader;
   readonly subscribers = new Subscribers();
+  readonly attention = new Attention((name, payload) => this.gossip(name, payload));
   readonly transfers: LeaderTransfers;
   readonly applier: Applier;
   readonly compaction: LogCompaction;
@@ -83,6 +86,7 @@ export class Loop implements NetworkHandler {
   readonly #input: PeerInput;
   readonly #appender: LogAppender;
   readonly #gatherer: Gatherer;
+  readonly #deferrals: DeferralTimer;
   readonly #duties = new LeaderDuties();
   readonly #hashChecks = new HashChecks(this);
   readonly #links = new Map<MemberId, LinkInfo>();
@@ -91,6 +95,7 @@ export class Loop implements NetworkHandler {
   #writer: ImageWriter;
   #imageLost: boolean;
   #posted = false;
+  #applyPostponed = false;
   #tickDue = false;
   #tickTimer: Timer | undefined;
 
@@ -128,6 +133,8 @@ export class Loop implements NetworkHandler {
         }),
       ),
     );
+    const { deferralMs = 0 } = settings;
+    this.#deferrals = new DeferralTimer(this.raft, options.clock, deferralMs, () => this.wake());
     this.transfers = new LeaderTransfers(
       this.raft,
       member,
@@ -168,7 +175,9 @@ export class Loop implements NetworkHandler {
       snapshot: (from, message) => this.snapshots?.received(from, message),
       stateHash: (from, sample) => this.#hashChecks.received(from, sample),
       gossip: (from, door, payload) =>
-        this.positions.gossip(from, door, payload) || this.membership.gossip(from, door, payload),
+        this.attention.received(from, door, payload) ||
+        this.positions.gossip(from, door, payload) ||
+        this.membership.gossip(from, door, payload),
       knows: (command) => this.machine.knows(command),
     });
   }
@@ -257,6 +266,7 @@ export class Loop implements NetworkHandler {
     this.stopped = true;
     this.#tickTimer?.cancel();
     this.#gatherer.stop();
+    this.#deferrals.stop();
     this.writer.close();
     this.snapshots?.close();
     this.scrubber.close();
@@ -294,6 +304,7 @@ export class Loop implements NetworkHandler {
     this.snapshots?.linkUp(info);
     this.membership.linkUp(info.member);
     this.positions.linkUp(info.member);
+    this.attention.linkUp(info.member);
     this.wake();
   }
 
@@ -353,12 +364,13 @@ export class Loop implements NetworkHandler {
     this.#gatherer.followLeader(nowMs);
     this.#gatherer.gather(nowMs);
     this.reader.ask(raft);
+    this.#deferrals.release();
     while (raft.hasReady()) this.#work(raft.ready(), nowMs);
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
-    this.#appender.write();
+    this.#deferrals.arm();
     const applied = this.machine.appliedIndex;
-    const more = this.applier.run();
+    const more = !this.#postponesApply(this.#appender.write()) && this.applier.run();
     const { appliedIndex } = this.machine;
     if (appliedIndex > applied) {
       raft.appliedTo(appliedIndex);
@@ -367,7 +379,18 @@ export class Loop implements NetworkHandler {
     this.reader.applied(appliedIndex);
     this.transfers.settle(nowMs);
     this.afterTurn();
+    if (this.settings.deferralMs) this.attention.update(this.subscribers.listening, nowMs);
     if (more || raft.hasReady()) this.wake();
+  }
+
+  /**
+   * Where nobody waits, apply follows the acknowledgement of the write that has just begun, for
+   * which the leader does wait. The end of that write brings the next turn.
+   */
+  #postponesApply(writing: boolean): boolean {
+    const isAwaited = this.leads || this.forwarder.pending.count > 0 || this.reader.count > 0;
+    this.#applyPostponed = writing && !this.#applyPostponed && this.attention.idle && !isAwaited;
+    return this.#applyPostponed;
   }
 
   #stepAppended(): void {

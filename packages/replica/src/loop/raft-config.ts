@@ -5,6 +5,7 @@ import type { Fitness } from '../leader/fitness.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import type { Recovered } from '../recovery/recovery.ts';
+import type { Attention } from '../requests/attention.ts';
 
 /** Settings of the core, in ticks of this member. */
 export function raftConfigOf(
@@ -15,6 +16,7 @@ export function raftConfigOf(
     readonly imageLost: boolean;
     readonly fitness: Pick<Fitness, 'longWithoutLeader'>;
     readonly machine: StateMachine;
+    readonly attention: Pick<Attention, 'isIdle'>;
     readonly positions: { contradicted(contradiction: Contradiction): void };
   },
   termStart: (last: Entry | undefined, transferred: boolean) => Uint8Array,
@@ -45,6 +47,7 @@ export function raftConfigOf(
     mayCampaign: () => !recovered.trust.outOfSpace && (!state.imageLost || isLastResort()),
     priorityOf: (id) => priorityOf(state.machine, id),
     applyLagMax: 10_000,
+    isIdle: settings.deferralMs ? (id) => state.attention.isIdle(id) : undefined,
     contradicted: (contradiction) => state.positions.contradicted(contradiction),
     mayVote: () => recovered.trust.mayVote,
   };

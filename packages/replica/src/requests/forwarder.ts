@@ -37,6 +37,8 @@ export class Forwarder {
   #target: Target = NOBODY;
   /** Next number to hand to the target. */
   #next: Sequence = 1;
+  /** Numbers from here on are unhurried: they go only with other commands. */
+  #unhurried: Sequence = 1;
   /** Numbers below were told failed or unknown; deadlines grow with the number. */
   #expired: Sequence = 1;
   #bytesHanded = 0;
@@ -65,8 +67,24 @@ export class Forwarder {
     return new LockstepError('OVERLOADED', count);
   }
 
-  submit(command: Uint8Array, waiter: CommandWaiter | undefined, deadlineMs: number): Sequence {
-    return this.pending.push(command, waiter, deadlineMs);
+  submit(
+    command: Uint8Array,
+    waiter: CommandWaiter | undefined,
+    deadlineMs: number,
+    unhurried = false,
+  ): Sequence {
+    const sequence = this.pending.push(command, waiter, deadlineMs);
+    if (!unhurried) this.hurry();
+    return sequence;
+  }
+
+  /** True while unhurried commands wait for company. */
+  get isHolding(): boolean {
+    return this.#unhurried < this.pending.next;
+  }
+
+  hurry(): void {
+    this.#unhurried = this.pending.next;
   }
 
   /** The leadership in force; a change resends. `link` 0 for another leader: there is no link. */
@@ -106,7 +124,8 @@ export class Forwarder {
     const first = this.#next;
     const { pending } = this;
     if (first >= pending.next || this.#target.leader !== leader || this.#refused) return undefined;
-    if (this.#bytesHanded >= this.#bytesMax) return undefined;
+    if (this.#bytesHanded >= this.#bytesMax || first >= this.#unhurried) return undefined;
+    this.hurry();
     const commands: Uint8Array[] = [];
     const end = Math.min(pending.next, first + countMax);
     let bytes = 0;
@@ -121,7 +140,7 @@ export class Forwarder {
 
   /** True while there are commands that the present target has not been given. */
   get hasMore(): boolean {
-    return this.#next < this.pending.next && this.#bytesHanded < this.#bytesMax;
+    return this.#next < this.#unhurried && this.#bytesHanded < this.#bytesMax;
   }
 
   /** A run that `peek` gave has been handed over: its outcome is unknown from here. */
@@ -212,6 +231,7 @@ export class Forwarder {
   /** Ends everything: `unknown` for what a leader may hold, else `code`. */
   abandon(code: 'NOT_READY' | 'STOPPING'): void {
     this.#next = 1;
+    this.#unhurried = 1;
     this.#expired = 1;
     this.#bytesHanded = 0;
     for (const { waiter, handed } of this.pending.reset()) {

@@ -12,7 +12,7 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import type { ProposeResult, Raft } from '@lockstep/raft';
+import type { DeferringRaft, ProposeResult, Raft } from '@lockstep/raft';
 import type { Forwarder } from './forwarder.ts';
 
 /** What the leader knows of the commands of another member. */
@@ -112,11 +112,13 @@ export class Proposer {
    * Proposes everything gathered. `held`: back-pressure lets only renewals and leader's commands
    * through. Returns how many entries were made.
    */
-  propose(raft: Raft, times: () => EntryTimes, held: boolean, nowMs: number): number {
+  propose(raft: DeferringRaft, times: () => EntryTimes, held: boolean, nowMs: number): number {
     for (let count = 0; ; count++) {
       const entry = this.#build(times, held);
       if (entry === undefined) return count;
       if (this.proposeEntry(raft, entry) !== 'ok') return count;
+      for (const { origin } of entry.runs) raft.awaitedBy(origin);
+      for (const { origin } of entry.renewals) raft.awaitedBy(origin);
       this.#consume(entry, nowMs);
     }
   }
@@ -148,6 +150,7 @@ export class Proposer {
       runs.push(run);
     }
     if (bytesLeft <= 0 || commandsLeft <= 0) return;
+    if (runs.length > 0) this.#forwarder.hurry();
     const own = this.#forwarder.peek(this.#member, bytesLeft, commandsLeft);
     if (own !== undefined) runs.push(own);
   }

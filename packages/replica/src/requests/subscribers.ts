@@ -17,6 +17,12 @@ export class Subscribers {
     };
   }
 
+  /** True while a client waits for events here. */
+  get listening(): boolean {
+    for (const sink of this.#sinks) if (sink.idle !== true) return true;
+    return false;
+  }
+
   transaction(transaction: AppliedTransaction): void {
     for (const sink of this.#sinks) sink.transaction(transaction);
   }

@@ -1,0 +1,99 @@
+import { type Index, type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import type { Core } from './core.ts';
+import type { Leadership } from './leadership.ts';
+import type { Progress } from './progress.ts';
+
+/**
+ * Thrifty replication (Moraru et al., EPaxos §6.2). Entries and read rounds go at once to a quorum
+ * and to the members where a client waits. Every other voter gets them, and the commit index, in
+ * one batch when the driver calls `sendDeferred`. To Raft that is only a slow network: the rules
+ * for commits and reads do not change.
+ */
+
+/** A follower that lacks so many entries is catching up, and must not wait. */
+const DEFERRED_ENTRIES_MAX = 64;
+
+/**
+ * Sets `inQuorum` and `mayWait` of every peer for this turn. Members that get the entries anyway
+ * are chosen first, then those that have been sent the most.
+ */
+export function chooseQuorum(core: Core, leadership: Leadership): void {
+  const { peers } = leadership;
+  const defers = mayDefer(core, leadership);
+  for (const peer of peers) {
+    peer.inQuorum = !defers;
+    peer.mayWait = defers && mayWait(core, peer);
+  }
+  if (!defers) return;
+  for (let missing = core.membership.voters.size >> 1; missing > 0; missing--) {
+    let best: Progress | undefined;
+    for (const peer of peers) {
+      if (isCandidate(core, peer) && (best === undefined || isBetter(peer, best))) best = peer;
+    }
+    if (best === undefined) {
+      mark('no quorum of fast followers');
+      for (const peer of peers) peer.inQuorum = true;
+      return;
+    }
+    best.inQuorum = true;
+  }
+}
+
+/**
+ * Nothing waits during a change of leader or members. A removed member must learn that its removal
+ * is committed before the leader applies it and sends no more.
+ */
+function mayDefer({ config, log, membership }: Core, leadership: Leadership): boolean {
+  if (config.isIdle === undefined || leadership.releasing) return false;
+  if (leadership.leaving || leadership.transferTarget !== NO_MEMBER) return false;
+  if (log.applied < leadership.termStart || log.applied < leadership.configurationIndex) {
+    return false;
+  }
+  return membership.configuration.votersOutgoing.length === 0;
+}
+
+function mayWait({ config, log, membership }: Core, peer: Progress): boolean {
+  if (peer.state !== 'replicate' || peer.checkDue || peer.commitSent < peer.awaited) return false;
+  if (log.lastIndex - peer.next >= DEFERRED_ENTRIES_MAX) return false;
+  return membership.isVoter(peer.id) && config.isIdle?.(peer.id) === true;
+}
+
+function isCandidate(core: Core, peer: Progress): boolean {
+  if (peer.inQuorum || peer.slow || peer.state !== 'replicate' || peer.paused) return false;
+  return core.membership.isVoter(peer.id);
+}
+
+function isBetter(peer: Progress, other: Progress): boolean {
+  return peer.mayWait === other.mayWait ? peer.next > other.next : other.mayWait;
+}
+
+/** A client of that member waits until `index` is applied there. */
+export function expedite(leadership: Leadership, id: MemberId, index: Index): void {
+  const peer = leadership.of(id);
+  if (peer === undefined || index <= peer.awaited) return;
+  peer.awaited = index;
+  if (peer.mayWait && peer.commitSent < index) leadership.appendsDue = true;
+}
+
+/** Something was held back. What has been sent so far is due by the next `releaseDeferred`. */
+export function noteDeferred(leadership: Leadership): void {
+  if (leadership.deferring) return;
+  leadership.deferring = true;
+  for (const peer of leadership.peers) {
+    peer.indexDue = peer.next - 1;
+    peer.roundDue = peer.roundSent;
+  }
+}
+
+/** This turn sends everything. A member that has not answered in time leaves the chosen quorum. */
+export function releaseDeferred(leadership: Leadership): void {
+  if (!leadership.deferring) return;
+  leadership.deferring = false;
+  leadership.releasing = true;
+  leadership.appendsDue = true;
+  for (const peer of leadership.peers) {
+    if (peer.match >= peer.indexDue && peer.roundConfirmed >= peer.roundDue) continue;
+    mark('slow follower leaves the chosen quorum');
+    peer.slow = true;
+  }
+}

@@ -1,0 +1,70 @@
+import type { MemberId } from '@lockstep/model';
+
+/** Name of the gossip by which a member says whether it is idle. Older versions ignore it. */
+const IDLE = ':idle';
+
+/** A member stays attentive for so long after a client last depended on it. */
+const ATTENTIVE_MS = 1000;
+/** Gossip is best effort, so it is repeated. */
+const REPEAT_MS = 5000;
+
+/**
+ * Which members are idle: no client there watches, is blocked or reads local state. The leader may
+ * send an idle member its entries in batches. A member is attentive until it says otherwise.
+ */
+export class Attention {
+  readonly #gossip: (name: string, payload: Uint8Array) => void;
+  readonly #idlePeers = new Set<MemberId>();
+  #idle = false;
+  #attended = true;
+  #attentiveUntilMs = 0;
+  #repeatMs = 0;
+
+  constructor(gossip: (name: string, payload: Uint8Array) => void) {
+    this.#gossip = gossip;
+  }
+
+  /** Whether this member has said that it is idle. */
+  get idle(): boolean {
+    return this.#idle;
+  }
+
+  isIdle(peer: MemberId): boolean {
+    return this.#idlePeers.has(peer);
+  }
+
+  /** A client depends on this member's state now. */
+  attend(): void {
+    this.#attended = true;
+    if (this.#idle) this.#announce(false);
+  }
+
+  /** Once per turn. `listening`: a client waits for events here. */
+  update(listening: boolean, nowMs: number): void {
+    if (listening || this.#attended) this.#attentiveUntilMs = nowMs + ATTENTIVE_MS;
+    this.#attended = false;
+    const idle = nowMs >= this.#attentiveUntilMs;
+    if (idle === this.#idle && nowMs < this.#repeatMs) return;
+    this.#repeatMs = nowMs + REPEAT_MS;
+    this.#announce(idle);
+  }
+
+  /** The peer may be another process now, which has heard nothing of this member. */
+  linkUp(peer: MemberId): void {
+    this.#idlePeers.delete(peer);
+    this.#repeatMs = 0;
+  }
+
+  /** False when the gossip is for another part of the member. */
+  received(from: MemberId, name: string, payload: Uint8Array): boolean {
+    if (name !== IDLE) return false;
+    if (payload[0] === 1) this.#idlePeers.add(from);
+    else this.#idlePeers.delete(from);
+    return true;
+  }
+
+  #announce(idle: boolean): void {
+    this.#idle = idle;
+    this.#gossip(IDLE, Uint8Array.of(idle ? 1 : 0));
+  }
+}
