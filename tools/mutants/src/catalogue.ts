@@ -1,5 +1,6 @@
 import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
+import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
 import { DOORS } from './catalogue/doors.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
 import { LOCKS } from './catalogue/locks.ts';
@@ -16,6 +17,7 @@ export const MUTANTS: readonly Mutant[] = [
   ELECTIONS,
   LOG_MUTANTS,
   READS,
+  DEFERRAL_MUTANTS,
   MEMBERSHIP,
   SNAPSHOTS,
   STORAGE,

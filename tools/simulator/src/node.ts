@@ -352,7 +352,7 @@ export class SimNode {
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,
       requestTimeoutMs: settings.requestTimeoutMs,
-      tuning: settings.tuning,
+      tuning: { deferralMs: 0, ...settings.tuning },
       onFatal: (error) => {
         if (life.alive) this.#stop(error.stack ?? error.message);
       },

@@ -9,6 +9,7 @@ import { Commands } from './invariants/commands.ts';
 import { Configurations } from './invariants/configurations.ts';
 import { Contacts } from './invariants/contacts.ts';
 import { Cores } from './invariants/cores.ts';
+import { Deferrals } from './invariants/deferrals.ts';
 import { History } from './invariants/history.ts';
 import { Incarnations } from './invariants/incarnations.ts';
 import { Logs } from './invariants/logs.ts';
@@ -43,6 +44,7 @@ export class Oracle implements Observer {
   readonly openings: ((node: SimNode, replica: MemberReplica) => void)[] = [];
   readonly cores: Cores;
   readonly contacts: Contacts;
+  readonly deferrals: Deferrals;
   readonly #world: World;
   readonly #settings: Settings;
   readonly #stream;
@@ -58,7 +60,8 @@ export class Oracle implements Observer {
     this.logs = new Logs(world, this.history, this.configurations, CLOCK_RATE_MAX);
     this.contacts = new Contacts(world, settings);
     this.cores = new Cores(world, this.logs, this.configurations, this.contacts);
-    this.commands = new Commands(world, this.history);
+    this.deferrals = new Deferrals(world, this.history, settings);
+    this.commands = new Commands(world, this.history, settings);
     this.tokens = new Tokens(world, this.history);
     this.streams = new Streams(world, this.history);
     new Incarnations(world, this.history);
@@ -98,6 +101,7 @@ export class Oracle implements Observer {
   }
 
   opened(node: SimNode, replica: MemberReplica): void {
+    this.deferrals.opened(node, replica);
     this.streams.opened(node, replica);
     for (const opening of this.openings) opening(node, replica);
   }

@@ -18,6 +18,7 @@ export interface Settings {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
+  /** Without `deferralMs` nothing is deferred. */
   readonly tuning: Partial<Tuning>;
   readonly segmentBytes: number;
   readonly logCacheBytes: number;
@@ -49,6 +50,10 @@ export interface Settings {
   readonly observers?: number;
   /** Clients of each protocol that contend for bridged locks; left out: none. */
   readonly bridgedClients?: number;
+  /** Members say that they are idle even while clients watch, so that much is deferred. */
+  readonly isAlwaysIdle?: boolean;
+  /** Share of all commands that are submitted as unhurried; left out: as the adapters decide. */
+  readonly unhurriedShare?: number;
 }
 
 /** Ids of the initial observers, which follow those of the initial voters. */
@@ -71,7 +76,7 @@ export function drawSettings(world: World): Settings {
     heartbeatMs: 100,
     electionMs: stream.pick([500, 1000]),
     requestTimeoutMs: stream.pick([2000, 4000]),
-    tuning,
+    ...drawDeferral(world, tuning),
     segmentBytes: stream.pick([4_096, 16_384, 131_072]),
     logCacheBytes: stream.pick([1_000, 20_000, 16 * 1024 * 1024]),
     diskMeanUs: stream.pick([50, 500, 3_000]),
@@ -96,6 +101,22 @@ export function drawSettings(world: World): Settings {
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
     bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawBridged(world, narrow),
+  };
+}
+
+/** Smaller seeds send everything at once, and so keep their history. */
+const DEFERRING_FROM = 1_000_000;
+
+function drawDeferral(
+  world: World,
+  tuning: Settings['tuning'],
+): Pick<Settings, 'tuning' | 'isAlwaysIdle' | 'unhurriedShare'> {
+  if (world.seed < DEFERRING_FROM) return { tuning };
+  const stream = world.stream('deferral');
+  return {
+    tuning: { ...tuning, deferralMs: stream.pick([1, 5, 5, 5, 20]) },
+    isAlwaysIdle: stream.chance(0.6),
+    unhurriedShare: stream.pick([0, 0, 0.3, 1]),
   };
 }
 

@@ -2,10 +2,14 @@ import type { Incarnation, Index, LockstepError, MemberId, Sequence } from '@loc
 import type { BarrierWaiter, CommandWaiter, MemberReplica, Replica } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
+import type { Stream } from '../seed.ts';
+import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import type { CanonicalResult, History } from './history.ts';
 import { UNDONE } from './history.ts';
 import { WatchedReplica } from './watched-replica.ts';
+
+type Haste = Pick<Settings, 'isAlwaysIdle' | 'unhurriedShare'>;
 
 interface Submission {
   readonly key: string;
@@ -29,6 +33,8 @@ interface OriginProgress {
  */
 export class Commands {
   readonly #world: World;
+  readonly #settings: Haste;
+  readonly #stream: Stream;
   readonly #history: History;
   readonly #progress = new Map<MemberId, OriginProgress>();
   /** Commands whose clients were told that they certainly do not apply. */
@@ -44,7 +50,9 @@ export class Commands {
   unknown = 0;
   barriers = 0;
 
-  constructor(world: World, history: History) {
+  constructor(world: World, history: History, settings: Haste = {}) {
+    this.#settings = settings;
+    this.#stream = world.stream('unhurried commands');
     this.#world = world;
     this.#history = history;
     history.listeners.push({ result: (key, outcome, at) => this.#applied(key, outcome, at) });
@@ -74,7 +82,8 @@ export class Commands {
   /** The replica as the doors of a member get it: all that they ask for is checked. */
   watched(node: SimNode, replica: MemberReplica): Replica {
     return new WatchedReplica(replica, {
-      submit: (command, waiter) => this.#submit(node, replica, command, waiter),
+      isAlwaysIdle: this.#settings.isAlwaysIdle === true,
+      submit: (...submission) => this.#submit(node, replica, ...submission),
       barrier: (waiter) => this.#barrier(node, replica, waiter),
     });
   }
@@ -84,6 +93,7 @@ export class Commands {
     replica: MemberReplica,
     command: Uint8Array,
     waiter: CommandWaiter,
+    unhurried = false,
   ): Sequence {
     const { life } = node;
     const { incarnation } = replica;
@@ -94,7 +104,7 @@ export class Commands {
       settled: false,
     };
     this.#open.add(submission);
-    const sequence = replica.submit(command, {
+    const watched: CommandWaiter = {
       applied: (outcome) => {
         if (!life.alive || !this.#settle(submission)) return;
         this.#acknowledge(submission, outcome);
@@ -105,7 +115,9 @@ export class Commands {
         this.#fail(submission, error);
         waiter.failed(error);
       },
-    });
+    };
+    const waits = unhurried || this.#stream.chance(this.#settings.unhurriedShare ?? 0);
+    const sequence = replica.submit(command, watched, waits);
     if (!life.alive) this.#open.delete(submission);
     if (sequence !== 0) submission.key = `${node.id}/${incarnation}/${sequence}`;
     return sequence;

@@ -35,6 +35,7 @@ export class Streams {
     const cursor: StreamCursor = { next, last: undefined, lastOrdinal: -1 };
     this.#cursors.set(node, cursor);
     replica.subscribe({
+      idle: true,
       transaction: (transaction) => {
         if (life.alive) this.#saw(node, cursor, transaction);
       },

@@ -12,7 +12,9 @@ import type { StateView } from '@lockstep/state-machine';
 
 /** Where what doors ask of their member is looked at on its way. */
 export interface Watch {
-  submit(command: Uint8Array, waiter: CommandWaiter): Sequence;
+  /** The member says that it is idle whatever its clients do, which may only delay them. */
+  readonly isAlwaysIdle: boolean;
+  submit(command: Uint8Array, waiter: CommandWaiter, unhurried: boolean): Sequence;
   barrier(waiter: BarrierWaiter): void;
 }
 
@@ -41,9 +43,15 @@ export class WatchedReplica implements Replica {
   get serving(): boolean {
     return this.#replica.serving;
   }
-  submit(command: Uint8Array, waiter?: CommandWaiter): Sequence {
+  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
     if (waiter === undefined) return this.#replica.submit(command);
-    return this.#watch.submit(command, waiter);
+    return this.#watch.submit(command, waiter, unhurried);
+  }
+  hurry(): void {
+    this.#replica.hurry?.();
+  }
+  attend(): void {
+    if (!this.#watch.isAlwaysIdle) this.#replica.attend?.();
   }
   barrier(waiter: BarrierWaiter): void {
     this.#watch.barrier(waiter);
@@ -58,7 +66,14 @@ export class WatchedReplica implements Replica {
     this.#replica.viewImage(done);
   }
   subscribe(sink: EventSink): () => void {
-    return this.#replica.subscribe(sink);
+    if (!this.#watch.isAlwaysIdle) return this.#replica.subscribe(sink);
+    return this.#replica.subscribe({
+      idle: true,
+      transaction: (transaction) => sink.transaction(transaction),
+      skipped: (from, to) => sink.skipped(from, to),
+      gossip: (from, door, payload) => sink.gossip?.(from, door, payload),
+      changed: () => sink.changed?.(),
+    });
   }
   gossip(door: string, payload: Uint8Array): void {
     this.#replica.gossip(door, payload);

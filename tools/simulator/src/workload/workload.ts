@@ -171,6 +171,7 @@ export class Workload {
     const { life } = node;
     node.onEnd(() => this.waits.drop(node.id, false));
     replica.subscribe({
+      idle: true,
       transaction: ({ events }) => {
         if (!life.alive) return;
         for (const event of events) {

@@ -1,0 +1,89 @@
+import type { Mutant } from '../mutant.ts';
+
+const DEFERRAL = 'packages/raft/src/deferral.ts';
+const REPLICATION = 'packages/raft/src/replication.ts';
+
+/** The simulator's first seed that defers anything. */
+const firstSeed = 1_000_000;
+
+/** Messages and commands that wait for a batch. */
+export const DEFERRAL_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'quorum-deferred',
+    title: 'a leader chooses too few followers for a quorum',
+    firstSeed,
+    killedBy: ['QuorumAtOnce'],
+    edits: [{ file: DEFERRAL, find: 'missing > 0; missing--', replace: 'missing > 1; missing--' }],
+  },
+  {
+    name: 'stalled-partner-kept',
+    title: 'a follower that does not answer stays in the chosen quorum',
+    firstSeed,
+    killedBy: ['QuorumAtOnce'],
+    edits: [{ file: DEFERRAL, find: 'peer.slow = true;', replace: '' }],
+  },
+  {
+    name: 'awaited-commit-deferred',
+    title: 'a follower hears late that its own command is committed',
+    firstSeed,
+    killedBy: ['AwaitedAtOnce'],
+    edits: [
+      {
+        file: 'packages/replica/src/requests/proposer.ts',
+        find: 'for (const { origin } of entry.runs) raft.awaitedBy(origin);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'read-index-deferred',
+    title: 'a follower gets a read index without the entries up to it',
+    firstSeed,
+    killedBy: ['AwaitedAtOnce'],
+    edits: [
+      {
+        file: REPLICATION,
+        find: 'if (leadership !== undefined) expedite(leadership, to, index);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'deferred-never-sent',
+    title: 'a leader forgets what it has held back from an idle follower',
+    firstSeed,
+    killedBy: ['DeferralEnds'],
+    edits: [
+      {
+        file: 'packages/replica/src/loop/deferral-timer.ts',
+        find: 'this.#raft.sendDeferred();',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'deferred-voter-confirms',
+    title: 'a voter that was left out of a read round counts as having confirmed it',
+    firstSeed,
+    killedBy: ['LinearizableRead'],
+    edits: [
+      {
+        file: 'packages/raft/src/leader.ts',
+        find: 'else deferred = true;',
+        replace: 'else { peer.roundConfirmed = reads.round; answerReads(core, leadership); }',
+      },
+    ],
+  },
+  {
+    name: 'unhurried-never-sent',
+    title: 'a command that waits for company waits for ever',
+    firstSeed,
+    edits: [
+      {
+        file: 'packages/replica/src/leader/gatherer.ts',
+        find: 'forwarder.hurry();',
+        replace: '',
+      },
+    ],
+  },
+];
