@@ -154,6 +154,55 @@ const many = (count: number, make: (at: number) => Buffer): Buffer =>
   Buffer.concat(Array.from({ length: count }, (_, at) => make(at)));
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
+describe('the bandwidth probe of grpc-go', () => {
+  const body = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
+  const probe = frame(FrameType.ping, 0, 0, body);
+  const call = (id: number, size: number): Buffer[] => [headers(id), data(id, size, endStream)];
+  let socket: TestSocket;
+
+  /** Returns the bodies of all ping answers so far. */
+  const send = async (...frames: Buffer[]): Promise<Buffer[]> => {
+    socket.push(Buffer.concat(frames));
+    await turn();
+    await turn();
+    return socket.frames(FrameType.ping).map((answer) => answer.body);
+  };
+
+  beforeEach(async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    socket = new TestSocket();
+    const unfinished = new Unfinished(HTTP2_LIMITS.unfinishedBytesMax);
+    new Http2Connection(socket as unknown as Socket, unfinished, echo);
+    await send(PREFACE, settings);
+  });
+
+  afterEach(() => {
+    socket.destroy();
+    vi.useRealTimers();
+  });
+
+  it('is answered after 100 ms between small calls, and delays nothing else', async () => {
+    const keepAlive = Buffer.alloc(8);
+    const other = frame(FrameType.ping, 0, 0, keepAlive);
+    expect(await send(probe, other, ...call(1, 100))).toEqual([keepAlive]);
+    expect(socket.frames(FrameType.data)).toHaveLength(1);
+    vi.advanceTimersByTime(100);
+    expect(await send()).toEqual([keepAlive, body]);
+  });
+
+  it('is answered at once while much is sent, so that the windows can grow', async () => {
+    expect(await send(probe, ...call(1, 16_384))).toEqual([body]);
+    await send(...call(3, 16_384));
+    expect(await send(probe)).toEqual([body, body]);
+  });
+
+  it('is answered as often as it was sent', async () => {
+    await send(probe, probe, probe);
+    vi.advanceTimersByTime(100);
+    expect(await send()).toEqual([body, body, body]);
+  });
+});
+
 describe('against clients that mean harm', () => {
   let opened: Http2Stream[];
   let unfinished: Unfinished;

@@ -29,6 +29,9 @@ const PING_BYTES = 8;
 const PRIORITY_BYTES = 5;
 /** The ping between the two farewells of a connection. */
 const DRAINING = Buffer.from('draining');
+/** The ping with which grpc-go measures bandwidth, to size its windows. */
+const PROBE = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
+const PROBE_ANSWER = frame(FrameType.ping, Flag.ack, 0, PROBE);
 
 /** Bodies that have one length only. */
 const LENGTHS: Readonly<Record<number, number>> = {
@@ -283,8 +286,10 @@ export class Http2Connection implements Holder {
     if (type === FrameType.settings) this.#settings(isAck, body);
     else if (type === FrameType.goAway) this.#closeStreams();
     else if (type === FrameType.ping) {
-      if (!isAck) this.#output.control(frame(FrameType.ping, Flag.ack, 0, body));
-      else if (body.equals(DRAINING)) this.#closeStreams();
+      if (isAck) {
+        if (body.equals(DRAINING)) this.#closeStreams();
+      } else if (body.equals(PROBE)) this.#output.answerProbe(PROBE_ANSWER);
+      else this.#output.control(frame(FrameType.ping, Flag.ack, 0, body));
     }
   }
 

@@ -38,6 +38,10 @@ export const HTTP2_LIMITS = {
    * first settings. */
   silenceMsMax: 7_200_000,
   answerMsMax: 20_000,
+  /** A bandwidth probe waits this long for its answer, unless so many bytes were sent since the
+   * last answer. That is a quarter of a client's first window. */
+  probeDelayMsMax: 100,
+  probeBytesMax: 16_384,
   /** After the last word on a connection, for the client to read it. */
   farewellMsMax: 1000,
 } as const;

@@ -14,7 +14,7 @@ export interface Sender {
 
 /** One turn of a stream: a frame of data, headers and trailers. */
 const TURN_BYTES_MAX = 2 * HTTP2_LIMITS.frameBytesMax;
-const { controlBytesMax, writeBytesMax } = HTTP2_LIMITS;
+const { controlBytesMax, writeBytesMax, probeDelayMsMax, probeBytesMax } = HTTP2_LIMITS;
 /** Frames are put together here, and leave as a copy that is as long as they are. */
 const BUFFER = Buffer.allocUnsafeSlow(controlBytesMax + writeBytesMax + TURN_BYTES_MAX);
 
@@ -39,6 +39,8 @@ export class Output {
   #control: Buffer[] = [];
   #controlBytes = 0;
   #sending: (() => void)[] = [];
+  #probe: { readonly answer: Buffer; readonly timer: NodeJS.Timeout } | undefined;
+  #bytesSinceProbe = 0;
   /** What streams begin with has changed since those that starve were looked at. */
   #isFed = false;
   #isFinishing = false;
@@ -71,6 +73,30 @@ export class Output {
     }
     this.#control.push(frame);
     this.#schedule();
+  }
+
+  /**
+   * Answers a bandwidth probe, late while little is sent. grpc-go sends a new probe after the first
+   * data that follows each answer, so prompt answers would double the writes for small calls.
+   */
+  answerProbe(answer: Buffer): void {
+    this.#releaseProbe();
+    if (this.#bytesSinceProbe >= probeBytesMax) {
+      this.#bytesSinceProbe = 0;
+      this.control(answer);
+      return;
+    }
+    const timer = setTimeout(() => this.#releaseProbe(), probeDelayMsMax).unref();
+    this.#probe = { answer, timer };
+  }
+
+  #releaseProbe(): void {
+    const probe = this.#probe;
+    if (probe === undefined || this.#isFinishing) return;
+    this.#probe = undefined;
+    this.#bytesSinceProbe = 0;
+    clearTimeout(probe.timer);
+    this.control(probe.answer);
   }
 
   /** Closes the socket behind what there is to send. */
@@ -121,6 +147,8 @@ export class Output {
     if (at > 0) {
       this.#isWriting = true;
       this.#socket.write(Buffer.from(BUFFER.subarray(0, at)), this.#written);
+      this.#bytesSinceProbe += at;
+      if (this.#bytesSinceProbe >= probeBytesMax) this.#releaseProbe();
     }
     if (this.#isFinishing) this.#socket.end();
   }
