@@ -417,6 +417,8 @@ export interface DeferringRaft extends Raft {
   readonly deferring: boolean;
   /** The next `Ready` has all that was held back. */
   sendDeferred(): void;
+  /** Commits take long: other followers are tried, until one of these is first to answer again. */
+  reportSlowQuorum(): void;
   /** A client of that member waits for the entries proposed so far. */
   awaitedBy(id: MemberId): void;
 }

@@ -72,7 +72,7 @@ export function expedite(leadership: Leadership, id: MemberId, index: Index): vo
   const peer = leadership.of(id);
   if (peer === undefined || index <= peer.awaited) return;
   peer.awaited = index;
-  if (peer.mayWait && peer.commitSent < index) leadership.appendsDue = true;
+  if (leadership.deferring && peer.commitSent < index) leadership.appendsDue = true;
 }
 
 /** Something was held back. What has been sent so far is due by the next `releaseDeferred`. */
@@ -96,4 +96,10 @@ export function releaseDeferred(leadership: Leadership): void {
     mark('slow follower leaves the chosen quorum');
     peer.slow = true;
   }
+}
+
+/** The followers that decided the last commit must prove that no other is faster. */
+export function distrustQuorum(core: Core, leadership: Leadership): void {
+  mark('chosen quorum is slow');
+  for (const peer of leadership.peers) peer.slow ||= peer.match >= core.log.commit;
 }

@@ -9,6 +9,7 @@ export type CampaignKind = 'pre-vote' | 'last-resort' | 'transfer';
 
 /** Further timeouts for which a member lets others try first, at most; also the last resort. */
 const PATIENCE_MAX = 3;
+const INSTEAD_TICKS = 3;
 
 /**
  * The election timer ran out. A voter campaigns, as soon as those preferred to it had their turn.
@@ -169,13 +170,18 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
 
 /**
  * Both members have lost their leader, and the other's log is older. With deferred entries that is
- * the usual case, so this member does not wait for its own timer as well.
+ * the usual case, so this member does not wait for its own timer as well. Among more than three
+ * voters others may do the same, and a few random ticks keep them apart.
  */
 function campaignInstead(core: Core): void {
   if (core.config.isIdle === undefined || core.leader === NO_MEMBER) return;
+  if (lags(core) || !core.membership.isVoter(core.id)) return;
   mark('election in place of a member with an older log');
-  core.electionElapsed = Math.max(core.electionElapsed, core.electionTimeout);
-  electionTimeout(core);
+  if (core.membership.voters.size <= 3) campaign(core, 'pre-vote');
+  else {
+    const soon = core.electionElapsed + 1 + (core.config.random() % INSTEAD_TICKS);
+    core.electionTimeout = Math.min(core.electionTimeout, soon);
+  }
 }
 
 /** The log is compared each time; an earlier vote proves nothing about this request. */

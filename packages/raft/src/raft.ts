@@ -14,7 +14,7 @@ import type {
   SnapshotMeta,
 } from './contract.ts';
 import { Core } from './core.ts';
-import { expedite, releaseDeferred } from './deferral.ts';
+import { distrustQuorum, expedite, releaseDeferred } from './deferral.ts';
 import { campaign, electionTimeout } from './election.ts';
 import { becomeFollower, forwardRead, installSnapshot } from './follower.ts';
 import {
@@ -70,6 +70,11 @@ class Member implements DeferringRaft {
   sendDeferred(): void {
     const { leadership } = this.#core;
     if (leadership !== undefined) releaseDeferred(leadership);
+  }
+
+  reportSlowQuorum(): void {
+    const { leadership } = this.#core;
+    if (leadership !== undefined) distrustQuorum(this.#core, leadership);
   }
 
   awaitedBy(id: MemberId): void {

@@ -101,6 +101,22 @@ describe('a leader with idle followers', () => {
     expect(['b', 'c', 'd'].map((text) => ask(text)())).toEqual([true, true, true]);
   });
 
+  it('does not keep a slow follower in the quorum, although it watches', () => {
+    const { world, leader, followers } = idleCluster({ wal: true });
+    followers[0]!.idle = false;
+    followers[0]!.diskDelayMs = 3;
+    world.time.advance(200);
+    const isPrompt = (text: string) => {
+      leader.write(text);
+      world.time.settle();
+      const prompt = leader.has(text);
+      world.time.advance(20);
+      return prompt;
+    };
+    const prompt = Array.from({ length: 12 }, (_, at) => isPrompt(`text ${at}`));
+    expect(prompt.slice(3)).toEqual(Array(9).fill(true));
+  });
+
   it('transfers leadership at once to the follower that it had left out', () => {
     const { world, leader, followers } = idleCluster();
     leader.write('a');

@@ -220,7 +220,8 @@ export class Door implements EventSink {
       reached();
       return;
     }
-    const { clock, electionTimeoutMs } = this.settings;
+    const { clock, electionTimeoutMs, replica } = this.settings;
+    replica.attend?.();
     const timer = clock.setTimer(electionTimeoutMs, () => session.close());
     this.#catchingUp.set(session, { zxid, timer, reached });
   }

@@ -1,7 +1,14 @@
-import type { Clock, Timer } from '@lockstep/model';
+import type { Clock, Index, Timer } from '@lockstep/model';
 import type { DeferringRaft } from '@lockstep/raft';
 
-/** Makes the leader send what it has held back from idle followers, after `delayMs` at most. */
+/** When so many commits in a row each take longer, a follower that was left out may be nearer. */
+const SLOW_COMMIT_MS = 1;
+const SLOW_COMMITS_MAX = 3;
+
+/**
+ * The clock of thrifty replication. It makes the leader send what it has held back after `delayMs`
+ * at most, and reports when the chosen quorum is slow.
+ */
 export class DeferralTimer {
   readonly #raft: DeferringRaft;
   readonly #clock: Clock;
@@ -9,6 +16,10 @@ export class DeferralTimer {
   readonly #wake: () => void;
   #timer: Timer | undefined;
   #due = false;
+  /** The entry whose commit is being timed; 0: none. */
+  #timedIndex: Index = 0;
+  #timedFromMs = 0;
+  #slowCommits = 0;
 
   constructor(raft: DeferringRaft, clock: Clock, delayMs: number, wake: () => void) {
     this.#raft = raft;
@@ -18,19 +29,33 @@ export class DeferralTimer {
   }
 
   /** After a turn's frames were stepped: an answer that has arrived is not late. */
-  release(): void {
+  release(nowMs: number): void {
+    if (this.#timedIndex > 0 && this.#raft.commit >= this.#timedIndex) this.#committed(nowMs);
     if (!this.#due) return;
     this.#due = false;
     this.#raft.sendDeferred();
   }
 
   /** After a turn's messages were sent. */
-  arm(): void {
-    if (this.#raft.deferring) this.#timer ??= this.#clock.setTimer(this.#delayMs, this.#expired);
+  arm(nowMs: number): void {
+    const { deferring, commit, lastIndex } = this.#raft;
+    if (!deferring) return;
+    this.#timer ??= this.#clock.setTimer(this.#delayMs, this.#expired);
+    if (this.#timedIndex > 0 || commit === lastIndex) return;
+    this.#timedIndex = lastIndex;
+    this.#timedFromMs = nowMs;
   }
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #committed(nowMs: number): void {
+    this.#timedIndex = 0;
+    this.#slowCommits = nowMs - this.#timedFromMs > SLOW_COMMIT_MS ? this.#slowCommits + 1 : 0;
+    if (this.#slowCommits < SLOW_COMMITS_MAX) return;
+    this.#slowCommits = 0;
+    this.#raft.reportSlowQuorum();
   }
 
   readonly #expired = (): void => {

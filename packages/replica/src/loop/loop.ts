@@ -364,11 +364,11 @@ export class Loop implements NetworkHandler {
     this.#gatherer.followLeader(nowMs);
     this.#gatherer.gather(nowMs);
     this.reader.ask(raft);
-    this.#deferrals.release();
+    this.#deferrals.release(nowMs);
     while (raft.hasReady()) this.#work(raft.ready(), nowMs);
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
-    this.#deferrals.arm();
+    this.#deferrals.arm(nowMs);
     const applied = this.machine.appliedIndex;
     const more = !this.#postponesApply(this.#appender.write()) && this.applier.run();
     const { appliedIndex } = this.machine;
@@ -388,8 +388,9 @@ export class Loop implements NetworkHandler {
    * which the leader does wait. The end of that write brings the next turn.
    */
   #postponesApply(writing: boolean): boolean {
-    const isAwaited = this.leads || this.forwarder.pending.count > 0 || this.reader.count > 0;
-    this.#applyPostponed = writing && !this.#applyPostponed && this.attention.idle && !isAwaited;
+    const may = writing && !this.#applyPostponed && this.attention.idle && !this.leads;
+    const { forwarder, reader, renewals } = this;
+    this.#applyPostponed = may && forwarder.pending.count + reader.count + renewals.count === 0;
     return this.#applyPostponed;
   }
 

@@ -2,6 +2,7 @@ import type { Index, MemberId, Term } from '@lockstep/model';
 import type { PeerStatus, RaftStatus } from '@lockstep/raft';
 import type { MemberReplica } from '@lockstep/replica';
 import { decodeFrame } from '@lockstep/transport';
+import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from '../clock.ts';
 import type { SimNode } from '../node.ts';
 import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
@@ -50,7 +51,9 @@ export class Deferrals {
   constructor(world: World, history: History, settings: Settings) {
     const { deferralMs = 0 } = settings.tuning;
     this.#world = world;
-    this.#boundMs = deferralMs + settings.timerGranularityMs + 1;
+    // A timer that is set keeps its moment when the clock's rate changes.
+    const rates = CLOCK_RATE_MAX / CLOCK_RATE_MIN;
+    this.#boundMs = (deferralMs + settings.timerGranularityMs) * rates + 1;
     this.#isOn = deferralMs > 0 && settings.logCacheBytes >= CACHE_BYTES_MIN;
     if (!this.#isOn) return;
     history.listeners.push({
