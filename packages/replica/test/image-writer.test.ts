@@ -53,7 +53,11 @@ describe('the position of an image', () => {
 });
 
 describe('the image writer', () => {
-  it('writes every 500 ms under load, and soon after the load ends', () => {
+  it.each([
+    { valueBytes: 100, expected: [100, 200, 300, 400, 500, 600, 700, 800, 900, 1000, 1100] },
+    { valueBytes: 1024, expected: [500, 1000, 1200] },
+    { valueBytes: 20_000, expected: [300, 600, 900, 1200] },
+  ])('lets a growing batch wait, within limits: $valueBytes bytes', ({ valueBytes, expected }) => {
     const { store, writes } = slowStore();
     const clock = new VirtualTime();
     const limits = { flushMs: 100, flushBytes: 1 << 20, syncMs: 10_000, syncBytes: 1 << 20 };
@@ -61,7 +65,7 @@ describe('the image writer', () => {
     const writtenAt: number[] = [];
     for (let ms = 0; ms < 2000; ms += 10) {
       if (ms < 1100) {
-        writer.set('', 'key', new Uint8Array(1024));
+        writer.set('', 'key', new Uint8Array(valueBytes));
         writer.entryDone({ index: ms + 1, term: 1, configuration });
       }
       clock.advance(10);
@@ -70,7 +74,7 @@ describe('the image writer', () => {
         done(undefined);
       }
     }
-    expect(writtenAt).toEqual([500, 1000, 1200]);
+    expect(writtenAt).toEqual(expected);
   });
 
   it('lets a drain end when the member stops in the middle of a write', () => {

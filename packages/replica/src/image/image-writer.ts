@@ -90,10 +90,12 @@ export interface ImageWriterOptions {
  */
 const BUSY_BYTES = 8 * 1024;
 const INTERVALS_MAX = 5;
+/** A larger batch does not wait: the process keeps the native memory that writing it takes. */
+const WAITING_BYTES_MAX = 512 * 1024;
 
 /**
  * Writes the state image behind apply: changes are coalesced per key and written as one batch every
- * 100 ms (500 ms under load) or 4 MiB, cut only at the end of an entry. Every batch is synced
+ * 100 ms (up to 500 under load) or 4 MiB, cut only at the end of an entry. Every batch is synced
  * before the next is written, because a power loss may drop an unsynced batch and keep later ones.
  * Every few seconds a position is reported as durable; then log entries up to it may go.
  */
@@ -205,7 +207,8 @@ export class ImageWriter implements ImageSink {
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;
       const isBusy = this.#gathered.bytes - bytes >= BUSY_BYTES;
-      if (++this.#intervals < INTERVALS_MAX && isBusy) this.#arm();
+      const mayWait = ++this.#intervals < INTERVALS_MAX && this.#gathered.bytes < WAITING_BYTES_MAX;
+      if (isBusy && mayWait) this.#arm();
       else this.#flush();
     });
   }
