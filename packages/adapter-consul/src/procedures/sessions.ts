@@ -9,7 +9,13 @@ import {
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
 import { vacate } from '../state/entry-writes.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/holds.ts';
-import { CONSUL_LEVEL, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';
+import {
+  CONSUL_LEVEL,
+  leaseOfSession,
+  SESSION_LEASE,
+  SESSIONS,
+  type Session,
+} from '../state/keyspaces.ts';
 import { millisecondsOf } from '../wire/duration.ts';
 import { ProcedureId } from './ids.ts';
 
@@ -46,9 +52,8 @@ export const createSession: Procedure<NewSession, CreateResult> = {
   run(tx, { id, ttlMs, session }) {
     if (tx.get(SESSIONS, id) !== undefined) return 'id-taken';
     if (tx.outOfSpace) return 'no-space';
-    const number = BigInt(tx.takeRevision());
-    const lease = tx.grantLease(SESSION_LEASE, number, TTL_FACTOR * ttlMs, fromByteString(id));
-    tx.put(SESSIONS, id, session, { lease: lease.handle });
+    const { createRevision } = tx.put(SESSIONS, id, session);
+    tx.grantLease(SESSION_LEASE, BigInt(createRevision), TTL_FACTOR * ttlMs, fromByteString(id));
     return 'created';
   },
 };
@@ -67,8 +72,8 @@ export const destroySession: Procedure<ByteString, void> = {
   readOnly: false,
   decode: (reader) => reader.byteString(),
   run(tx, id) {
-    const record = tx.get(SESSIONS, id);
-    if (record !== undefined) tx.revokeLease(record.lease);
+    const lease = leaseOfSession(tx, id);
+    if (lease !== undefined) tx.revokeLease(lease);
   },
 };
 

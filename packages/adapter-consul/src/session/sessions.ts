@@ -5,7 +5,7 @@ import {
   encodeCreateSession,
   encodeDestroySession,
 } from '../procedures/sessions.ts';
-import { SESSIONS, type Session } from '../state/keyspaces.ts';
+import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
 import { type Call, jsonReply, listReply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonString, textOf } from '../wire/json.ts';
@@ -66,7 +66,7 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
     const record = replica.state.get(SESSIONS, id);
     if (record === undefined) otherwise();
     else {
-      replica.renew(record.lease, {
+      replica.renew(leaseOfSession(replica.state, id)!, {
         renewed: (isAlive) =>
           isAlive ? call.reply(jsonReply(`[${sessionJson([id, record])}]`)) : notFound(),
         failed: (error) => call.reply(failureReply(error)),

@@ -3,7 +3,7 @@ import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { deleteEntries, putEntry } from './entry-writes.ts';
 import { holdPlaceOf } from './holds.ts';
 import { pairsUnder } from './indexes.ts';
-import { ENTRIES, type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.ts';
+import { ENTRIES, type Entry, type EntryRecord, leaseOfSession, type Pair } from './keyspaces.ts';
 
 /** The keys as a transaction's operations have left them so far. Only `commit` writes. */
 export class Draft {
@@ -85,7 +85,7 @@ export class Draft {
     if (!session) return;
     const place = holdPlaceOf(key);
     const hold = tx.get(...place)?.value ?? { session, since: tx.time, ownsEntry: false };
-    tx.put(...place, hold, { lease: tx.get(SESSIONS, session)!.lease });
+    tx.put(...place, hold, { lease: leaseOfSession(tx, session)! });
   }
 }
 

@@ -2,10 +2,11 @@ import {
   type ByteString,
   type ClusterTimeMs,
   copyBytes,
+  type LeaseHandle,
   type LeaseKind,
   type Revision,
 } from '@lockstep/model';
-import type { KeyspaceDefinition, LiveRecord } from '@lockstep/state-machine';
+import type { KeyspaceDefinition, LiveRecord, StateReader } from '@lockstep/state-machine';
 
 export const CONSUL_LEVEL = 3;
 export const SESSION_LEASE: LeaseKind = 5;
@@ -70,7 +71,7 @@ export interface Session {
   readonly hasHealthCheck: boolean;
 }
 
-/** By id. Each record is attached to its session's lease, whose payload is the id. */
+/** By id. A session's lease has the record's create revision as its id, and the key as payload. */
 export const SESSIONS: KeyspaceDefinition<Session> = {
   ...TABLE,
   id: FIRST_TABLE + 2,
@@ -91,6 +92,11 @@ export const SESSIONS: KeyspaceDefinition<Session> = {
     sizeBytes: ({ name, node, ttl }) => 128 + name.length + node.length + ttl.length,
   },
 };
+
+export function leaseOfSession(reader: StateReader, id: ByteString): LeaseHandle | undefined {
+  const record = reader.get(SESSIONS, id);
+  return record && reader.leaseById(SESSION_LEASE, BigInt(record.createRevision))!.handle;
+}
 
 /**
  * Exists while a key cannot be acquired, so its record's token is the fencing token. A holder's is
