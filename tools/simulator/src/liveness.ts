@@ -68,7 +68,8 @@ export class Liveness {
   /** QueueDrains: no client renews or asks any more, so every bridged lock becomes free. */
   #queuesDrain(): void {
     const { world, oracle } = this.#options;
-    const left = (): string[] => oracle.bridgedLocks.flatMap((lock) => lock.contenders);
+    const left = (): string[] =>
+      [...oracle.bridgedLocks, oracle.consul?.locks].flatMap((lock) => lock?.contenders ?? []);
     if (world.violation !== undefined || left().length === 0) return;
     world.run(world.nowUs + LEASES_MS * 1000, () => left().length === 0);
     if (left().length > 0) world.fail('QueueDrains', `still queued: ${left().join(', ')}`);

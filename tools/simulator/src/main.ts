@@ -5,7 +5,7 @@ import { markCatalogue } from './mark-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
-import { type Settings, withBridge } from './settings.ts';
+import { type Settings, withBridge, withConsul } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
@@ -21,8 +21,12 @@ function optionsFor(plan: Plan, seed: number): RunOptions {
       : profile !== undefined
         ? profileOptions(profile, seed)
         : { seed, ...(kinds && { kinds }) };
-  const adjust = (drawn: Settings): Settings => withBridge(options.adjust?.(drawn) ?? drawn);
-  return { ...options, ...(plan.bridge && { adjust }), ...(trace && { trace }) };
+  const adjust = (drawn: Settings): Settings => {
+    const adjusted = options.adjust?.(drawn) ?? drawn;
+    const bridged = plan.bridge ? withBridge(adjusted) : adjusted;
+    return plan.consul ? withConsul(bridged) : bridged;
+  };
+  return { ...options, adjust, ...(trace && { trace }) };
 }
 
 function digestText({ digest }: RunResult): string {
@@ -38,9 +42,10 @@ function describe(result: RunResult, plan: Plan): string {
   const where = `${violation.invariant} at ${at} ms of ${Math.round(virtualMs)}`;
   const only = plan.kinds === undefined ? '' : ` --only '${plan.kinds.join(',')}'`;
   const what = plan.replay === undefined ? `--seed ${seed}${only}` : `--replay ${plan.replay}`;
+  const forced = `${plan.bridge ? ' --bridge' : ''}${plan.consul ? ' --consul' : ''}`;
   return (
     `seed ${seed}: FAILED ${where}, digest ${digest}: ${violation.message}\n` +
-    `  replay: npm run simulate -- ${what}${plan.bridge ? ' --bridge' : ''} --verbose`
+    `  replay: npm run simulate -- ${what}${forced} --verbose`
   );
 }
 

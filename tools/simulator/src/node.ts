@@ -1,3 +1,4 @@
+import { consulExtension } from '@lockstep/adapter-consul';
 import { etcdExtension } from '@lockstep/adapter-etcd';
 import { redisExtension } from '@lockstep/adapter-redis';
 import { zookeeperExtension } from '@lockstep/adapter-zookeeper';
@@ -31,7 +32,7 @@ import { beginLife, type Life, type World } from './world.ts';
 const CLUSTER = '00000000000000cc';
 /** An orderly stop takes no longer: a hand-over, the image's backlog, a few syncs. */
 const STOP_MS = 10_000;
-const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension];
+const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension, consulExtension];
 
 /** What the nodes of one cluster share. */
 export interface Cluster {

@@ -7,6 +7,8 @@ import { BridgedLock } from './invariants/bridged-locks.ts';
 import { BRIDGED_LOCKS } from './invariants/bridged-places.ts';
 import { Commands } from './invariants/commands.ts';
 import { Configurations } from './invariants/configurations.ts';
+import { ConsulKeys } from './invariants/consul-keys.ts';
+import { ConsulLocks } from './invariants/consul-locks.ts';
 import { Contacts } from './invariants/contacts.ts';
 import { Cores } from './invariants/cores.ts';
 import { Deferrals } from './invariants/deferrals.ts';
@@ -36,6 +38,8 @@ export class Oracle implements Observer {
   readonly promises: Promises;
   /** Empty in a run without bridged clients. */
   readonly bridgedLocks: readonly BridgedLock[];
+  /** Undefined in a run without Consul clients. */
+  readonly consul: { readonly keys: ConsulKeys; readonly locks: ConsulLocks } | undefined;
   /** How often each rare place of production code was reached. */
   readonly marks = new Map<string, number>();
   /** What else is worth counting. */
@@ -69,6 +73,9 @@ export class Oracle implements Observer {
     this.promises = new Promises(world, this.history);
     const bridged = settings.bridgedClients ? BRIDGED_LOCKS : [];
     this.bridgedLocks = bridged.map((lock) => new BridgedLock(world, this.history, lock));
+    this.consul = settings.consulClients
+      ? { keys: new ConsulKeys(world, this.history), locks: new ConsulLocks(world, this.history) }
+      : undefined;
     this.versions = new Versions(world, this.promises.registers);
   }
 

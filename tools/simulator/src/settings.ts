@@ -54,6 +54,8 @@ export interface Settings {
   readonly isAlwaysIdle?: boolean;
   /** Share of all commands that are submitted as unhurried; left out: as the adapters decide. */
   readonly unhurriedShare?: number;
+  /** Consul clients of each kind; left out: none. */
+  readonly consulClients?: number;
 }
 
 /** Ids of the initial observers, which follow those of the initial voters. */
@@ -100,7 +102,8 @@ export function drawSettings(world: World): Settings {
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
-    bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawBridged(world, narrow),
+    bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
+    consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
   };
 }
 
@@ -122,9 +125,11 @@ function drawDeferral(
 
 /** Smaller seeds have no bridged locks, and so keep their history. */
 const BRIDGED_FROM = 1_000_000;
+/** Likewise. The bridge's mutants name seeds between the two. */
+const CONSUL_FROM = 2_000_000;
 
-function drawBridged(world: World, narrow: boolean): number {
-  const stream = world.stream('bridged clients');
+function drawClients(world: World, kind: string, narrow: boolean): number {
+  const stream = world.stream(kind);
   if (!stream.chance(1 / 3)) return 0;
   return narrow ? 1 : stream.between(1, 3);
 }
@@ -132,6 +137,10 @@ function drawBridged(world: World, narrow: boolean): number {
 /** Turns the bridged workload on, whatever the seed has drawn. */
 export function withBridge(settings: Settings): Settings {
   return { ...settings, bridgedClients: settings.bridgedClients || 2 };
+}
+
+export function withConsul(settings: Settings): Settings {
+  return { ...settings, consulClients: settings.consulClients || 2 };
 }
 
 /** Tests and known defects name smaller seeds: those keep their history. */

@@ -86,7 +86,12 @@ class Shrinker {
   }
 
   #fewerClients(): void {
-    for (const name of ['clientsPerNode', 'doorClients', 'bridgedClients'] as const) {
+    for (const name of [
+      'clientsPerNode',
+      'doorClients',
+      'bridgedClients',
+      'consulClients',
+    ] as const) {
       while ((this.#best.settings[name] ?? 0) > 0) {
         const { settings, faults } = this.#best;
         const fewer = { ...settings, [name]: settings[name]! - 1 };

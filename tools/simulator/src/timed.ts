@@ -1,8 +1,11 @@
+import { CONSUL_SESSION_LEASE } from '@lockstep/adapter-consul';
 import { LeaseKind } from '@lockstep/model';
 import { REDIS } from './invariants/registers.ts';
 import type { SimNode } from './node.ts';
 
-const KINDS = Object.values(LeaseKind).filter((kind) => kind !== LeaseKind.Member);
+const KINDS = [...Object.values(LeaseKind), CONSUL_SESSION_LEASE].filter(
+  (kind) => kind !== LeaseKind.Member,
+);
 
 /** What a member still holds that must end by itself. */
 export function timedOf({ replica }: SimNode): string[] {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed } from '../src/index.ts';
-import { type Settings, withBridge } from '../src/settings.ts';
+import { type Settings, withBridge, withConsul } from '../src/settings.ts';
 
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
@@ -69,6 +69,21 @@ describe('a simulated cluster', () => {
       'bridged change refused',
     ];
     expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
+  });
+
+  it('keeps the promises of the Consul port, with every kind of lock and query', () => {
+    const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
+    const adjust = (settings) => ({ ...withConsul(settings), ...alone });
+    const { violation, counts } = runSeed({ seed: 4, kinds: ['kill'], adjust });
+    expect(violation).toBe(undefined);
+    const locks = ['job/.lock', 'leader', 'bridged:consul/.lock', 'by Redis'];
+    const wanted = [
+      ...locks.map((lock) => `consul lock taken: ${lock}`),
+      ...['write done', 'write refused', 'query answered', 'query at rest'].map(
+        (one) => `consul ${one}`,
+      ),
+    ];
+    expect(wanted.filter((name) => !counts.has(name))).toEqual([]);
   });
 
   it('is one history for one seed', () => {

@@ -1,3 +1,4 @@
+import { ConsulApi } from '@lockstep/adapter-consul';
 import {
   DEFAULT_SETTINGS,
   EtcdDoorCore,
@@ -15,6 +16,7 @@ import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
+import { type ConsulAnswer, ConsulRequest } from './consul-request.ts';
 import { EtcdConnection, type EtcdServer } from './etcd-connection.ts';
 import { type ClientEnd, SimSocket } from './socket.ts';
 
@@ -27,7 +29,7 @@ interface Ports {
 /** Unit of ZooKeeper's session timeouts: the least is two of them. */
 const TICK_MS = 500;
 
-/** The three doors of one process life, as production composes them, on connections of ours. */
+/** The doors of one process life, as production composes them, on connections of ours. */
 export class MemberDoors {
   readonly node: SimNode;
   readonly #world: World;
@@ -37,6 +39,7 @@ export class MemberDoors {
   readonly #redis: RedisDoorCore;
   readonly #zookeeper: ZooKeeperDoorCore;
   readonly #etcd: EtcdServer;
+  readonly #consul: ConsulApi;
   readonly #open = new Set<SimSocket | EtcdConnection>();
 
   constructor(world: World, settings: Settings, node: SimNode, replica: Replica) {
@@ -71,6 +74,7 @@ export class MemberDoors {
     this.#zookeeper = new ZooKeeperDoorCore(resolveSettings(options, ports.scheduler, 2181));
     const etcd = { ...DEFAULT_SETTINGS, electionTimeoutMs: electionMs };
     this.#etcd = etcdServer(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
+    this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });
     node.onEnd(() => this.#lost());
   }
 
@@ -104,6 +108,11 @@ export class MemberDoors {
     const connection = new EtcdConnection({ ...place, meanUs: this.#meanUs }, this.#etcd, closed);
     this.#open.add(connection);
     return connection;
+  }
+
+  askConsul(line: string, body: string, answered: (answer: ConsulAnswer) => void): ConsulRequest {
+    const place = { world: this.#world, stream: this.#stream, life: this.#life, api: this.#consul };
+    return new ConsulRequest({ ...place, meanUs: this.#meanUs }, line, body, answered);
   }
 
   /** The network breaks every connection of clients; the member goes on. */

@@ -92,8 +92,8 @@ export class Tokens {
       this.#world.fail('RevisionMonotone', `a change of revision ${revision} within ${last}`);
     }
     if (record === undefined) return;
-    // Its token is the revision at which it joined the queue: see `BridgedLock`.
-    if (key.startsWith(BRIDGED_PREFIX) && keyspace.name.startsWith('redis/')) return;
+    // Its token is the revision at which it joined the queue: see `BridgedLock`, `ConsulLocks`.
+    if (key.startsWith(BRIDGED_PREFIX) && /^redis\/|^consul\/.*holds$/.test(keyspace.name)) return;
     const { token } = record;
     const name = `${keyspace.id} ${key}`;
     const isGrant = previous === undefined || previous.token !== token;

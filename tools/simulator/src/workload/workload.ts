@@ -10,6 +10,10 @@ import { BridgedEtcdClient } from './bridged-etcd-client.ts';
 import { BridgedRedisClient } from './bridged-redis-client.ts';
 import { BridgedZooKeeperClient } from './bridged-zookeeper-client.ts';
 import { type Client, type ClientContext, WaitTable } from './client.ts';
+import { ConsulBridgeClient } from './consul-bridge-client.ts';
+import { ConsulDataClient } from './consul-data-client.ts';
+import { ConsulLockClient } from './consul-lock-client.ts';
+import { ConsulWatcher } from './consul-watcher.ts';
 import { DeposedReads } from './deposed-reads.ts';
 import { type DoorClient, type DoorContext, Doorways } from './door-client.ts';
 import { EtcdClient } from './etcd-client.ts';
@@ -125,6 +129,13 @@ export class Workload {
       clients.push(new BridgedRedisClient(context(`br${bridged}`)));
       clients.push(new BridgeOperator(context('operator')));
     }
+    const consul = settings.consulClients ?? 0;
+    for (let i = 0; i < consul; i++) clients.push(new ConsulDataClient(context(`cd${i}`)));
+    for (let i = 0; i < 2 * consul; i++) {
+      clients.push(new ConsulLockClient(context(`cl${i}`)));
+      clients.push(new ConsulWatcher(context(`cw${i}`)));
+    }
+    if (consul > 0) clients.push(new ConsulBridgeClient(context('cb')));
     return clients;
   }
 

@@ -1,0 +1,70 @@
+import type { ConsulApi, ConsulCall, ConsulReply } from '@lockstep/adapter-consul';
+import type { Stream } from '../seed.ts';
+import type { Life, World } from '../world.ts';
+import { Pipe } from './pipe.ts';
+
+export interface ConsulAnswer {
+  readonly status: number;
+  readonly text: string;
+  /** X-Consul-Index and X-Lockstep-Token; 0 when left out. */
+  readonly index: number;
+  readonly token: number;
+}
+
+export interface ConsulPlace {
+  readonly world: World;
+  readonly stream: Stream;
+  readonly life: Life;
+  readonly meanUs: number;
+  readonly api: ConsulApi;
+}
+
+/** One request to the Consul port of one process life, without HTTP. */
+export class ConsulRequest implements ConsulCall {
+  readonly method: string;
+  readonly path: string;
+  readonly query: ReadonlyMap<string, string>;
+  readonly body: Uint8Array;
+  isAbandoned = false;
+  onAbandoned: (() => void) | undefined;
+  readonly #world: World;
+  readonly #toServer: Pipe;
+  readonly #toClient: Pipe;
+  readonly #answered: (answer: ConsulAnswer) => void;
+  #isAnswered = false;
+
+  /** `line` is like `GET kv/a?stale`. */
+  constructor(
+    { world, stream, life, meanUs, api }: ConsulPlace,
+    line: string,
+    body: string,
+    answered: (answer: ConsulAnswer) => void,
+  ) {
+    const [method = '', path = '', query = ''] = line.split(/[ ?]/);
+    this.method = method;
+    this.path = `/v1/${path}`;
+    this.query = new Map(new URLSearchParams(query));
+    this.body = Buffer.from(body);
+    this.#world = world;
+    this.#answered = answered;
+    this.#toServer = new Pipe(world, stream, life, meanUs);
+    this.#toClient = new Pipe(world, stream, undefined, meanUs);
+    this.#toServer.send(() => api.handle(this));
+  }
+
+  reply({ status, headers, body }: ConsulReply): void {
+    if (this.#isAnswered) this.#world.fail('AnsweredOnce', `${this.path} is answered twice`);
+    this.#isAnswered = true;
+    const numberOf = (name: string): number =>
+      headers.includes(name) ? Number(headers[headers.indexOf(name) + 1]) : 0;
+    const text = body instanceof Uint8Array ? Buffer.from(body).toString() : [...body].join('');
+    const [index, token] = [numberOf('X-Consul-Index'), numberOf('X-Lockstep-Token')];
+    this.#toClient.send(() => this.isAbandoned || this.#answered({ status, text, index, token }));
+  }
+
+  /** The member sees the closed connection at once. No member could guard against a later close. */
+  abandon(): void {
+    this.isAbandoned = true;
+    this.#toServer.send(() => this.#isAnswered || this.onAbandoned?.());
+  }
+}

@@ -1,0 +1,109 @@
+import { CONSUL_SESSION_LEASE } from '@lockstep/adapter-consul';
+import { CONSUL_LOCK_KEYS } from '../invariants/consul-locks.ts';
+import { ConsulClient } from './consul-client.ts';
+
+interface Session {
+  readonly id: string;
+  readonly ttlMs: number;
+  readonly key: string;
+  holds: boolean;
+}
+
+/** Locks as Go's Lock does, or by trying. It gives requests up, repeats them, and vanishes. */
+export class ConsulLockClient extends ConsulClient {
+  #session: Session | undefined;
+
+  protected act(): void {
+    const { stream } = this.context;
+    const session = this.#session;
+    if (session === undefined) this.#create();
+    else if (stream.chance(0.06)) this.#leave(session);
+    else if (stream.chance(0.3)) this.#renew(session);
+    else if (session.holds && stream.chance(0.8)) this.#release(session);
+    else if (stream.chance(0.5)) this.#acquire(session);
+    else this.#wait(session, 0);
+  }
+
+  #create(): void {
+    const { stream, world } = this.context;
+    const [ttlMs, sentUs] = [stream.between(200, 1000), world.nowUs];
+    const body = JSON.stringify({
+      TTL: `${ttlMs}ms`,
+      LockDelay: stream.pick(['0s', '1ms', '300ms']),
+      Behavior: stream.pick(['release', 'delete']),
+    });
+    this.ask('PUT session/create', body, (answer) => {
+      if (answer !== undefined) {
+        const key = stream.pick(CONSUL_LOCK_KEYS);
+        this.#session = { id: JSON.parse(answer.text).ID, ttlMs, key, holds: false };
+        this.#renewed(this.#session, sentUs);
+      }
+      this.done(20);
+    });
+  }
+
+  /** Clients count on twice the TTL. */
+  #renewed({ id, ttlMs }: Session, sentUs: number): void {
+    const { tokens, consul } = this.context.oracle;
+    tokens.renewed(CONSUL_SESSION_LEASE, consul!.locks.leaseIdOf(id), 2 * ttlMs, sentUs);
+  }
+
+  #renew(session: Session): void {
+    const sentUs = this.context.world.nowUs;
+    this.ask(`PUT session/renew/${session.id}`, '', (answer) => {
+      if (answer?.status === 200) this.#renewed(session, sentUs);
+      else if (answer !== undefined) this.#session = undefined;
+      this.done(20);
+    });
+  }
+
+  #leave({ id }: Session): void {
+    this.#session = undefined;
+    if (this.context.stream.chance(0.5)) this.done();
+    else this.ask(`PUT session/destroy/${id}`, '', () => this.done());
+  }
+
+  #wait(session: Session, index: number): void {
+    const { key } = session;
+    this.read(key, `index=${index}&wait=300ms`, (entries, answer) => {
+      const [entry] = entries ?? [];
+      if (entry?.Session === session.id) {
+        this.context.oracle.consul!.locks.shown(key, session.id, answer!.token);
+      }
+      if (entries === undefined) this.done();
+      else if (entry?.Session === undefined) this.#take(session, entry?.ModifyIndex);
+      else if (index === 0) this.#wait(session, answer!.index);
+      else this.done(20);
+    });
+  }
+
+  /** `consul lock` deletes a free key after use. */
+  #take(session: Session, index: number | undefined): void {
+    if (index === undefined || this.context.stream.chance(0.8)) this.#acquire(session);
+    else this.ask(`DELETE kv/${session.key}?cas=${index}`, '', () => this.done(20));
+  }
+
+  #acquire(session: Session): void {
+    const { id, key } = session;
+    this.ask(`PUT kv/${key}?acquire=${id}`, id, (answer) => {
+      if (answer?.status === 500) this.#session = undefined;
+      else if (answer?.text === 'true') {
+        this.context.oracle.consul!.locks.acquired(key, id, answer.token);
+        this.count(`consul lock taken: ${key}`);
+        session.holds = true;
+      }
+      this.done(40);
+    });
+  }
+
+  /** After an unknown outcome it takes the lock again, while the release may be under way. */
+  #release(session: Session): void {
+    const { id, key } = session;
+    session.holds = false;
+    this.context.oracle.consul!.locks.givesUp(key, id);
+    this.ask(`PUT kv/${key}?release=${id}`, '', (answer) => {
+      if (answer === undefined) this.#acquire(session);
+      else this.done(40);
+    });
+  }
+}

@@ -1,0 +1,58 @@
+import type { MemberDoors } from '../doors/member-doors.ts';
+import { readLine } from './consul-client.ts';
+import { CONSUL_SCOPES } from './consul-data-client.ts';
+import { DoorClient } from './door-client.ts';
+
+/** A change that is older must have reached a client of a cluster at rest. */
+const DELIVERY_US = 2_000_000;
+
+interface OpenQuery {
+  readonly doors: MemberDoors;
+  readonly sentUs: number;
+  abandon(): void;
+}
+
+/** Follows a key or a prefix with blocking queries, also after the workload has stopped. */
+export class ConsulWatcher extends DoorClient {
+  readonly #scope = this.context.stream.pick(CONSUL_SCOPES);
+  #index = 0;
+  #open: OpenQuery | undefined;
+  #isOver = false;
+
+  /** Moves on from a member that is gone, and now and then from one that is not. */
+  protected act(): void {
+    if (this.#open?.doors.isOpen !== true || this.context.stream.chance(0.1)) this.#ask();
+    this.done(300);
+  }
+
+  override settled(): void {
+    const { oracle, world } = this.context;
+    const sinceUs = world.nowUs - DELIVERY_US;
+    if (this.#open?.doors.isOpen === true && this.#open.sentUs < sinceUs) {
+      oracle.consul!.keys.waits(this.#scope, this.#index, sinceUs);
+      this.count('consul query at rest');
+    }
+    this.#open?.abandon();
+    this.#isOver = true;
+  }
+
+  #ask(): void {
+    const { doorways, oracle, stream, world } = this.context;
+    this.#open?.abandon();
+    this.#open = undefined;
+    const doors = doorways.pick(stream, false);
+    if (doors === undefined || this.#isOver) return;
+    const mode = stream.pick(['', '', 'stale']);
+    const check = oracle.consul!.keys.read(this.#scope, mode === 'stale');
+    const line = readLine(this.#scope, `index=${this.#index}&${mode}`);
+    const request = doors.askConsul(line, '', (answer) => {
+      if (answer.status !== 500) {
+        check(answer);
+        this.#index = Math.max(this.#index, answer.index);
+        this.count('consul query answered');
+      }
+      this.later(stream.exponential(answer.status === 500 ? 200 : 5), () => this.#ask());
+    });
+    this.#open = { doors, sentUs: world.nowUs, abandon: () => request.abandon() };
+  }
+}
