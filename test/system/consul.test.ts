@@ -124,6 +124,7 @@ describe('the Consul port of a member, with TLS and a token', () => {
       restoring(file),
     );
     onTestFinished(() => restored.stop());
+    expect((await ask(`GET kv/later?index=${later.fence}`, '', { at })).status).toBe(404);
     expect(await ask('GET kv/kept', '', { at })).toEqual({ ...saved, fence: held.fence });
     expect((await ask(`PUT kv/later?acquire=${id}`, '', { at })).fence).toBeGreaterThan(
       later.fence,

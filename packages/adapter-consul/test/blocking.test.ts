@@ -1,6 +1,7 @@
+import { encodeAdvanceRevision } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { BlockingQueries } from '../src/local/blocking-queries.ts';
-import { encodeTxn } from '../src/procedures/txn.ts';
+import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
 import { TOMBSTONES_MAX } from '../src/state/entry-writes.ts';
 import { keyIndexes } from '../src/state/indexes.ts';
 import { ENTRIES, TOMBSTONES } from '../src/state/keyspaces.ts';
@@ -10,7 +11,7 @@ import { apply, ManualClock, openPort, openReplica, random, scheduler } from './
 
 const all = (verb: Verb, keys: string[]) =>
   encodeTxn({
-    seen: { revision: 0, time: 0 },
+    seen: NEVER_OUTDATED,
     operations: keys.map((key) => operation(verb, key)),
   });
 
@@ -94,6 +95,18 @@ describe('a blocking query', () => {
     const after = await ask(`GET kv/p/?recurse&index=${before.index}`);
     expect(after.index).toBeGreaterThanOrEqual(index);
     expect((await ask(`GET kv/p/deleted?index=${before.index}`)).status).toBe(404);
+  });
+
+  it('ends at once if a restore has dropped what its client saw, and otherwise waits', async () => {
+    const { ask, queries, replica } = await openPort();
+    await ask('PUT kv/a');
+    await apply(replica, encodeAdvanceRevision(1_000_000));
+    expect(await ask('GET kv/a?index=500')).toMatchObject({ status: 200, index: 2 });
+    expect(await ask('GET kv/b?index=500')).toMatchObject({ status: 404, index: 1_000_000 });
+    const waiting = [ask('GET kv/a?index=2'), ask('GET kv/b?index=1000000')];
+    await expect.poll(queries).toBe(2);
+    for (const key of ['a', 'b']) await ask(`PUT kv/${key}`, 'v');
+    expect(await Promise.all(waiting)).toMatchObject([{ index: 1_000_001 }, { index: 1_000_002 }]);
   });
 
   it('is not even looked at for the write of another key, with 10,000 open', async () => {

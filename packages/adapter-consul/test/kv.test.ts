@@ -1,5 +1,7 @@
+import { BinaryReader, UnknownFormatError } from '@lockstep/model';
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
+import { consulExtension } from '../src/index.ts';
 import { apply, openPort } from './open-port.ts';
 
 describe('kv', () => {
@@ -135,4 +137,15 @@ describe('txn', () => {
     await ask(`PUT session/destroy/${first}`);
     expect(await text('GET kv/l')).toContain(`"Session":"${second}"`);
   });
+});
+
+it('refuses stored keys, sessions and holds with bits of newer software', () => {
+  const extensible = consulExtension.keyspaces.filter(
+    ({ name }) => !/tombstones|restores/.test(name),
+  );
+  expect(extensible).toHaveLength(4);
+  for (const { codec } of extensible) {
+    const stored = Buffer.alloc(20).fill(0x80, 0, 1);
+    expect(() => codec.decode(new BinaryReader(stored))).toThrow(UnknownFormatError);
+  }
 });

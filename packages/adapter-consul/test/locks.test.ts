@@ -1,7 +1,7 @@
 import { encodeBind, encodeUnbind } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS } from '../src/index.ts';
-import { encodeTxn } from '../src/procedures/txn.ts';
+import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
 import { operation } from '../src/state/operation.ts';
 import { apply, openPort } from './open-port.ts';
 
@@ -62,27 +62,59 @@ describe('a lock', () => {
 });
 
 describe('a late request', () => {
-  it('does not release what the session has acquired again', async () => {
-    const { ask, entry, session, replica } = await openPort();
-    const me = await session();
-    await ask(`PUT kv/l?acquire=${me}`);
-    const { revision, time } = replica.state;
-    const operations = [operation('unlock', 'l', { session: me })];
-    await ask(`PUT kv/l?acquire=${me}`);
-    await apply(replica, encodeTxn({ seen: { revision, time }, operations }));
-    expect((await entry('l')).Session).toBe(me);
+  const seenBy = ({ state }) => ({
+    revision: state.revision,
+    time: state.time,
+    term: state.appliedTerm,
   });
 
-  it('does not undo a newer write', async () => {
+  it.each(['unlock', 'delete', 'delete-cas', 'delete-tree'] as const)(
+    'does not end what the session has acquired again: %s',
+    async (verb) => {
+      const { ask, entry, session, replica } = await openPort();
+      const me = await session();
+      const { token: index } = await ask(`PUT kv/l?acquire=${me}`);
+      const operations = [operation(verb, 'l', { session: me, index })];
+      const late = encodeTxn({ seen: seenBy(replica), operations });
+      await ask(`PUT kv/l?acquire=${me}`);
+      expect(await apply(replica, late)).toMatchObject({ result: 'outdated' });
+      expect((await entry('l')).Session).toBe(me);
+    },
+  );
+
+  it('does not undo a newer write, after an election or a second', async () => {
     const { ask, text, replica, pass } = await openPort();
-    const { revision, time } = replica.state;
+    const [seen, operations] = [seenBy(replica), [operation('set', 'a')]];
     await ask('PUT kv/a', 'new');
+    await apply(replica, encodeTxn({ seen: { ...seen, term: seen.term - 1 }, operations }));
     pass(1500);
-    await apply(
-      replica,
-      encodeTxn({ seen: { revision, time }, operations: [operation('set', 'a')] }),
-    );
+    await apply(replica, encodeTxn({ seen, operations }));
     expect(await text('GET kv/a?raw')).toBe('new');
+  });
+
+  it('fails if it is overtaken three times', async () => {
+    const { ask, replica, clock } = await openPort();
+    const submit = replica.submit.bind(replica);
+    let tries = 0n;
+    const overtake = (command, waiter) => {
+      clock.advance(1500);
+      submit(
+        encodeTxn({
+          seen: NEVER_OUTDATED,
+          operations: [operation('set', 'a', { flags: ++tries })],
+        }),
+      );
+      submit(command, waiter);
+    };
+    replica.submit = (command, waiter) => {
+      setImmediate(overtake, command, waiter);
+      return 0;
+    };
+    expect(await ask('PUT kv/a')).toMatchObject({
+      status: 500,
+      text: expect.stringContaining('not applied'),
+    });
+    expect(tries).toBe(3n);
   });
 
   it('is applied after all if its client still waits', async () => {
@@ -135,6 +167,12 @@ describe('a bridged lock', () => {
     expect(await text(`PUT kv/jobs/a/.lock?acquire=${me}`)).toBe('false');
     await apply(replica, encodeUnbind('jobs/*'));
     expect((await ask('GET kv/jobs/a/.lock')).status).toBe(404);
+  });
+
+  it('refuses a key that looks bridged by a pattern, but would not be', async () => {
+    const { ask, me } = await bridged();
+    const refused = await ask(`PUT kv/leader/a/.lock?acquire=${me}`);
+    expect(refused).toMatchObject({ status: 403, text: expect.stringContaining('*/.lock') });
   });
 
   it('gives a turn to a client that only waits in a read, and keeps its key', async () => {

@@ -1,7 +1,7 @@
 import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
-import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
 import { CONSUL } from './catalogue/consul.ts';
+import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
 import { DOORS } from './catalogue/doors.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
 import { LOCKS } from './catalogue/locks.ts';

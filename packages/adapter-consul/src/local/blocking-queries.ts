@@ -3,7 +3,7 @@ import type { Clock, LockstepError, Random, Scheduler, Sliced, Timer } from '@lo
 import type { Replica } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
 import type { Indexes } from '../state/indexes.ts';
-import { ENTRIES, SESSIONS } from '../state/keyspaces.ts';
+import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
@@ -94,7 +94,8 @@ export class BlockingQueries {
     this.whenCurrent(call, options, () => {
       if (call.isAbandoned) return;
       const indexes = read.indexes(this.#replica.state);
-      if (this.#isDraining || isNews(indexes, options)) this.#answer(call, read, options, indexes);
+      if (this.#isDraining || isNews(this.#replica.state, indexes, options))
+        this.#answer(call, read, options, indexes);
       else if (this.#open.size >= QUERIES_MAX) call.reply(TOO_MANY);
       else this.#begin(call, options, read);
     });
@@ -175,7 +176,7 @@ export class BlockingQueries {
       if (!this.#woken.delete(query)) continue;
       const { call, read, options } = query;
       const indexes = read.indexes(this.#replica.state);
-      if (isNews(indexes, options)) {
+      if (isNews(this.#replica.state, indexes, options)) {
         this.#end(query);
         this.#answer(call, read, options, indexes);
       } else this.#sleep(query);
@@ -206,7 +207,10 @@ export class BlockingQueries {
   }
 }
 
-/** Clients that have seen nothing yet send the index 1. */
-function isNews({ index, changedAt }: Indexes, options: ReadOptions): boolean {
-  return (options.index <= 1 ? index : changedAt) > options.index;
+function isNews(state: StateView, { index, changedAt }: Indexes, options: ReadOptions): boolean {
+  // Clients that have seen nothing yet send the index 1.
+  if (options.index <= 1) return index > options.index;
+  // A restore has dropped whatever the client saw after the backup.
+  if (options.index < state.lastRevision(RESTORES)) return index !== options.index;
+  return changedAt > options.index;
 }

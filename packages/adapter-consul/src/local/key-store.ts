@@ -2,7 +2,7 @@ import { NO_LEASE } from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { sessionIdOf } from '../procedures/sessions.ts';
-import { encodeTxn } from '../procedures/txn.ts';
+import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
 import { holdOf } from '../state/holds.ts';
 import { CONSUL_LEVEL, ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { type Operation, operation } from '../state/operation.ts';
@@ -47,7 +47,7 @@ export const consulKeyStore: KeyStore = {
     const flags = state.get(ENTRIES, key)?.value.flags ?? 0n;
     if (value === undefined) operations.push(operation('get', key), operation('delete', key));
     else operations.push(operation('set', key, { value, flags }));
-    return encodeTxn({ seen: { revision: 0, time: 0 }, operations });
+    return encodeTxn({ seen: NEVER_OUTDATED, operations });
   },
 
   outcomeOf(result) {

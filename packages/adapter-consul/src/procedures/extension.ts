@@ -6,6 +6,7 @@ import {
   ENTRIES,
   KEY_HOLDS,
   NAMED_HOLDS,
+  RESTORES,
   SESSION_LEASE,
   SESSIONS,
   TOMBSTONES,
@@ -27,7 +28,7 @@ const forcedRelease = forcedReleaseProcedure(
 
 export const consulExtension: Extension = {
   name: 'consul',
-  keyspaces: [ENTRIES, TOMBSTONES, SESSIONS, NAMED_HOLDS, KEY_HOLDS],
+  keyspaces: [ENTRIES, TOMBSTONES, SESSIONS, NAMED_HOLDS, KEY_HOLDS, RESTORES],
   procedures: [txnProcedure, createSession, destroySession, askForTurn, forcedRelease],
   places: consulPlaces,
   leaseKinds: [{ kind: SESSION_LEASE, graceAfterElection: true, endsWithIncarnation: false }],

@@ -1,4 +1,10 @@
-import { BinaryWriter, type ClusterTimeMs, type Revision, writeCommandHead } from '@lockstep/model';
+import {
+  BinaryWriter,
+  type ClusterTimeMs,
+  type Revision,
+  type Term,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { Draft } from '../state/draft.ts';
 import { holdOf, holdPlaceOf } from '../state/holds.ts';
@@ -13,7 +19,10 @@ export interface Seen {
   /** 0: the command is never outdated. */
   readonly revision: Revision;
   readonly time: ClusterTimeMs;
+  readonly term: Term;
 }
+
+export const NEVER_OUTDATED: Seen = { revision: 0, time: 0, term: 0 };
 
 export interface Txn {
   readonly seen: Seen;
@@ -32,22 +41,24 @@ export function encodeTxn({ seen, operations }: Txn): Uint8Array {
     bytes += 32 + key.length + value.length + session.length;
   }
   const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, 1);
-  writer.varint(seen.revision).f64(seen.time).varint(operations.length);
+  writer.varint(seen.revision).f64(seen.time).varint(seen.term).varint(operations.length);
   for (const one of operations) writeOperation(writer, one);
   return writer.take();
 }
 
 /**
  * Consul's requests have no numbers, so only its member knows whether a command is still wanted. A
- * release must not end a later acquire of its session, nor a late write undo a newer one.
+ * release or delete must not end a later acquire, nor a late write undo a newer one.
  */
-function isOutdated(tx: Transaction, { seen, operations }: Txn, draft: Draft): boolean {
+function isOutdated(tx: Transaction, seen: Seen, draft: Draft): boolean {
   if (seen.revision === 0) return false;
-  for (const { verb, key } of operations) {
-    if (verb === 'unlock' && (holdOf(tx, key)?.modRevision ?? 0) > seen.revision) return true;
+  // Cluster time stands still without a leader.
+  const isLate = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
+  for (const key of draft.changedKeys) {
+    if (draft.endsHold(key) && holdOf(tx, key)!.modRevision > seen.revision) return true;
+    if (isLate && keyIndexes(tx, key).changedAt > seen.revision) return true;
   }
-  if (tx.time - seen.time <= LATE_MS) return false;
-  return [...draft.changedKeys].some((key) => keyIndexes(tx, key).changedAt > seen.revision);
+  return false;
 }
 
 export const txnProcedure: Procedure<Txn, TxnResult> = {
@@ -57,7 +68,7 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   since: CONSUL_LEVEL,
   readOnly: false,
   decode(reader) {
-    const seen = { revision: reader.varint(), time: reader.f64() };
+    const seen = { revision: reader.varint(), time: reader.f64(), term: reader.varint() };
     const operations: Operation[] = [];
     for (let left = reader.varint(); left > 0; left--) operations.push(readOperation(reader));
     return { seen, operations };
@@ -70,7 +81,7 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
       tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));
     }
     if (evaluation.failures.length > 0) return evaluation;
-    if (isOutdated(tx, txn, draft)) return 'outdated';
+    if (isOutdated(tx, txn.seen, draft)) return 'outdated';
     draft.commit(tx);
     return evaluation;
   },

@@ -18,7 +18,7 @@ import {
   TRUE,
   textReply,
 } from '../wire/call.ts';
-import { BRIDGED, NO_SPACE, RequestError } from '../wire/errors.ts';
+import { BRIDGED, EVADES_BRIDGE, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonString, quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
@@ -141,6 +141,8 @@ function write(context: Context, call: Call, one: Operation): void {
         return NO_SPACE;
       case 'mirror':
         return BRIDGED;
+      case 'evades-bridge':
+        return EVADES_BRIDGE;
       default:
         return FALSE;
     }

@@ -27,22 +27,26 @@ export function submit<R>(
   });
 }
 
+const TRIES = 3;
+const OVERTAKEN = textReply(
+  500,
+  'The request was not applied: newer writes of its key kept overtaking it. Retry it.',
+);
+
 /** `answer` runs right after the transaction, before the state changes again. */
 export function submitTxn(
   context: Context,
   call: Call,
   operations: readonly Operation[],
   answer: (evaluation: Evaluation) => Reply,
+  tries = TRIES,
 ): void {
   if (call.isAbandoned) return;
-  const { revision, time } = context.replica.state;
-  submit<TxnResult>(
-    context,
-    call,
-    encodeTxn({ seen: { revision, time }, operations }),
-    (result) => {
-      if (result === 'outdated') submitTxn(context, call, operations, answer);
-      else call.reply(answer(result));
-    },
-  );
+  const { revision, time, appliedTerm: term } = context.replica.state;
+  const command = encodeTxn({ seen: { revision, time, term }, operations });
+  submit<TxnResult>(context, call, command, (result) => {
+    if (result !== 'outdated') call.reply(answer(result));
+    else if (tries > 1) submitTxn(context, call, operations, answer, tries - 1);
+    else call.reply(OVERTAKEN);
+  });
 }

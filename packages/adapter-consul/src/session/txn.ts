@@ -5,7 +5,14 @@ import { KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
 import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
 import { type Call, JSON_TYPE, jsonReply, type Reply, TOKEN_HEADER } from '../wire/call.ts';
-import { BRIDGED, NO_NAMESPACES, NO_SPACE, notServed, RequestError } from '../wire/errors.ts';
+import {
+  BRIDGED,
+  EVADES_BRIDGE,
+  NO_NAMESPACES,
+  NO_SPACE,
+  notServed,
+  RequestError,
+} from '../wire/errors.ts';
 import { bytesOf, JsonFields, jsonArray, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
 import { toIndex } from '../wire/numbers.ts';
 import { type ReadOptions, readOptionsOf } from '../wire/read-options.ts';
@@ -185,6 +192,8 @@ function describe({ verb, key, index, session }: Operation, { fault, found }: Fa
     }
     case 'mirror':
       return `${BRIDGED.body}`;
+    case 'evades-bridge':
+      return `${EVADES_BRIDGE.body}`;
     case 'no-space':
       return `${NO_SPACE.body}`;
     case 'too-many-keys':

@@ -65,13 +65,17 @@ export class Draft {
     if (this.get(key) !== undefined) this.#changes.set(key, undefined);
   }
 
+  /** Whether the key has a holder now, whose grant the commit ends. */
+  endsHold(key: ByteString): boolean {
+    if (!this.reader.get(ENTRIES, key)?.value.session) return false;
+    return !this.get(key)?.value.session || this.#acquired?.get(key) === 'granted';
+  }
+
   commit(tx: Transaction): void {
     const deleted: ByteString[] = [];
     for (const [key, after] of this.#changes) {
-      const before = tx.get(ENTRIES, key);
-      if (before === undefined) continue;
-      const keepsHolder = after?.value.session && this.#acquired?.get(key) !== 'granted';
-      if (before.value.session !== '' && !keepsHolder) tx.delete(...holdPlaceOf(key));
+      if (tx.get(ENTRIES, key) === undefined) continue;
+      if (this.endsHold(key)) tx.delete(...holdPlaceOf(key));
       if (after === undefined || after.createRevision === this.#revision) deleted.push(key);
     }
     deleteEntries(tx, deleted);

@@ -5,6 +5,7 @@ import type {
   LiveRecord,
   StateReader,
 } from '@lockstep/state-machine';
+import { spotAtKey } from '@lockstep/state-machine';
 import { type Hold, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
 
 /** `consul lock NAME` and Terraform acquire the key `NAME/.lock`. */
@@ -23,3 +24,9 @@ export const heldKeyAt = (keyspace: AnyKeyspace, location: ByteString): ByteStri
 
 export const holdOf = (reader: StateReader, key: ByteString): LiveRecord<Hold> | undefined =>
   reader.get(...holdPlaceOf(key));
+
+/** A key `NAME/.lock` that a bridge's pattern of plain keys matches, and that no bridge guards. */
+export function evadesBridge(reader: StateReader, key: ByteString): boolean {
+  if (!key.endsWith(LOCK_SUFFIX) || spotAtKey(reader, KEY_HOLDS, key) === undefined) return false;
+  return spotAtKey(reader, ...holdPlaceOf(key)) === undefined;
+}

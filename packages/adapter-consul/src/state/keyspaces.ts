@@ -1,10 +1,12 @@
 import {
+  type BinaryReader,
   type ByteString,
   type ClusterTimeMs,
   copyBytes,
   type LeaseHandle,
   type LeaseKind,
   type Revision,
+  UnknownFormatError,
 } from '@lockstep/model';
 import type { KeyspaceDefinition, LiveRecord, StateReader } from '@lockstep/state-machine';
 
@@ -14,6 +16,13 @@ export const KEY_BYTES_MAX = 8192;
 
 const FIRST_TABLE = 0x0500;
 const TABLE = { since: CONSUL_LEVEL, history: false, ordered: true } as const;
+
+/** Each value begins with a byte of bits. Newer software may set further ones. */
+function readBits(reader: BinaryReader, known: number): number {
+  const bits = reader.u8();
+  if ((bits & ~known) !== 0) throw new UnknownFormatError(`Consul bits ${bits} are unknown`);
+  return bits;
+}
 
 export interface Entry {
   readonly value: Uint8Array;
@@ -35,14 +44,17 @@ export const ENTRIES: KeyspaceDefinition<Entry> = {
   name: 'consul',
   codec: {
     encode(writer, { flags, lockIndex, session, value }) {
-      writer.i64(BigInt.asIntN(64, flags)).varint(lockIndex).byteString(session).raw(value);
+      writer.u8(0).i64(BigInt.asIntN(64, flags)).varint(lockIndex).byteString(session).raw(value);
     },
-    decode: (reader) => ({
-      flags: BigInt.asUintN(64, reader.i64()),
-      lockIndex: reader.varint(),
-      session: reader.byteString(),
-      value: copyBytes(reader.rest()),
-    }),
+    decode(reader) {
+      readBits(reader, 0);
+      return {
+        flags: BigInt.asUintN(64, reader.i64()),
+        lockIndex: reader.varint(),
+        session: reader.byteString(),
+        value: copyBytes(reader.rest()),
+      };
+    },
     sizeBytes: ({ value }) => 16 + value.length,
     memoryBytes: ({ value }) => ENTRY_MEMORY + value.length,
   },
@@ -71,6 +83,9 @@ export interface Session {
   readonly hasHealthCheck: boolean;
 }
 
+const DELETES_KEYS = 1;
+const HAS_HEALTH_CHECK = 2;
+
 /** By id. A session's lease has the record's create revision as its id, and the key as payload. */
 export const SESSIONS: KeyspaceDefinition<Session> = {
   ...TABLE,
@@ -78,17 +93,20 @@ export const SESSIONS: KeyspaceDefinition<Session> = {
   name: 'consul/sessions',
   codec: {
     encode(writer, { name, node, ttl, lockDelayNs, deletesKeys, hasHealthCheck }) {
+      writer.u8((deletesKeys ? DELETES_KEYS : 0) | (hasHealthCheck ? HAS_HEALTH_CHECK : 0));
       writer.byteString(name).byteString(node).byteString(ttl).i64(lockDelayNs);
-      writer.u8(Number(deletesKeys)).u8(Number(hasHealthCheck));
     },
-    decode: (reader) => ({
-      name: reader.byteString(),
-      node: reader.byteString(),
-      ttl: reader.byteString(),
-      lockDelayNs: reader.i64(),
-      deletesKeys: reader.u8() === 1,
-      hasHealthCheck: reader.u8() === 1,
-    }),
+    decode(reader) {
+      const bits = readBits(reader, DELETES_KEYS | HAS_HEALTH_CHECK);
+      return {
+        name: reader.byteString(),
+        node: reader.byteString(),
+        ttl: reader.byteString(),
+        lockDelayNs: reader.i64(),
+        deletesKeys: (bits & DELETES_KEYS) !== 0,
+        hasHealthCheck: (bits & HAS_HEALTH_CHECK) !== 0,
+      };
+    },
     sizeBytes: ({ name, node, ttl }) => 128 + name.length + node.length + ttl.length,
   },
 };
@@ -110,18 +128,23 @@ export interface Hold {
   readonly ownsEntry: boolean;
 }
 
+const OWNS_ENTRY = 1;
+
 const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
   ...TABLE,
   id,
   name,
   codec: {
     encode(writer, { session, since, ownsEntry }) {
-      writer.byteString(session).f64(since).u8(Number(ownsEntry));
+      writer
+        .u8(ownsEntry ? OWNS_ENTRY : 0)
+        .byteString(session)
+        .f64(since);
     },
     decode: (reader) => ({
+      ownsEntry: readBits(reader, OWNS_ENTRY) !== 0,
       session: reader.byteString(),
       since: reader.f64(),
-      ownsEntry: reader.u8() === 1,
     }),
     sizeBytes: () => 128,
   },
@@ -133,3 +156,11 @@ const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
  */
 export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds');
 export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds');
+
+/** Never written. A restore counts as a change of every keyspace, so its last revision is that. */
+export const RESTORES: KeyspaceDefinition<undefined> = {
+  ...TABLE,
+  id: FIRST_TABLE + 5,
+  name: 'consul/restores',
+  codec: { encode: () => {}, decode: () => undefined, sizeBytes: () => 0 },
+};

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '@lockstep/model';
 import type { Draft } from './draft.ts';
-import { holdOf, MIRROR_SESSION } from './holds.ts';
+import { evadesBridge, holdOf, MIRROR_SESSION } from './holds.ts';
 import { type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.ts';
 import type { Operation } from './operation.ts';
 
@@ -18,6 +18,7 @@ export type Fault =
   | 'other-session'
   | 'other-index'
   | 'mirror'
+  | 'evades-bridge'
   | 'no-space'
   | 'too-many-keys';
 
@@ -109,6 +110,7 @@ function lock(draft: Draft, one: Operation, found: EntryRecord | undefined): Res
   const { reader } = draft;
   if (holdOf(reader, key)?.value.session === '') return 'lock-delay';
   if (reader.get(SESSIONS, session) === undefined) return 'no-session';
+  if (evadesBridge(reader, key)) return 'evades-bridge';
   const { session: holder, lockIndex } = (found ?? NO_ENTRY).value;
   if (holder !== '' && holder !== session) return 'held';
   if (reader.outOfSpace && (holder === '' || grows(one, found))) return 'no-space';

@@ -33,6 +33,12 @@ export const NO_NAMESPACES = textReply(
   'Namespaces and partitions are not supported. Remove them.',
 );
 
+export const EVADES_BRIDGE = textReply(
+  403,
+  'Permission denied: a bridge matches this key, but does not guard keys that end with /.lock. ' +
+    "Bridge such keys with `--consul 'PREFIX*/.lock'`.",
+);
+
 export const BODY_BYTES_MAX = 512 * 1024;
 
 /** Terraform looks for `too large`, and Vault, after a transaction, for `is too large`. */

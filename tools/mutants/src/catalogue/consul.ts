@@ -26,7 +26,7 @@ export const CONSUL: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/procedures/txn.ts`,
-        find: "if (verb === 'unlock' &&",
+        find: 'if (draft.endsHold(key) &&',
         replace: 'if (false &&',
       },
     ],
