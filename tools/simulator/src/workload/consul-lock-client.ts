@@ -7,6 +7,8 @@ interface Session {
   readonly ttlMs: number;
   readonly key: string;
   holds: boolean;
+  /** It does not release the lock before. */
+  keepsUntilUs?: number;
 }
 
 /** Locks as Go's Lock does, or by trying. It gives requests up, repeats them, and vanishes. */
@@ -14,11 +16,12 @@ export class ConsulLockClient extends ConsulClient {
   #session: Session | undefined;
 
   protected act(): void {
-    const { stream } = this.context;
+    const { stream, world } = this.context;
     const session = this.#session;
+    const keeps = session?.holds && world.nowUs < (session.keepsUntilUs ?? 0);
     if (session === undefined) this.#create();
     else if (stream.chance(0.06)) this.#leave(session);
-    else if (stream.chance(0.3)) this.#renew(session);
+    else if (keeps || stream.chance(0.3)) this.#renew(session);
     else if (session.holds && stream.chance(0.8)) this.#release(session);
     else if (stream.chance(0.5)) this.#acquire(session);
     else this.#wait(session, 0);
@@ -96,14 +99,22 @@ export class ConsulLockClient extends ConsulClient {
     });
   }
 
-  /** After an unknown outcome it takes the lock again, while the release may be under way. */
+  /** Some releases go to several members. It then takes the lock again, while copies are late. */
   #release(session: Session): void {
-    const { id, key } = session;
+    const { doorways, oracle, stream, world } = this.context;
+    const line = `PUT kv/${session.key}?release=${session.id}`;
     session.holds = false;
-    this.context.oracle.consul!.locks.givesUp(key, id);
-    this.ask(`PUT kv/${key}?release=${id}`, '', (answer) => {
-      if (answer === undefined) this.#acquire(session);
-      else this.done(40);
+    oracle.consul!.locks.givesUp(session.key, session.id);
+    const copies = Array.from({ length: stream.pick([0, 4]) }, () =>
+      doorways.pick(stream, false)?.askConsul(line, '', () => {}),
+    );
+    this.ask(line, '', (answer) => {
+      for (const copy of copies) copy?.abandon();
+      if (answer !== undefined && copies.length === 0) this.done(40);
+      else {
+        session.keepsUntilUs = world.nowUs + stream.exponential(300_000);
+        this.#acquire(session);
+      }
     });
   }
 }
