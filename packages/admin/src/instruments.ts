@@ -6,6 +6,8 @@ import { Counter, Histogram, type Registry } from 'prom-client';
 const DISK_BUCKETS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 const NETWORK_BUCKETS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i);
 
+const LOG_SYNCS_MAX = 128;
+
 /** A log write that takes longer is slow. */
 export const SLOW_SYNC_MS = 250;
 
@@ -40,7 +42,10 @@ export class Instruments {
     help: 'Time to write and sync a log record.',
     buckets: DISK_BUCKETS,
     registers: [],
+    collect: () => this.#observeLogSyncs(),
   });
+  /** Observed in batches: one at a time costs a few percent of a commit. */
+  readonly #logSyncs: number[] = [];
   readonly #imageCommit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
     help: 'Time to write a batch to the checkpoint.',
@@ -86,8 +91,12 @@ export class Instruments {
 
   logSynced(seconds: number): void {
     this.slowSyncs = seconds * 1000 > SLOW_SYNC_MS ? this.slowSyncs + 1 : 0;
-    this.#logSync.observe(seconds);
+    if (this.#logSyncs.push(seconds) >= LOG_SYNCS_MAX) this.#observeLogSyncs();
     this.onLogSync(seconds);
+  }
+
+  #observeLogSyncs(): void {
+    for (const seconds of this.#logSyncs.splice(0)) this.#logSync.observe(seconds);
   }
 
   imageCommitted(seconds: number): void {

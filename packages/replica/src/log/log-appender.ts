@@ -40,19 +40,15 @@ export class LogAppender {
     this.#hint = undefined;
   }
 
-  /**
-   * The log gets what was added, after the turn's frames: other disks are further away. True when
-   * the end of a write will wake the loop.
-   */
-  write(): boolean {
-    if (this.#tasks.length === 0) return false;
+  /** The log gets what was added. Behind the turn's frames: other disks are further away. */
+  write(): void {
+    if (this.#tasks.length === 0) return;
     const tasks = this.#tasks;
     this.#tasks = [];
     for (const task of tasks) {
       this.#writing.push({ task, startTick: this.#ticks });
       this.#log.append(task, this.#written);
     }
-    return tasks.some((task) => task.mustSync);
   }
 
   readonly #written = (): void => {

@@ -4,6 +4,8 @@ import type { DeferringRaft } from '@lockstep/raft';
 /** When so many commits in a row each take longer, a follower that was left out may be nearer. */
 const SLOW_COMMIT_MS = 1;
 const SLOW_COMMITS_MAX = 3;
+/** All followers may be that slow: trying the others more often would only cost frames. */
+const REPORT_PAUSE_MS = 250;
 
 /**
  * The clock of thrifty replication. It makes the leader send what it has held back after `delayMs`
@@ -20,6 +22,7 @@ export class DeferralTimer {
   #timedIndex: Index = 0;
   #timedFromMs = 0;
   #slowCommits = 0;
+  #reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(raft: DeferringRaft, clock: Clock, delayMs: number, wake: () => void) {
     this.#raft = raft;
@@ -53,7 +56,8 @@ export class DeferralTimer {
   #committed(nowMs: number): void {
     this.#timedIndex = 0;
     this.#slowCommits = nowMs - this.#timedFromMs > SLOW_COMMIT_MS ? this.#slowCommits + 1 : 0;
-    if (this.#slowCommits < SLOW_COMMITS_MAX) return;
+    if (this.#slowCommits < SLOW_COMMITS_MAX || nowMs < this.#reportedMs + REPORT_PAUSE_MS) return;
+    this.#reportedMs = nowMs;
     this.#slowCommits = 0;
     this.#raft.reportSlowQuorum();
   }

@@ -95,7 +95,7 @@ export class Loop implements NetworkHandler {
   #writer: ImageWriter;
   #imageLost: boolean;
   #posted = false;
-  #applyPostponed = false;
+  #applyDueMs = 0;
   #tickDue = false;
   #tickTimer: Timer | undefined;
 
@@ -369,8 +369,9 @@ export class Loop implements NetworkHandler {
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
     this.#deferrals.arm(nowMs);
+    this.#appender.write();
     const applied = this.machine.appliedIndex;
-    const more = !this.#postponesApply(this.#appender.write()) && this.applier.run();
+    const more = !this.#postponesApply(nowMs) && this.applier.run();
     const { appliedIndex } = this.machine;
     if (appliedIndex > applied) {
       raft.appliedTo(appliedIndex);
@@ -380,18 +381,22 @@ export class Loop implements NetworkHandler {
     this.transfers.settle(nowMs);
     this.afterTurn();
     if (this.settings.deferralMs) this.attention.update(this.subscribers.listening, nowMs);
+    if (more) this.#applyDueMs = 0;
     if (more || raft.hasReady()) this.wake();
   }
 
   /**
-   * Where nobody waits, apply follows the acknowledgement of the write that has just begun, for
-   * which the leader does wait. The end of that write brings the next turn.
+   * Where nobody waits, apply runs once in `deferralMs`, for several entries, and delays no
+   * acknowledgement. The news that the last entry is committed brings another turn.
    */
-  #postponesApply(writing: boolean): boolean {
-    const may = writing && !this.#applyPostponed && this.attention.idle && !this.leads;
-    const { forwarder, reader, renewals } = this;
-    this.#applyPostponed = may && forwarder.pending.count + reader.count + renewals.count === 0;
-    return this.#applyPostponed;
+  #postponesApply(nowMs: number): boolean {
+    const { raft, forwarder, reader, renewals, settings } = this;
+    const mayWait = this.attention.idle && raft.role === 'follower' && raft.commit < raft.lastIndex;
+    if (mayWait && nowMs < this.#applyDueMs) {
+      if (forwarder.pending.count + reader.count + renewals.count === 0) return true;
+    }
+    this.#applyDueMs = nowMs + (settings.deferralMs ?? 0);
+    return false;
   }
 
   #stepAppended(): void {
