@@ -411,7 +411,7 @@ describe('a bridged lock', () => {
       { protocol: 'etcd', location: '/locks/report' },
       { protocol: 'zookeeper', location: '/report' },
       places[1],
-      { protocol: 'consul', location: 'report' },
+      { protocol: 'consul', location: 'report', suffix: '/.lock' },
     ]);
     const errors = [
       await add('job/one'),
@@ -526,7 +526,9 @@ describe('a bridged lock', () => {
     expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
       'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*\n',
     );
-    expect(await run('list')).toContain('etcd job/*, zookeeper /job/*, redis job/*, consul job/*');
+    expect(await run('list')).toContain(
+      'etcd job/*, zookeeper /job/*, redis job/*, consul job/*/.lock',
+    );
     expect(await run('remove', 'mail:*')).toBe('mail:* is no longer bridged\n');
   });
 

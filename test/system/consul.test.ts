@@ -69,6 +69,9 @@ describe('the Consul port of a member, with TLS and a token', () => {
     const lock = { name: 'jöb/.lock', holder: id, token };
     expect((await cluster.members[0]!.locks()).locks).toMatchObject([{ ...lock, door: 'consul' }]);
     expect((await api('locks')).locks).toMatchObject([{ ...lock, protocol: 'consul' }]);
+    expect(await lockstep('inspect', 'jöb', '--admin', admin())).toContain(
+      'held under a longer name: jöb/.lock',
+    );
     expect((await api('leases')).leases).toMatchObject([{ protocol: 'consul', id, keys: 1 }]);
     for (const name of ['locks_held', 'leases']) {
       expect(await metrics()).toContain(`lockstep_${name}{protocol="consul"} 1\n`);
@@ -93,7 +96,7 @@ describe('the Consul port of a member, with TLS and a token', () => {
   it('shares a bridged lock with Redis, at each key that is named', async () => {
     const keys = ['--consul', 'tf/*/.lock', '--consul', 'leader/*'];
     expect(await lockstep('bridge', 'add', 'b/*', ...keys, '--admin', admin())).toContain(
-      'consul tf/*, consul/key leader/*',
+      'consul tf/*/.lock, consul/key leader/*',
     );
     const redis = await Redis.open(cluster.members[0]!.ports.redis);
     onTestFinished(() => redis.close());

@@ -201,6 +201,8 @@ export interface BridgePlace {
   readonly protocol: string;
   /** An etcd prefix without its slash, a ZooKeeper parent or a Redis key, written as keys are. */
   readonly location: string;
+  /** In replies: what clients add to the location to name their key. */
+  readonly suffix?: string;
 }
 
 /** With a final `*` in the name, each lock adds the rest of its name to each location. */

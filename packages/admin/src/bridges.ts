@@ -23,10 +23,10 @@ export function bridgeRoutes(replica: Replica, extensions: readonly Extension[])
   const kindOf = (id: number) => kinds.find(({ keyspace }) => keyspace.id === id);
   const shown = ({ name, places }: Binding): Bridge => ({
     name: keyText(name),
-    places: places.map(({ keyspace, location }) => ({
-      protocol: kindOf(keyspace)!.name,
-      location: keyText(location),
-    })),
+    places: places.map(({ keyspace, location }) => {
+      const { name: protocol, suffix } = kindOf(keyspace)!;
+      return { protocol, location: keyText(location), ...(suffix && { suffix }) };
+    }),
   });
 
   async function list(): Promise<BridgeList> {

@@ -98,8 +98,8 @@ describe.runIf(testsWithFile(CONSUL))('lockstep import consul', () => {
     const { code, output } = await run(consul.address, ['--prefix', 'held/']);
     expect(output).toContain('NOT imported: 1 key with a value above 512 KiB: held/huge');
     expect(output).toContain('NOT imported: 1 key with a name that is not UTF-8');
-    expect(output).toContain('held in Consul, and free here: 1 key');
-    expect(output).toContain('the behavior "delete", and skipped: 1 key');
+    expect(output).toContain('copied without a holder: 1 key held in the source');
+    expect(output).toContain('skipped 1 key held by sessions with the behavior "delete"');
     expect(code).toBe(1);
     const [only, ...others] = JSON.parse(await atOurs('kv/held/?recurse'));
     expect([only.Key, only.Session, others]).toEqual(['held/release', undefined, []]);

@@ -17,7 +17,7 @@ export function declareKeys(program: Command): void {
       .command(usage)
       .description(description)
       .addOption(adminOption())
-      .addOption(protocolOption('Protocol of the key. Defaults to the first.'))
+      .addOption(protocolOption('Protocol of the key. Defaults to etcd.'))
       .addOption(outputOption());
 
   keyCommand('get <key>', 'Print the value of a key, or list the keys with a prefix.')

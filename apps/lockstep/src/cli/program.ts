@@ -29,7 +29,9 @@ const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> 
 
 export function createProgram(): Command {
   const program = new Command('lockstep')
-    .description('Locks, leader election and configuration for etcd, ZooKeeper and Redis clients.')
+    .description(
+      'Locks, leader election and configuration for etcd, ZooKeeper, Redis and Consul clients.',
+    )
     .version(VERSION, '-V, --version', 'Show the version.')
     .enablePositionalOptions()
     .helpOption('-h, --help', 'Show help.')

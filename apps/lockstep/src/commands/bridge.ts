@@ -19,7 +19,9 @@ const RETRY_MS = 100;
 
 function placesText({ name, places }: Bridge): string {
   const star = name.endsWith('*') ? '*' : '';
-  return places.map(({ protocol, location }) => `${protocol} ${location}${star}`).join(', ');
+  return places
+    .map(({ protocol, location, suffix = '' }) => `${protocol} ${location}${star}${suffix}`)
+    .join(', ');
 }
 
 export async function printBridges({ admin, json }: BridgeFlags): Promise<void> {

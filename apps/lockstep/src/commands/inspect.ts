@@ -1,4 +1,4 @@
-import type { Contender, LockDetail, LockEvent, ProtocolList } from '@lockstep/admin/api';
+import type { Contender, LockDetail, LockEvent, LockList, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
 import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson, shellWord } from '../client/output.ts';
@@ -22,9 +22,21 @@ export async function inspectLock(
     ({ holders, waiters, history }) => holders.length + waiters + history.length > 0,
   );
   if (json) printJson({ locks });
-  else if (locks.length === 0)
-    console.log(printable(`'${name}' is not held and has no recent history`));
+  else if (locks.length === 0) await printUnknown(addresses, name);
   else locks.forEach(printDetail);
+}
+
+const NAMES_SHOWN = 3;
+
+/** A recipe may lock a key below the name that its user gave. */
+async function printUnknown(addresses: readonly string[], name: string): Promise<void> {
+  console.log(printable(`'${name}' is not held and has no recent history`));
+  const path = pathWith('/api/locks', { prefix: `${name}/` });
+  const { locks } = await askAny<LockList>(addresses, path);
+  if (locks.length === 0) return;
+  const names = locks.slice(0, NAMES_SHOWN).map((lock) => lock.name);
+  if (locks.length > NAMES_SHOWN) names.push(`and ${locks.length - NAMES_SHOWN} more`);
+  console.log(printable(`held under a longer name: ${names.join(', ')}`));
 }
 
 async function protocolNames(addresses: readonly string[]): Promise<string[]> {

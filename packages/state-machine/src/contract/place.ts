@@ -15,6 +15,8 @@ interface Place {
   defaultLocation?(name: ByteString): ByteString;
   /** A location as it is stored, from what a person typed. Left out: the same. */
   normalize?(typed: ByteString): ByteString;
+  /** What clients add to a location to name their key. Shown to people. */
+  readonly suffix?: string;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
   /** Who owns a contender's record, for people. */
