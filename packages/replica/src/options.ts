@@ -86,6 +86,8 @@ export interface ReplicaOptions {
 export interface Tuning {
   readonly tickMs: number;
   readonly imageFlushMs: number;
+  /** Under load a checkpoint batch waits up to so many times as long. Left out: 5. */
+  readonly imageFlushIntervalsMax?: number;
   readonly imageFlushBytes: number;
   readonly imageSyncMs: number;
   readonly imageSyncBytes: number;

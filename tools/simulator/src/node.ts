@@ -353,7 +353,7 @@ export class SimNode {
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,
       requestTimeoutMs: settings.requestTimeoutMs,
-      tuning: { deferralMs: 0, ...settings.tuning },
+      tuning: { deferralMs: 0, imageFlushIntervalsMax: 1, ...settings.tuning },
       onFatal: (error) => {
         if (life.alive) this.#stop(error.stack ?? error.message);
       },

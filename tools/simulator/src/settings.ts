@@ -18,7 +18,7 @@ export interface Settings {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
-  /** Without `deferralMs` nothing is deferred. */
+  /** Without `deferralMs` and `imageFlushIntervalsMax` nothing is deferred. */
   readonly tuning: Partial<Tuning>;
   readonly segmentBytes: number;
   readonly logCacheBytes: number;
@@ -107,7 +107,7 @@ export function drawSettings(world: World): Settings {
   };
 }
 
-/** Smaller seeds send everything at once, and so keep their history. */
+/** Smaller seeds send and write everything at once, and so keep their history. */
 const DEFERRING_FROM = 1_000_000;
 
 function drawDeferral(
@@ -117,7 +117,7 @@ function drawDeferral(
   if (world.seed < DEFERRING_FROM) return { tuning };
   const stream = world.stream('deferral');
   return {
-    tuning: { ...tuning, deferralMs: stream.pick([1, 5, 5, 5, 20]) },
+    tuning: { ...tuning, deferralMs: stream.pick([1, 5, 5, 5, 20]), imageFlushIntervalsMax: 5 },
     isAlwaysIdle: stream.chance(0.6),
     unhurriedShare: stream.pick([0, 0, 0.3, 1]),
   };

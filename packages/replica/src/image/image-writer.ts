@@ -73,6 +73,8 @@ function verifyChecksum(bytes: Uint8Array): void {
 export interface ImageWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
+  /** Under load a batch waits up to so many times `flushMs`. Left out: 5. */
+  readonly intervalsMax?: number | undefined;
   readonly flushBytes: number;
   /** A durable position is reported after this time, or after `syncBytes`. */
   readonly syncMs: number;
@@ -207,7 +209,8 @@ export class ImageWriter implements ImageSink {
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;
       const isBusy = this.#gathered.bytes - bytes >= BUSY_BYTES;
-      const mayWait = ++this.#intervals < INTERVALS_MAX && this.#gathered.bytes < WAITING_BYTES_MAX;
+      const { intervalsMax = INTERVALS_MAX } = this.#options;
+      const mayWait = ++this.#intervals < intervalsMax && this.#gathered.bytes < WAITING_BYTES_MAX;
       if (isBusy && mayWait) this.#arm();
       else this.#flush();
     });

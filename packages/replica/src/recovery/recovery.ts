@@ -279,6 +279,7 @@ export function openWriter(
   return new ImageWriter(store, {
     clock: options.clock,
     flushMs: settings.imageFlushMs,
+    intervalsMax: settings.imageFlushIntervalsMax,
     flushBytes: settings.imageFlushBytes,
     syncMs: settings.imageSyncMs,
     syncBytes: settings.imageSyncBytes,
