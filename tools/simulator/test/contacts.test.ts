@@ -9,12 +9,16 @@ const TICK_US = 50_000;
 const settings = { electionMs: 500, timerGranularityMs: 0 } as Settings;
 
 /** Member 1 leads 1, 2 and 3 for so many ticks; `before` runs before each. */
-function lead(ticks: number, before: (contacts: Contacts, world: World) => void): World {
+function lead(
+  ticks: number,
+  before: (contacts: Contacts, world: World) => void,
+  health = 'ok',
+): World {
   const world = new World(1);
   const contacts = new Contacts(world, settings);
   const configuration = { voters: [1, 2, 3], votersOutgoing: [] };
   const raft = { role: 'leader', term: 1, status: () => ({ configuration }) };
-  const replica = { raft } as unknown as MemberReplica;
+  const replica = { raft, status: () => ({ health }) } as unknown as MemberReplica;
   for (let tick = 0; tick < ticks; tick++) {
     world.nowUs += TICK_US;
     before(contacts, world);
@@ -31,6 +35,11 @@ describe('CheckQuorum', () => {
 
   it('is kept by a leader that hears one of the two others', () => {
     expect(lead(200, (contacts) => contacts.heard(1, 3)).violation).toBeUndefined();
+  });
+
+  it('applies to an unhealthy leader, but not to one that has stopped', () => {
+    expect(lead(60, () => {}, 'out of space').violation?.invariant).toBe('CheckQuorum');
+    expect(lead(60, () => {}, 'stopped').violation).toBeUndefined();
   });
 
   it('does not count the time for which a leader stands still', () => {

@@ -84,6 +84,8 @@ export class Contacts {
     }
     reign.silentFrom ??= awakeUs;
     if (awakeUs - reign.silentFrom <= periodUs) return;
+    // Its loop has ended and its connections are closed; only its files are still being closed.
+    if (reign.replica.status().health === 'stopped') return;
     const ms = Math.round((awakeUs - reign.silentFrom + periodUs) / 1000);
     const what = `though it has heard no majority for ${ms} ms`;
     this.#world.fail('CheckQuorum', `member ${node.id} still leads term ${reign.term}, ${what}`);
