@@ -75,8 +75,7 @@ async function copyKeys(
     isEmpty && 'Consul has no keys to copy; check the address and --prefix',
     'sessions and locks are not copied',
     held.release > 0 && `copied without a holder: ${keysOf(held.release)} held in the source`,
-    held.delete > 0 &&
-      `skipped ${keysOf(held.delete)} held by sessions with the behavior "delete"`,
+    held.delete > 0 && `skipped ${keysOf(held.delete)} held by sessions with the behavior "delete"`,
     source.mayHideKeys && 'Consul has ACLs: keys that the token may not read are not copied',
     !isEmpty &&
       (await source.hasChanged()) &&
