@@ -57,6 +57,10 @@ export class NodeClock {
     this.#baseUs = untilUs;
   }
 
+  get isAsleep(): boolean {
+    return this.#baseUs > this.#world.nowUs;
+  }
+
   /** Wakes now if it sleeps. */
   resume(): void {
     this.#baseUs = Math.min(this.#baseUs, this.#world.nowUs);

@@ -13,6 +13,7 @@ function lead(
   ticks: number,
   before: (contacts: Contacts, world: World) => void,
   health = 'ok',
+  isAsleep = false,
 ): World {
   const world = new World(1);
   const contacts = new Contacts(world, settings);
@@ -22,7 +23,7 @@ function lead(
   for (let tick = 0; tick < ticks; tick++) {
     world.nowUs += TICK_US;
     before(contacts, world);
-    contacts.touched({ id: 1 } as SimNode, replica);
+    contacts.touched({ id: 1, clock: { isAsleep } } as SimNode, replica);
   }
   return world;
 }
@@ -40,6 +41,10 @@ describe('CheckQuorum', () => {
   it('applies to an unhealthy leader, but not to one that has stopped', () => {
     expect(lead(60, () => {}, 'out of space').violation?.invariant).toBe('CheckQuorum');
     expect(lead(60, () => {}, 'stopped').violation).toBeUndefined();
+  });
+
+  it('does not count the time for which the clock of a leader stands still', () => {
+    expect(lead(60, () => {}, 'ok', true).violation).toBeUndefined();
   });
 
   it('does not count the time for which a leader stands still', () => {

@@ -65,7 +65,8 @@ export class Contacts {
       this.#reigns.set(node.id, { replica, term, heard: new Map(), ...fresh });
       return;
     }
-    reign.awakeUs += Math.min(nowUs - reign.lastUs, AWAKE_GAP_US);
+    // A process that was started during its machine's sleep runs, but gets no ticks.
+    if (!node.clock.isAsleep) reign.awakeUs += Math.min(nowUs - reign.lastUs, AWAKE_GAP_US);
     reign.lastUs = nowUs;
     if (reign.awakeUs < reign.dueUs) return;
     reign.dueUs = reign.awakeUs + this.#periodUs / 16;
