@@ -1,8 +1,7 @@
-import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   canonicalPath,
   type FenceStore,
@@ -104,9 +103,10 @@ describe.each(EXPRESS)('%s', (_, express) => {
   });
 
   it('warns about `resource: request.url`, and refuses a resource that is no name', async () => {
-    const warning = once(process, 'warning');
+    const warn = vi.spyOn(process, 'emitWarning');
+    onTestFinished(() => warn.mockRestore());
     await (await shop({ resource: (request) => request.url! })).status('/stock/42?books=7', 2);
-    expect((await warning)[0].message).toContain('Remove the `resource` option');
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('Remove the `resource` option'));
     const { status } = await shop({ resource: () => undefined as never });
     expect(await status('/stock/42', 2)).toBe(400);
   });

@@ -1,7 +1,6 @@
-import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type FenceStore,
   fenceRequests,
@@ -84,8 +83,9 @@ it('a newer token waits for the handler of an older one', async () => {
 
 it('503, and no handler, when the marks cannot be read', async () => {
   const broken: FenceStore = { guard: () => Promise.reject(new Error('no database')) };
-  const warning = once(process, 'warning');
+  const warn = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => warn.mockRestore());
   const send = await serve((response) => response.end('written'), broken);
   expect((await send('PUT', '7')).status).toBe(503);
-  expect((await warning)[0]).toMatchObject({ message: 'no database' });
+  expect(warn).toHaveBeenCalledWith(expect.objectContaining({ message: 'no database' }));
 });
