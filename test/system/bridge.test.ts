@@ -524,7 +524,7 @@ describe('a bridged lock', () => {
   it('is added, listed and removed from the command line', async () => {
     const run = (...words) => lockstep('bridge', ...words);
     expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
-      'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*\n',
+      'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*/.lock\n',
     );
     expect(await run('list')).toContain(
       'etcd job/*, zookeeper /job/*, redis job/*, consul job/*/.lock',
