@@ -151,8 +151,9 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   stateHash(): string {
-    const { a, b } = this.store.sums();
     const { meta } = this.store;
+    // Within an entry the applied index is still that of the entry before.
+    const { a, b } = this.#entry === undefined ? this.store.sums() : { a: meta.sumA, b: meta.sumB };
     return hashText((a + meta.a) | 0, (b + meta.b) | 0);
   }
 

@@ -199,7 +199,7 @@ export interface OptionSetting {
 export interface StateView extends StateReader {
   readonly appliedIndex: Index;
   readonly appliedTerm: Term;
-  /** State hash over all live records, as 16 hex digits. */
+  /** State hash over all live records as of `appliedIndex`, as 16 hex digits. */
   stateHash(): string;
   readonly clusterId: bigint;
   /** Estimate of what the state takes in memory; the same on every member. */
