@@ -4,10 +4,10 @@ import type { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
 
 /**
- * Thrifty replication (Moraru et al., EPaxos §6.2). Entries and read rounds go at once to a quorum
- * and to the members where a client waits. Every other voter gets them, and the commit index, in
- * one batch when the driver calls `sendDeferred`. To Raft that is only a slow network: the rules
- * for commits and reads do not change.
+ * Thrifty replication (docs/internals/replication.md). Entries and read rounds go at once to a
+ * quorum and to the members where a client waits. Every other voter gets them, and the commit
+ * index, in one batch when the driver calls `sendDeferred`. To Raft that is only a slow network:
+ * the rules for commits and reads do not change.
  */
 
 /** A follower that lacks so many entries is catching up, and must not wait. */

@@ -209,12 +209,13 @@ export class Watches {
     return union(this.#tables.child.takeAll(path), this.#tables.persistent.at(path));
   }
 
-  /** Number of watches of all kinds. */
+  /** Read in every turn, so it allocates nothing. */
   get isEmpty(): boolean {
     const { data, child, persistent, recursive } = this.#tables;
     return data.size + child.size + persistent.size + recursive.size === 0;
   }
 
+  /** Number of watches of all kinds. */
   get size(): number {
     return Object.values(this.#tables).reduce((sum, table) => sum + table.size, 0);
   }
