@@ -16,6 +16,7 @@ export interface Release {
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: '59ea6a8', featureLevel: 1 },
   { version: '0.2.0', commit: 'e1a3074', featureLevel: 2 },
+  { version: '0.3.0', commit: '398e866', featureLevel: 3 },
 ];
 
 const LATEST = RELEASES.at(-1)!;

@@ -12,7 +12,10 @@ const unreleased = existsSync(changesets) && readdirSync(changesets).some((f) =>
  */
 export const VERSION: string = unreleased ? `${version}+dev` : version;
 
-/** The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2. */
+/** Releases that report another version, by that version and their feature level. */
+const MISNAMED: Readonly<Record<string, string>> = { '0.1.0 2': '0.2.0', '0.2.0+dev 3': '0.3.0' };
+
+/** The release that a member runs. */
 export function releaseOf(member: { version: string; featureLevel: number }): string {
-  return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
+  return MISNAMED[`${member.version} ${member.featureLevel}`] ?? member.version;
 }
