@@ -6,17 +6,18 @@
  * 1. The first release.
  * 2. Adding members, tombstones of removed ones, joint configurations; and what names it as its
  *    own: users and quotas among the procedures and options, collections among Redis' commands.
- * 3. Not released yet. Lifetimes and wake times in lock notes, shared places in lock queues, LOCK
+ * 3. Lifetimes and wake times in lock notes, shared places in lock queues, LOCK
  *    FENCES, KEEP and FORCE TOKEN, the option redis-future-tokens; members' memory limits and the
  *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
  *    subscriber counts; free scans in etcd transactions; observers, peer address hints and
  *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
+ * 4. Not released yet. Bridged locks queue or refuse whatever could be a claim.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, image rows) asks
  * `StateView.featureLevel` first.
  */
-export const FEATURE_LEVEL = 3;
+export const FEATURE_LEVEL = 4;
 
 /** Oldest level at which this software can take part. */
 export const FEATURE_LEVEL_OLDEST = 1;
