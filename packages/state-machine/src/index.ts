@@ -6,6 +6,7 @@ export {
   bindingIndex,
   bridgedLock,
   hasBindings,
+  STRICT_BRIDGE_LEVEL,
 } from './bridge/bindings.ts';
 export {
   type Binding,

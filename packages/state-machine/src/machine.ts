@@ -18,8 +18,8 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { BridgeRefusal } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION } from './bridge/procedures.ts';
+import { BridgeRefusal, RefusalLog } from './bridge/refusals.ts';
 import {
   type AnyProcedure,
   type ApplySink,
@@ -28,6 +28,7 @@ import {
   type HistoryReference,
   type LiveRecord,
   type OptionSetting,
+  type RefusedClaims,
   type StateMachine,
   type StateMachineOptions,
   type VoidReason,
@@ -73,6 +74,7 @@ class Machine extends StoreReader implements StateMachine {
   readonly #tx: MachineTransaction;
   readonly #ring: HashRing;
   readonly #tail: EntryTail;
+  readonly #refusals = new RefusalLog();
   readonly #head: TransactionHead = {
     origin: 0,
     incarnation: 0,
@@ -124,6 +126,10 @@ class Machine extends StoreReader implements StateMachine {
 
   get clusterId(): bigint {
     return this.store.meta.clusterId;
+  }
+
+  refusedClaims(): readonly RefusedClaims[] {
+    return this.#refusals.list();
   }
 
   get memoryBytes(): number {
@@ -356,7 +362,9 @@ class Machine extends StoreReader implements StateMachine {
     } catch (error) {
       if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
       tx.undo();
-      return voided(error instanceof BridgeRefusal ? 'bridged' : 'budget');
+      if (error instanceof BudgetExceeded) return voided('budget');
+      if (error.claim !== undefined) this.#refusals.add(error.claim, tx.time);
+      return voided('bridged');
     }
     if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) {
       tx.undo();

@@ -3,6 +3,8 @@ import { UnknownFormatError } from '@lockstep/model';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord, StateReader } from '../contract.ts';
 
 export const BRIDGE_LEVEL = 3;
+/** From this level on, whatever could be a claim on a bridged lock is queued or refused. */
+export const STRICT_BRIDGE_LEVEL = 4;
 
 /** Stands after each place's keyspace, so that a keyspace can get further kinds of places. */
 const FIRST_KIND = 0;

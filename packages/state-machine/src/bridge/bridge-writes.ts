@@ -5,6 +5,7 @@ import type {
   ChangeEvent,
   LiveRecord,
   PlaceKind,
+  UnservedClaim,
   Waiter,
 } from '../contract.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
@@ -33,15 +34,11 @@ import {
   showHead,
   takeOver,
 } from './queue-writes.ts';
+import { BridgeRefusal } from './refusals.ts';
 import { ANYONE, dropSilentTurns, queueTurn, reservedTurn, turnTaken } from './turns.ts';
 
 /** Steps of the budget for each bridged lock that a cleared keyspace may concern. */
 const CLEARED_LOCK_STEPS = 40;
-
-/** The transaction breaks a rule of a bridged lock; the machine undoes it. */
-export class BridgeRefusal extends Error {
-  override name = 'BridgeRefusal';
-}
 
 /** A record at a bridged place that the transaction has changed, and what it was before. */
 interface Touched extends Spot {
@@ -121,6 +118,11 @@ export class BridgeWrites implements BridgeRequests {
     this.#requests.push(() => this.#evict(spot.lock, ticket));
   }
 
+  reject(claim: UnservedClaim): never {
+    mark('bridged claim rejected');
+    throw new BridgeRefusal(claim);
+  }
+
   /** False unless that ticket is at the head of the lock's queue. */
   evictHead(name: ByteString, ticket: Token): boolean {
     const lock = bridgedLock(this.#tx, name);
@@ -191,7 +193,8 @@ export class BridgeWrites implements BridgeRequests {
     const tx = this.#tx;
     if (keyspace === QUEUE) this.#turnExpired(key, before);
     const kind = tx.registry.placeKind(keyspace.id);
-    const located = kind?.form === 'queue' ? kind.locate(key) : { location: key, isMirror: false };
+    const located =
+      kind?.form === 'queue' ? kind.locate(key, tx) : { location: key, isMirror: false };
     if (kind === undefined || located === undefined) return;
     const spot = bindingIndex(tx).spotAt(keyspace.id, located.location);
     const id = `${keyspace.id}:${key}`;
@@ -318,7 +321,7 @@ export class BridgeWrites implements BridgeRequests {
   /** Returns only where the transaction cannot be undone. */
   #refuse(): void {
     mark('bridged change refused');
-    if (this.#mayRefuse) throw new BridgeRefusal('the transaction breaks a rule of a bridged lock');
+    if (this.#mayRefuse) throw new BridgeRefusal();
   }
 }
 

@@ -14,10 +14,10 @@ import {
   readPlaces,
   writePlaces,
 } from './bindings.ts';
-import { BridgeRefusal } from './bridge-writes.ts';
 import type { Contender } from './queue.ts';
 import { contendersOf, queuedNames, Role } from './queue.ts';
 import { dequeue, enqueue, kindOf, showHead, TURN_MS_OPTION } from './queue-writes.ts';
+import { BridgeRefusal } from './refusals.ts';
 
 export interface Binding {
   /** With a final `*` for every name that begins so. */
@@ -119,7 +119,7 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
   for (const [place, { keyspace, location: bound }] of places.entries()) {
     const kind = tx.registry.placeKind(keyspace)!;
     const look = (key: ByteString): undefined => {
-      const at = kind.form === 'queue' ? kind.locate(key) : { location: key, isMirror: false };
+      const at = kind.form === 'queue' ? kind.locate(key, tx) : { location: key, isMirror: false };
       if (at === undefined || !meet(bound, isPattern(name), at.location, false)) return;
       const record = tx.get(kind.keyspace, key);
       if (record === undefined || !kind.isLocation(at.location)) return;
@@ -163,7 +163,7 @@ const bind: Procedure<Binding, BindOutcome> = {
       const lock = bridgedLock(tx, name)!;
       const owner = kindOf(tx, lock, place).ownerOf(tx, key);
       if (!enqueue(tx, lock, { place, role: Role.Record, key }, token, owner)) {
-        throw new BridgeRefusal('a contender cannot be mirrored');
+        throw new BridgeRefusal();
       }
       showHead(tx, lock);
     }

@@ -23,6 +23,35 @@ interface Place {
   ownerOf(reader: StateReader, key: ByteString): ByteString;
   /** Deletes a mirror, or a contender's record. False if that is impossible. */
   remove(tx: Transaction, key: ByteString): boolean;
+  /**
+   * For `doctor`: up to `limit` existing records that show a client whose next claim the strict
+   * rules refuse. It gives the same answer below their feature level, as a warning ahead.
+   * With `isPattern`, `location` is a prefix of locations.
+   */
+  unserved?(
+    reader: StateReader,
+    location: ByteString,
+    isPattern: boolean,
+    limit: number,
+  ): UnservedClaim[];
+}
+
+/** A claim on a bridged lock that the bridge cannot queue. */
+export interface UnservedClaim {
+  /** The name of the bridged lock. */
+  readonly lock: ByteString;
+  /** The name of the kind of place. */
+  readonly place: string;
+  /** The key or path, as the client wrote it. */
+  readonly key: ByteString;
+  /** One fixed sentence for an operator: what the client did, and which libraries do so. */
+  readonly cause: string;
+}
+
+/** Refusals of one cause at one place of a lock. `key` is the latest. */
+export interface RefusedClaims extends UnservedClaim {
+  readonly count: number;
+  readonly lastAt: ClusterTimeMs;
 }
 
 /** Each contender has a record there, whose token is its ticket. Clients wait for older ones. */
@@ -32,7 +61,7 @@ export interface QueuePlace extends Place {
    * Undefined for a key that is neither a contender nor a mirror. In an ordered keyspace, a key
    * begins with its location.
    */
-  locate(key: ByteString): Located | undefined;
+  locate(key: ByteString, reader?: StateReader): Located | undefined;
   /** Whether clients will sort this new contender behind all others. Left out: always. */
   isNewest?(reader: StateReader, key: ByteString): boolean;
   /**
@@ -91,4 +120,9 @@ export interface BridgeRequests {
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease?: boolean): void;
   /** Takes the lock at this bridged key from its holder, whatever the holder's place. */
   evict(keyspace: AnyKeyspace, key: ByteString): void;
+  /**
+   * Undoes a client's command, which gets its protocol's permission error. It throws, so call it
+   * only from a procedure, never from an expiry.
+   */
+  reject?(claim: UnservedClaim): never;
 }

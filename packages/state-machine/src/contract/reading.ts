@@ -13,6 +13,7 @@ import type {
 } from '@lockstep/model';
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { ClusterOption } from './extension.ts';
+import type { RefusedClaims } from './place.ts';
 import type {
   AnyKeyspace,
   Keyspace,
@@ -213,6 +214,8 @@ export interface StateView extends StateReader {
     revision: Revision,
     limit: number,
   ): HistoryReference[];
+  /** The latest claims that bridges refused. Not replicated: a restart forgets them. */
+  refusedClaims?(): readonly RefusedClaims[];
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];
 }
