@@ -16,6 +16,7 @@ export {
 } from './listener.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
+export { Reloaded } from './reloaded.ts';
 export { SocketOutput } from './socket-output.ts';
 export { TimeSlicer } from './time-slicer.ts';
 export {

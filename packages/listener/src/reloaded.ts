@@ -1,0 +1,54 @@
+import { statSync } from 'node:fs';
+
+export interface ReloadOptions<T> {
+  readonly files: readonly string[];
+  /** Throws when the files are missing or bad. */
+  readonly read: () => T;
+  readonly reloaded: (value: T) => void;
+  /** The previous value stays. Called once for each state of the files. */
+  readonly failed: (error: Error) => void;
+}
+
+/** What some files hold, read again when one of them has changed. */
+export class Reloaded<T> {
+  readonly #options: ReloadOptions<T>;
+  #seen: string;
+  #value: T;
+
+  /** Throws what `read` throws. */
+  constructor(options: ReloadOptions<T>) {
+    this.#options = options;
+    this.#seen = this.#look();
+    this.#value = options.read();
+  }
+
+  /** Costs one `stat` for each file. The result is the same object until a reload. */
+  get value(): T {
+    const seen = this.#look();
+    if (seen === this.#seen) return this.#value;
+    this.#seen = seen;
+    try {
+      this.#value = this.#options.read();
+    } catch (error) {
+      this.#options.failed(error as Error);
+      return this.#value;
+    }
+    this.#options.reloaded(this.#value);
+    return this.#value;
+  }
+
+  /** A watch may miss files that are replaced by links. */
+  #look(): string {
+    return this.#options.files.map(fingerprint).join(' ');
+  }
+}
+
+/** The ctime also changes with the permissions, so an unreadable file is read after a `chmod`. */
+function fingerprint(file: string): string {
+  try {
+    const { ino, size, mtimeNs, ctimeNs } = statSync(file, { bigint: true });
+    return `${ino}:${size}:${mtimeNs}:${ctimeNs}`;
+  } catch (error) {
+    return String((error as NodeJS.ErrnoException).code);
+  }
+}
