@@ -64,7 +64,9 @@ describe('members that know each other by certificates', () => {
     const url = `https://127.0.0.1:${member.ports.peer}/members`;
     const curl = ['-sS', '--cacert', authority.ca, url];
     expect(await run('curl', ...curl)).toContain('certificate required');
-    expect(await run('curl', ...curl, ...shown(ada))).toContain('"name":"n1"');
+    expect(await run('curl', ...curl, ...shown(ada))).toMatch(/^failed: curl/);
+    const other = await authority.issueLocal('other-member');
+    expect(await run('curl', ...curl, ...shown(other))).toContain('"name":"n1"');
   });
 
   it('take in another that has one', async () => {

@@ -18,6 +18,14 @@ export interface ConnectionFailure {
   readonly times: number;
 }
 
+/** A trusted certificate that the peer port did not take for a member's. */
+export interface CertificateRefusal {
+  readonly cause: string;
+  readonly remedy: string;
+  /** In ms since 1970. */
+  readonly at: number;
+}
+
 /** Bytes to and from a peer, the frames they went in, and frames that could not go. */
 type Traffic = Record<'sent' | 'received' | 'framesSent' | 'framesReceived' | 'failed', number>;
 
@@ -35,6 +43,7 @@ export class Instruments {
   slowSyncs = 0;
   /** An entry lasts until the peer is connected again. */
   readonly connectionFailures = new Map<MemberId, ConnectionFailure>();
+  lastCertificateRefusal: CertificateRefusal | undefined;
   /** By protocol. */
   readonly meters = new Map<string, RequestMeter>();
   readonly #logSync = new Histogram({
@@ -83,6 +92,10 @@ export class Instruments {
     const last = this.connectionFailures.get(peer);
     const times = last?.reason === reason ? last.times + 1 : 1;
     this.connectionFailures.set(peer, { address, reason, times });
+  }
+
+  certificateRefused(cause: string, remedy: string): void {
+    this.lastCertificateRefusal = { cause, remedy, at: Date.now() };
   }
 
   connected(peer: MemberId): void {

@@ -9,12 +9,18 @@ const SLOW_SYNCS_MAX = 5;
 const HANG_UPS_MAX = 3;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 30 * DAY_MS;
+/** A member that is refused tries again every second. */
+const REFUSAL_SHOWN_MS = 60_000;
 
-/** A certificate that this member uses. Times are in ms since 1970. */
+/** A certificate or revocation list that this member uses. Times are in ms since 1970. */
 export interface CertificateFile {
   readonly path: string;
   readonly validFrom: number;
   readonly validTo: number;
+  /** Given for a revocation list: how its file is encoded. */
+  readonly listFormat?: 'PEM' | 'DER';
+  /** Why others will refuse it, or it them. Continues a sentence about the file. */
+  readonly fault?: { readonly reason: string; readonly remedy: string } | undefined;
 }
 
 export interface OwnFacts {
@@ -33,7 +39,11 @@ export function ownAlarms(facts: OwnFacts): Alarm[] {
     ...diskAlarms(facts),
     ...damageAlarms(facts),
     ...peerAlarms(facts),
-    ...facts.certificates.flatMap((certificate) => expiryAlarms(certificate, facts)),
+    ...refusalAlarms(facts),
+    ...facts.certificates.flatMap((file) => [
+      ...faultAlarms(file, facts),
+      ...expiryAlarms(file, facts),
+    ]),
   ];
 }
 
@@ -105,20 +115,64 @@ function peerAlarms({ name, status, instruments, peersSecured, nameOf }: OwnFact
   });
 }
 
-function expiryAlarms(certificate: CertificateFile, { name, nowMs }: OwnFacts): Alarm[] {
-  const { path, validFrom, validTo } = certificate;
+function refusalAlarms({ name, instruments, nowMs }: OwnFacts): Alarm[] {
+  const refusal = instruments?.lastCertificateRefusal;
+  if (refusal === undefined || nowMs - refusal.at > REFUSAL_SHOWN_MS) return [];
+  return [
+    {
+      id: 'certificate-refused',
+      level: 'warning',
+      member: name,
+      reason: `On ${name}, ${refusal.cause}.`,
+      remedy: `If that is no member, find out who uses the certificate. ${refusal.remedy}.`,
+      command: 'lockstep member list',
+    },
+  ];
+}
+
+const quoted = (path: string): string => `'${path.replaceAll("'", "'\\''")}'`;
+
+function faultAlarms({ path, fault }: CertificateFile, { name }: OwnFacts): Alarm[] {
+  if (fault === undefined) return [];
+  return [
+    {
+      id: 'certificate-unsuitable',
+      level: 'warning',
+      member: name,
+      reason: `The file ${path} of ${name} ${fault.reason}.`,
+      remedy: fault.remedy,
+      command: `openssl x509 -noout -text -in ${quoted(path)}`,
+    },
+  ];
+}
+
+function expiryAlarms(file: CertificateFile, { name, nowMs }: OwnFacts): Alarm[] {
+  const { path, validFrom, validTo, listFormat } = file;
   // A short-lived certificate is renewed late by design.
   if (validTo - nowMs > Math.min(EXPIRY_WARNING_MS, (validTo - validFrom) / 4)) return [];
   const hasExpired = validTo <= nowMs;
   const when = `${hasExpired ? 'expired' : 'expires'} at ${new Date(validTo).toISOString()}`;
+  const remedy = 'Replace the file. The member reads it again without a restart.';
+  if (listFormat !== undefined) {
+    return [
+      {
+        id: 'certificate-crl-expiry',
+        level: 'warning',
+        member: name,
+        reason: `The revocation list ${path} of ${name} ${when}.`,
+        remedy: `${remedy} An expired list stays in use, but lacks newer revocations.`,
+        command: `openssl crl -noout -issuer -nextupdate -inform ${listFormat} -in ${quoted(path)}`,
+      },
+    ];
+  }
   return [
     {
       id: hasExpired ? 'certificate-expired' : 'certificate-expiry',
       level: hasExpired ? 'error' : 'warning',
       member: name,
       reason: `The certificate ${path} of ${name} ${when}.`,
-      remedy: 'Replace the file. The member reads it again without a restart.',
-      command: `openssl x509 -noout -subject -dates -in '${path.replaceAll("'", "'\\''")}'`,
+      remedy,
+      command: `openssl x509 -noout -subject -dates -in ${quoted(path)}`,
     },
   ];
 }

@@ -1,5 +1,4 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
 import {
   type ConnectionOptions,
   checkServerIdentity,
@@ -8,25 +7,23 @@ import {
   type SecureContextOptions,
 } from 'node:tls';
 import { commonNameOf } from './certificate-name.ts';
+import { allows, hasSameKey, isIssuedBy, namesHost, provenChain } from './chain.ts';
+import { Reloaded } from './reloaded.ts';
+import { isRevoked } from './revocation-list.ts';
+import { type KeyPair, readTlsFiles, TLS_FILES, type TlsFiles, type TlsPaths } from './tls-files.ts';
 
-/** Files in PEM, and who may come. */
-export interface CredentialOptions {
-  readonly certFile: string;
-  readonly keyFile: string;
-  /** Who signs the certificates of the other side. Left out: clients are asked for none. */
-  readonly trustedCaFile?: string | undefined;
-  /** The CAs that issue admin certificates. They are trusted for clients too. */
-  readonly adminCaFile?: string | undefined;
+/** Files, and who may come. */
+export interface CredentialOptions extends TlsPaths {
   /** Common names of admin certificates. With `adminCaFile`, a certificate must match both. */
   readonly adminNames?: readonly string[];
   /** The handshake admits clients without a trusted certificate: the server has to check. */
   readonly isCertificateOptional?: boolean;
-  /** Certificates that are trusted no more. */
-  readonly revokedFile?: string | undefined;
   /** Common names; empty: any. */
   readonly allowedNames?: readonly string[];
   /** Host names or addresses, one of which the certificate must be for; empty: any. */
   readonly allowedHosts?: readonly string[];
+  /** Given for the credentials of the peer port. */
+  readonly member?: MemberOptions | undefined;
   readonly minVersion?: SecureContextOptions['minVersion'];
   readonly maxVersion?: SecureContextOptions['maxVersion'];
   /** Cipher suites as OpenSSL writes them; left out: the strong ones that Node.js offers. */
@@ -35,137 +32,200 @@ export interface CredentialOptions {
   readonly log: (text: string) => void;
 }
 
+export interface MemberOptions {
+  /** The credentials of the client ports. What they trust may be a client's certificate. */
+  readonly clients?: Credentials | undefined;
+  /** The host of this member's peer address. */
+  readonly host?: string | undefined;
+}
+
+interface Loaded extends TlsFiles {
+  readonly secrets: SecureContextOptions;
+}
+
 /**
  * A certificate with its key, and whom it trusts; for listeners and for those who dial. Files that
  * were renewed count from the next handshake on, without a restart. Broken ones do not: the former
  * stay in force and the log says why.
  */
 export class Credentials {
-  readonly #options: CredentialOptions;
-  #seen: string;
-  #secrets: SecureContextOptions;
-  #adminCas: readonly X509Certificate[] = [];
+  readonly options: CredentialOptions;
+  readonly #reloaded: Reloaded<Loaded>;
+  /** As of the last look at the files, which every connection takes before its handshake. */
+  #loaded: Loaded;
 
-  /** Throws when the files are not there, not readable or do not belong together. */
+  /** Throws TlsFileError when the files are not there, not readable or do not belong together. */
   constructor(options: CredentialOptions) {
-    this.#options = options;
-    this.#seen = this.#look();
-    this.#secrets = this.#read();
+    this.options = options;
+    const { certFile, log } = options;
+    this.#reloaded = new Reloaded({
+      files: TLS_FILES.flatMap((file) => options[file] ?? []),
+      read: () => load(options, this.#loaded),
+      reloaded: () => log(`the certificate of ${certFile} was renewed`),
+      failed: (error) => log(`keeping the previous certificate: ${error.message}`),
+    });
+    this.#loaded = this.#reloaded.value;
+  }
+
+  /** What the files hold; another object once one was renewed. */
+  get files(): TlsFiles {
+    return this.#refresh();
   }
 
   /** What is in force; another object once it was renewed. */
   get secrets(): SecureContextOptions {
-    const seen = this.#look();
-    if (seen === this.#seen) return this.#secrets;
-    this.#seen = seen;
-    const { certFile, log } = this.#options;
-    try {
-      this.#secrets = this.#read();
-      log(`the certificate of ${certFile} was renewed`);
-    } catch (error) {
-      log(`keeping the previous certificate: ${(error as Error).message}`);
-    }
-    return this.#secrets;
+    return this.#refresh().secrets;
   }
 
   /** Where to say whom they keep out. */
   get log(): (text: string) => void {
-    return this.#options.log;
+    return this.options.log;
   }
 
   /** Whether clients must show a certificate. */
   get asksClients(): boolean {
-    return this.#options.trustedCaFile !== undefined;
+    return this.options.trustedCaFile !== undefined;
   }
 
   /** The same files, for a server that also admits clients without a certificate. */
   withOptionalCertificate(): Credentials {
-    return new Credentials({ ...this.#options, isCertificateOptional: true });
+    return new Credentials({ ...this.options, isCertificateOptional: true });
   }
 
   get isCertificateOptional(): boolean {
-    return this.#options.isCertificateOptional === true;
+    return this.options.isCertificateOptional === true;
+  }
+
+  /** Whether a certificate is judged by its issuers too, which a resumed session does not have. */
+  get needsChain(): boolean {
+    return this.options.revokedFile !== undefined || this.options.member !== undefined;
   }
 
   /** Whether a certificate that the handshake has verified is an admin certificate. */
   isAdministrator(certificate: PeerCertificate): boolean {
-    const { adminCaFile, adminNames = [] } = this.#options;
+    const { adminNames = [] } = this.options;
+    const { admin } = this.#loaded;
     const isNamed = adminNames.includes(commonNameOf(certificate) ?? '');
-    if (adminCaFile === undefined || (adminNames.length > 0 && !isNamed)) return isNamed;
+    if (admin === undefined || (adminNames.length > 0 && !isNamed)) return isNamed;
     // Only the direct issuer counts: the admin CA and the client CA may have the same root.
     const leaf = new X509Certificate(certificate.raw);
-    return this.#adminCas.some((ca) => leaf.checkIssued(ca) && leaf.verify(ca.publicKey));
+    return admin.certificates.some((ca) => isIssuedBy(leaf, ca));
   }
 
   /** For one connection to a server, whose certificate must be for the host dialled. */
   get dialling(): ConnectionOptions {
     return {
       ...this.secrets,
+      ...this.outgoing.pem,
       checkServerIdentity: (host, certificate) => {
-        const refusal = this.refusal(certificate);
+        const refusal = this.revocation(certificate) ?? this.refusal(certificate);
         const refused = refusal === undefined ? undefined : new Error(refusal);
         return checkServerIdentity(host, certificate) ?? refused;
       },
     };
   }
 
+  /**
+   * The certificate for outgoing connections. Members of release 0.3.0 present their server
+   * certificate whatever the flags say. It stays in use if the client certificate would be refused.
+   */
+  get outgoing(): KeyPair {
+    const { own, client } = this.#loaded;
+    if (client === undefined) return own;
+    return this.objectionTo(client) !== undefined && this.objectionTo(own) === undefined
+      ? own
+      : client;
+  }
+
+  /** Why a member with the same settings refuses a connection from this one with that pair. */
+  objectionTo({ chain }: KeyPair): string | undefined {
+    const certificate = chain[0]!.toLegacyObject();
+    if (!allows(certificate, 'clientAuth')) return 'its extended key usage lacks clientAuth';
+    if (this.#hasAllowedList) return this.refusal(certificate) && 'it is not in the allowed list';
+    const host = this.options.member?.host;
+    if (host === undefined || namesHost(certificate, host)) return undefined;
+    return this.#mayBeClient(certificate) ? `it does not name the host ${host}` : undefined;
+  }
+
+  /** Why a verified certificate, with its issuers, is trusted no more. */
+  revocation(certificate: PeerCertificate): string | undefined {
+    const { revoked } = this.#loaded;
+    if (revoked === undefined) return undefined;
+    const about = `the certificate of '${commonNameOf(certificate) ?? ''}'`;
+    const chain = provenChain(certificate, casOf(this.#loaded));
+    if (chain === undefined) return `${about} comes with an issuer that is expired or not its own`;
+    const at = chain.findIndex((one) => isRevoked(one, revoked));
+    if (at === -1) return undefined;
+    return `${at === 0 ? about : `an issuer of ${about}`} is revoked (CERT_REVOKED)`;
+  }
+
   /** Why somebody with a certificate that is trusted may not come all the same. */
   refusal(certificate: PeerCertificate): string | undefined {
-    const { allowedNames = [], allowedHosts = [] } = this.#options;
+    const { allowedNames = [], allowedHosts = [] } = this.options;
     const name = commonNameOf(certificate) ?? '';
     const named = allowedNames.length === 0 || allowedNames.includes(name);
-    const isFor = (host: string): boolean => checkServerIdentity(host, certificate) === undefined;
+    const isFor = (host: string): boolean => namesHost(certificate, host);
     if (named && (allowedHosts.length === 0 || allowedHosts.some(isFor))) return undefined;
     return `the certificate of '${name}' is not in the allowed list`;
   }
 
-  get #files(): readonly string[] {
-    const { certFile, keyFile, trustedCaFile, adminCaFile, revokedFile } = this.#options;
-    const files = [certFile, keyFile, trustedCaFile, adminCaFile, revokedFile];
-    return files.filter((file) => file !== undefined);
+  /**
+   * Whether a certificate that the peer port has verified is a member's whatever host it names: it
+   * has passed an allowed list, has this member's own key, or cannot be a client's.
+   */
+  isMember(certificate: PeerCertificate): boolean {
+    if (this.#hasAllowedList) return true;
+    const leaf = new X509Certificate(certificate.raw);
+    const { own } = this.#loaded;
+    return hasSameKey(leaf, own.chain[0]!) || !this.#mayBeClient(certificate);
   }
 
-  /** Cheap beside a handshake, and sure: a watch may miss files that are replaced by links. */
-  #look(): string {
-    return this.#files.map(fingerprint).join(' ');
+  #mayBeClient(certificate: PeerCertificate): boolean {
+    const { own, client } = this.#loaded;
+    // Members that connect with their server certificate never present such a one.
+    if (client === undefined && !allows(certificate, 'serverAuth')) return true;
+    const clients = this.options.member?.clients?.files;
+    const clientCas = clients === undefined ? [] : casOf(clients);
+    if (clients === undefined || clientCas.length === 0) return false;
+    const known = [...clientCas, ...clients.own.chain, ...own.chain, ...(client?.chain ?? [])];
+    const chain = provenChain(certificate, casOf(this.#loaded), known);
+    // By key: a CA that was issued again, or cross-signed, is the same CA.
+    const isTrusted = (one: X509Certificate): boolean =>
+      clientCas.some((ca) => hasSameKey(one, ca) || one.verify(ca.publicKey));
+    return chain === undefined || chain.some(isTrusted);
   }
 
-  #read(): SecureContextOptions {
-    const { certFile, keyFile, trustedCaFile, adminCaFile, revokedFile } = this.#options;
-    const { minVersion, maxVersion, ciphers } = this.#options;
-    const adminCas = adminCaFile === undefined ? [] : blocksOf(adminCaFile, 'CERTIFICATE');
-    const cas = [
-      ...(trustedCaFile === undefined ? [] : [readFileSync(trustedCaFile)]),
-      ...adminCas,
-    ];
-    const secrets: SecureContextOptions = {
-      cert: readFileSync(certFile),
-      key: readFileSync(keyFile),
-      ...(cas.length > 0 && { ca: cas }),
-      // Node.js reads one list from each item, and every CA needs its own.
-      ...(revokedFile !== undefined && { crl: blocksOf(revokedFile, 'X509 CRL') }),
-      ...(minVersion !== undefined && { minVersion }),
-      ...(maxVersion !== undefined && { maxVersion }),
-      ...(ciphers !== undefined && { ciphers }),
-    };
-    try {
-      createSecureContext(secrets);
-      this.#adminCas = adminCas.map((pem) => new X509Certificate(pem));
-    } catch (error) {
-      const { reason = (error as Error).message } = error as { reason?: string };
-      throw new Error(`${this.#files.join(', ')}: ${reason}`);
-    }
-    return secrets;
+  get #hasAllowedList(): boolean {
+    const { allowedNames = [], allowedHosts = [] } = this.options;
+    return allowedNames.length + allowedHosts.length > 0;
+  }
+
+  #refresh(): Loaded {
+    this.#loaded = this.#reloaded.value;
+    return this.#loaded;
   }
 }
 
-/** The PEM blocks of one type in a file. Without any, the whole file, which then fails to parse. */
-function blocksOf(file: string, type: string): string[] {
-  const text = readFileSync(file, 'latin1');
-  return text.match(new RegExp(`-----BEGIN ${type}-----[^-]+-----END ${type}-----`, 'g')) ?? [text];
+function casOf({ trusted, admin }: TlsFiles): X509Certificate[] {
+  return [trusted, admin].flatMap((cas) => cas?.certificates ?? []);
 }
 
-function fingerprint(file: string): string {
-  const found = statSync(file, { bigint: true, throwIfNoEntry: false });
-  return found === undefined ? 'gone' : `${found.ino}:${found.size}:${found.mtimeNs}`;
+function load(options: CredentialOptions, previous: TlsFiles | undefined): Loaded {
+  const files = readTlsFiles(options);
+  // A CA file that is being written must not lock everyone out.
+  const known = previous?.problems.map(({ message }) => message);
+  const problem = files.problems.find(({ message }) => known?.includes(message) === false);
+  if (problem !== undefined) throw problem;
+  const { minVersion, maxVersion, ciphers } = options;
+  const ca = [files.trusted, files.admin].flatMap((cas) => cas?.pem ?? []);
+  const secrets: SecureContextOptions = {
+    ...files.own.pem,
+    // As in etcd, every certificate in a CA file is trusted, also one without its root.
+    ...(ca.length > 0 && { ca, allowPartialTrustChain: true }),
+    ...(minVersion !== undefined && { minVersion }),
+    ...(maxVersion !== undefined && { maxVersion }),
+    ...(ciphers !== undefined && { ciphers }),
+  };
+  createSecureContext(secrets);
+  return { ...files, secrets };
 }

@@ -1,17 +1,19 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { Credentials } from './credentials.ts';
-import { secure, tlsOptions } from './secure-server.ts';
+import { type Admit, secure, tlsOptions } from './secure-server.ts';
 
 /** An HTTP server, over TLS when there are credentials. */
 export function createHttpServer(
   options: ServerOptions,
   credentials: Credentials | undefined,
   handler: RequestListener,
+  admit?: Admit,
 ): Server {
   if (credentials === undefined) return createServer(options, handler);
   return secure(
     createHttpsServer({ ...options, ...tlsOptions(credentials) }, handler),
     credentials,
+    { admit },
   );
 }

@@ -3,7 +3,8 @@ import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
 import { keepFilesFree } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
-import { type OnHandshake, secure, tlsOptions } from './secure-server.ts';
+import type { OnHandshake } from './handshakes.ts';
+import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
 import { trustUnixServer } from './trust.ts';
 
@@ -148,5 +149,5 @@ function createSocketServer(
   if (credentials === undefined) return createServer(CONNECTION, onSocket);
   const choice = protocols.length > 0 ? { ALPNProtocols: [...protocols] } : {};
   const options = { ...CONNECTION, ...tlsOptions(credentials), ...choice };
-  return secure(createTlsServer(options, onSocket), credentials, onHandshake);
+  return secure(createTlsServer(options, onSocket), credentials, { onHandshake });
 }

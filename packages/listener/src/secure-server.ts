@@ -1,23 +1,36 @@
-import type { Socket } from 'node:net';
-import type { Server, TLSSocket, TlsOptions } from 'node:tls';
+import { constants, randomBytes } from 'node:crypto';
+import type { PeerCertificate, SecureContext, Server, TLSSocket, TlsOptions } from 'node:tls';
 import { commonNameOf } from './certificate-name.ts';
+import { presentedChain } from './chain.ts';
+import { clientHandshakesOf } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
+import { HandshakePool, type OnHandshake, watchHandshakes } from './handshakes.ts';
+import { openFilesMax } from './open-files.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { noteCertificate } from './trust.ts';
 
-/** Whoever says nothing holds one of few places meanwhile; Node would wait two minutes. */
-const HANDSHAKE_MS_MAX = 10_000;
+/** Unfinished handshakes of a port that uses the member's own files, and their share of all. */
+const OWN_HANDSHAKES_MAX = 128;
+const OWN_HANDSHAKES_SHARE = 1 / 16;
+const TICKET_KEYS_BYTES = 48;
 
-/** Is told of each TLS handshake twice: that it has begun, and how it ended. */
-export type OnHandshake = (step: 'begun' | 'done' | 'failed') => void;
+/** Whether a connection whose certificate has passed all checks is served. */
+export type Admit = (socket: TLSSocket, certificate: PeerCertificate) => boolean;
+
+interface SecureHooks {
+  readonly onHandshake?: OnHandshake | undefined;
+  readonly admit?: Admit | undefined;
+}
 
 /** Options with which a TLS server is made that `secure` then watches over. */
 export function tlsOptions(credentials: Credentials): TlsOptions {
+  // A renegotiation could replace the certificate that was checked.
+  const { SSL_OP_NO_RENEGOTIATION, SSL_OP_NO_TICKET } = constants;
   return {
     ...credentials.secrets,
+    secureOptions: SSL_OP_NO_RENEGOTIATION | (credentials.needsChain ? SSL_OP_NO_TICKET : 0),
     requestCert: credentials.asksClients || credentials.isCertificateOptional,
     rejectUnauthorized: !credentials.isCertificateOptional,
-    handshakeTimeout: HANDSHAKE_MS_MAX,
   };
 }
 
@@ -28,25 +41,27 @@ export function tlsOptions(credentials: Credentials): TlsOptions {
 export function secure<S extends Server>(
   server: S,
   credentials: Credentials,
-  onHandshake?: OnHandshake,
+  { onHandshake, admit }: SecureHooks = {},
 ): S {
   const refusals = new RefusalLog(credentials.log, () => performance.now());
-  let inForce = credentials.secrets;
-  server.prependListener('connection', () => {
-    const { secrets } = credentials;
-    if (secrets === inForce) return;
-    inForce = secrets;
-    server.setSecureContext(secrets);
-  });
+  const refused = (address: string | undefined, reason: string): void =>
+    refusals.add(`${address ?? 'a client'} was refused: ${reason}`);
+  followRenewals(server, credentials);
+  const hasExpired = endSessionsAtExpiry(server);
   const serve = server.listeners('secureConnection');
   server.removeAllListeners('secureConnection');
   server.on('secureConnection', (socket: TLSSocket) => {
-    const certificate = socket.getPeerCertificate();
+    const certificate = socket.getPeerCertificate(true);
     // Node.js reports a resumed TLS 1.3 session as authorized even if it has no certificate.
     if (certificate?.raw === undefined) socket.authorized = false;
-    const isAnonymous = credentials.isCertificateOptional && !socket.authorized;
-    const refusal = isAnonymous ? undefined : credentials.refusal(certificate);
-    if (refusal === undefined) {
+    let refusal: string | undefined;
+    if (socket.authorized) {
+      refusal = hasExpired(certificate) ? 'CERT_HAS_EXPIRED' : credentials.revocation(certificate);
+      if (refusal !== undefined) socket.authorized = false;
+    }
+    if (credentials.isCertificateOptional && !socket.authorized) refusal = undefined;
+    else refusal ??= credentials.refusal(certificate);
+    if (refusal === undefined && admit?.(socket, certificate) !== false) {
       if (socket.authorized) {
         const isAdministrator = credentials.isAdministrator(certificate);
         noteCertificate(socket, { name: commonNameOf(certificate) ?? '', isAdministrator });
@@ -54,7 +69,7 @@ export function secure<S extends Server>(
       for (const listener of serve) listener.call(server, socket);
       return;
     }
-    refusals.add(`${socket.remoteAddress} was refused: ${refusal}`);
+    if (refusal !== undefined) refused(socket.remoteAddress, refusal);
     // Nobody else listens to it, and an error without a listener ends the process.
     socket.on('error', () => {});
     socket.destroy();
@@ -64,40 +79,49 @@ export function secure<S extends Server>(
   server.on('tlsClientError', (error: Error & { reason?: string; code?: string }, socket) => {
     // Of a certificate that is not trusted the library says only that the connection is gone.
     const { authorizationError, remoteAddress } = socket;
+    socket.destroy();
     // Whoever merely looks whether the port is open is none to speak of.
     if (!authorizationError && error.code === 'ECONNRESET') return;
-    const reason = authorizationError ?? error.reason ?? error.message;
-    refusals.add(`${remoteAddress ?? 'a client'} was refused: ${reason}`);
+    refused(remoteAddress, String(authorizationError ?? error.reason ?? error.message));
   });
-  endHandshakesOnClose(server, onHandshake);
+  const own = new HandshakePool(Math.min(OWN_HANDSHAKES_MAX, openFilesMax() * OWN_HANDSHAKES_SHARE));
+  watchHandshakes(server, () => clientHandshakesOf(server) ?? own, refused, onHandshake);
   return server;
 }
 
-/** Whoever closes a server ends the connections it was given, and waits for all. */
-function endHandshakesOnClose(server: Server, onHandshake?: OnHandshake): void {
-  const shaking = new Map<string, Socket>();
-  const done = new WeakSet<Socket>();
-  const nameOf = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort}`;
-  server.prependListener('connection', (socket: Socket) => {
-    const name = nameOf(socket);
-    shaking.set(name, socket);
-    onHandshake?.('begun');
-    socket.once('close', () => {
-      shaking.delete(name);
-      if (!done.has(socket)) onHandshake?.('failed');
-    });
+/** A new context has new ticket keys, so no session outlives the files that admitted it. */
+function followRenewals(server: Server, credentials: Credentials): void {
+  let inForce = credentials.secrets;
+  if (inForce.allowPartialTrustChain) trustIntermediates(server);
+  server.prependListener('connection', () => {
+    const { secrets } = credentials;
+    if (secrets === inForce) return;
+    inForce = secrets;
+    server.setSecureContext(tlsOptions(credentials));
+    if (secrets.allowPartialTrustChain) trustIntermediates(server);
   });
-  server.prependListener('secureConnection', (secured) => {
-    const name = nameOf(secured);
-    const socket = shaking.get(name);
-    if (socket === undefined) return;
-    shaking.delete(name);
-    done.add(socket);
-    onHandshake?.('done');
+}
+
+/** A Node.js server drops the option `allowPartialTrustChain`, and takes no ready context. */
+function trustIntermediates(server: Server): void {
+  const { _sharedCreds } = server as Server & { _sharedCreds?: SecureContext };
+  _sharedCreds?.context.setAllowPartialTrustChain?.();
+}
+
+/**
+ * OpenSSL does not look at the certificates of a session that it resumes. So all tickets end when
+ * the first certificate behind one does. The result notes a certificate, and says if it has expired.
+ */
+function endSessionsAtExpiry(server: Server): (certificate: PeerCertificate) => boolean {
+  let firstExpiryMs = Number.POSITIVE_INFINITY;
+  server.prependListener('connection', () => {
+    if (Date.now() < firstExpiryMs) return;
+    firstExpiryMs = Number.POSITIVE_INFINITY;
+    server.setTicketKeys(randomBytes(TICKET_KEYS_BYTES));
   });
-  const close = server.close.bind(server);
-  server.close = (done) => {
-    for (const socket of shaking.values()) socket.destroy();
-    return close(done);
+  return (certificate) => {
+    const expiries = presentedChain(certificate).map(({ valid_to }) => Date.parse(valid_to) || 0);
+    firstExpiryMs = Math.min(firstExpiryMs, ...expiries);
+    return Date.parse(certificate.valid_to) < Date.now();
   };
 }

@@ -106,7 +106,7 @@ describe('a listener with a certificate', () => {
     stranger.remove();
     expect(lines).toEqual([
       '127.0.0.1 was refused: peer did not return a certificate',
-      'a client was refused: UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+      'a client was refused: UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
     ]);
   });
 
@@ -141,7 +141,7 @@ describe('a listener with a certificate', () => {
     await authority.revoke(bob);
     expect((await visit(bob)).answer).toBe('');
     expect((await visit(client)).answer).toBe('ada CN=ada');
-    expect(lines.at(-1)).toBe('a client was refused: CERT_REVOKED');
+    expect(lines.at(-1)).toBe("127.0.0.1 was refused: the certificate of 'bob' is revoked (CERT_REVOKED)");
   });
 
   it('shows a renewed certificate from the next handshake on', async () => {

@@ -23,8 +23,8 @@ export interface ConnectionEvents {
 /** One WebSocket between two members, from its handshake to its end. */
 export class Connection {
   readonly dialled: boolean;
+  readonly tcp: Socket;
   readonly #socket: WebSocket;
-  readonly #tcp: Socket;
   readonly #own: Handshake;
   readonly #events: ConnectionEvents;
   readonly #timer: NodeJS.Timeout;
@@ -44,7 +44,7 @@ export class Connection {
     events: ConnectionEvents,
   ) {
     this.#socket = socket;
-    this.#tcp = tcp;
+    this.tcp = tcp;
     this.dialled = dialled;
     this.#own = own;
     this.#events = events;
@@ -80,7 +80,7 @@ export class Connection {
     // Without compression ws queues nothing of its own, so both ways keep their order.
     if (frame.length > SMALL_FRAME_BYTES_MAX || socket.readyState !== socket.OPEN)
       socket.send(frame);
-    else this.#tcp.write(smallFrame(frame, this.dialled));
+    else this.tcp.write(smallFrame(frame, this.dialled));
   }
 
   /** Ends a connection of which nothing was heard since the last call; asks for a sign of life. */

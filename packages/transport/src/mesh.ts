@@ -16,6 +16,7 @@ import { Admission, type Verify } from './admission.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import { Dialler } from './dialler.ts';
 import { type FeatureLevels, type Handshake, PEER_PROTOCOL } from './handshake.ts';
+import { MemberCertificates, NOT_A_MEMBER } from './member-certificate.ts';
 import { type Channel, guestsAmong, newPeer, type Peer, type PeerTraffic } from './peer.ts';
 import { limitConnections, originOf, Places } from './places.ts';
 
@@ -71,6 +72,11 @@ export interface MeshOptions {
   readonly nameOf?: (member: MemberId) => string | undefined;
   /** Answers GET /members, so that a member that joins can ask who is who. */
   readonly describe?: () => unknown;
+  /** The body of the 403 for an asker whose certificate is not a known member's. */
+  readonly describeToStranger?: (refusal: string) => unknown;
+  /** Where members are known to be, besides what `setPeers` says. A certificate that may be a
+   * client's must name such a host. */
+  readonly addresses?: () => readonly PeerAddress[];
   readonly unsentBytesMax?: number;
   readonly traffic?: PeerTraffic;
 }
@@ -102,6 +108,7 @@ class WebSocketMesh implements Mesh {
   readonly #shaking = new Set<Connection>();
   readonly #refusals: RefusalLog;
   readonly #admission: Admission;
+  readonly #certificates: MemberCertificates;
   #handler: NetworkHandler | undefined;
   #aliveTimer: NodeJS.Timeout | undefined;
   #links = 0;
@@ -116,8 +123,19 @@ class WebSocketMesh implements Mesh {
     this.#refusals = new RefusalLog(options.refused ?? options.log ?? (() => {}), () =>
       performance.now(),
     );
-    this.#server = createHttpServer(HTTP_LIMITS, options.credentials, (request, response) =>
-      this.#answer(request, response),
+    this.#certificates = new MemberCertificates(
+      () => this.#addresses(),
+      (cause, remedy) => {
+        this.#refusals.add(`${cause}. ${remedy}.`);
+        options.traffic?.certificateRefused?.(cause, remedy);
+      },
+    );
+    this.#server = createHttpServer(
+      HTTP_LIMITS,
+      options.credentials,
+      (request, response) => this.#answer(request, response),
+      (socket, certificate) =>
+        this.#certificates.presented(socket, certificate, options.credentials!),
     );
     const places = new Places(SOCKETS_MAX, SOCKETS_MAX_EACH);
     limitConnections(this.#server, places, (reason) => this.#refusals.add(reason));
@@ -176,6 +194,7 @@ class WebSocketMesh implements Mesh {
       this.#peers.set(id, peer);
       if (this.#handler !== undefined) this.#dialPeer(peer);
     }
+    for (const peer of this.#peers.values()) this.#reviewCertificates(peer);
   }
 
   send(to: MemberId, frame: Uint8Array, channel: Channel = 'control'): boolean {
@@ -229,11 +248,18 @@ class WebSocketMesh implements Mesh {
     return this.#options.nameOf?.(member) ?? `member ${member}`;
   }
 
+  #addresses(): PeerAddress[] {
+    const peers = [...this.#peers.values()].map(({ id, address = '' }) => ({ id, address }));
+    return [...peers, ...(this.#options.addresses?.() ?? [])];
+  }
+
   #answer(request: IncomingMessage, response: ServerResponse): void {
-    const { describe } = this.#options;
+    const { describe, describeToStranger } = this.#options;
     if (request.method === 'GET' && request.url === '/members' && describe !== undefined) {
       response.setHeader('content-type', 'application/json');
-      response.end(JSON.stringify(describe()));
+      const isMember = this.#certificates.admits(request.socket);
+      response.statusCode = isMember ? 200 : 403;
+      response.end(JSON.stringify(isMember ? describe() : describeToStranger?.(NOT_A_MEMBER)));
       return;
     }
     response.statusCode = 404;
@@ -318,7 +344,8 @@ class WebSocketMesh implements Mesh {
       link: ++this.#links,
     };
     const events: ConnectionEvents = {
-      verify: (theirs) => this.#refusal(theirs, peer !== undefined),
+      verify: (theirs) =>
+        this.#certificateRefusal(tcp, theirs) ?? this.#refusal(theirs, peer !== undefined),
       open: (connection) => {
         if (this.#shaking.delete(connection)) shaken();
         this.#opened(connection);
@@ -334,6 +361,10 @@ class WebSocketMesh implements Mesh {
     const connection = new Connection(socket, tcp, peer !== undefined, own, events);
     this.#shaking.add(connection);
     return connection;
+  }
+
+  #certificateRefusal(tcp: Socket, { member }: Handshake): string | undefined {
+    return this.#certificates.admits(tcp, member) ? undefined : NOT_A_MEMBER;
   }
 
   #refusal(theirs: Handshake, dialled: boolean): string | undefined {
@@ -402,6 +433,14 @@ class WebSocketMesh implements Mesh {
   #reviewPeer(peer: Peer): void {
     for (const connection of Object.values(peer.connections)) {
       const why = connection.theirs && this.#admission.objection(connection.theirs, true);
+      if (why !== undefined) connection.end(`refused: ${why}`);
+    }
+  }
+
+  /** It may have come before this member knew its address. */
+  #reviewCertificates({ connections }: Peer): void {
+    for (const connection of Object.values(connections)) {
+      const why = connection.theirs && this.#certificateRefusal(connection.tcp, connection.theirs);
       if (why !== undefined) connection.end(`refused: ${why}`);
     }
   }

@@ -25,6 +25,8 @@ export function newPeer(id: MemberId, address?: string, guest?: Peer): Peer {
 export interface PeerTraffic {
   /** An attempt to connect failed before the handshake, for example on a certificate. */
   connectionFailed?(peer: MemberId, address: string, reason: string): void;
+  /** An incoming connection had a trusted certificate that is not a member's. */
+  certificateRefused?(cause: string, remedy: string): void;
   connected?(peer: MemberId): void;
   /** `taken`: false when there was no link, or too much waits on it. */
   sent(member: MemberId, bytes: number, taken: boolean): void;

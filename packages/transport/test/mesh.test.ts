@@ -125,7 +125,7 @@ describe('a mesh', () => {
     const stranger = new TestAuthority();
     const others = [
       [undefined, 'http request'],
-      [await credentialsOf(stranger, 'member'), 'UNABLE_TO_VERIFY_LEAF_SIGNATURE'],
+      [await credentialsOf(stranger, 'member'), 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY'],
       [await credentialsOf(authority, 'client'), "'client' is not in the allowed list"],
     ] as const;
     stranger.remove();

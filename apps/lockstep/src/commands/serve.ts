@@ -44,7 +44,8 @@ import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
 import { configurationOf, type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
-import { describeCluster } from '../member/introduction.ts';
+import { describeCluster, describeToStranger } from '../member/introduction.ts';
+import { KnownAddresses } from '../member/known-addresses.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
@@ -101,10 +102,13 @@ export async function serve(
     member === undefined
       ? null
       : describeCluster(member, hex64(formation.clusterId), formation.token);
+  const known = new KnownAddresses(formation);
   const mesh = await openMemberMesh(settings, formation, data, log, {
     verify: refusal,
     nameOf: (id) => member && memberName(member.state, id),
     describe,
+    describeToStranger: (why) => describeToStranger(describe(), why),
+    addresses: () => known.all(member?.state.members() ?? [], member?.state.removedMembers() ?? []),
     credentials: security.peers,
     traffic: instruments,
   });
@@ -123,7 +127,7 @@ export async function serve(
   };
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
-  const monitor = startMonitor(replica, instruments, settings, security, log);
+  const monitor = startMonitor(replica, instruments, security, log);
   events = monitor;
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
@@ -162,6 +166,7 @@ export async function serve(
     electionMsOf(settings),
     security.peers,
     (reason) => die(reason, log),
+    known.heard,
   );
   const openness = watchUnprotectedPorts(adapters, context, zoo);
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
@@ -188,7 +193,7 @@ function openMemberMesh(
   formation: Formation,
   data: MemberData,
   log: Logger,
-  identity: Pick<MeshOptions, 'verify' | 'describe' | 'credentials' | 'traffic' | 'nameOf'>,
+  identity: Pick<MeshOptions, 'verify' | 'describe' | 'describeToStranger' | 'addresses' | 'credentials' | 'traffic' | 'nameOf'>,
 ): Promise<Mesh> {
   return new Promise((resolve, reject) => {
     openMesh(

@@ -1,58 +1,75 @@
-import { X509Certificate } from 'node:crypto';
-import type { SecureContextOptions } from 'node:tls';
+// What `doctor` is told about the certificates, CAs and revocation lists that a member uses.
+import type { X509Certificate } from 'node:crypto';
 import type { CertificateFile } from '@lockstep/admin';
-import type { Credentials } from '@lockstep/listener';
+import { allows, type Credentials, type TlsFiles } from '@lockstep/listener';
 import type { Security } from '../settings/security.ts';
-import type { Settings } from '../settings/settings.ts';
 
-const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+type Fault = CertificateFile['fault'];
 
-/** `Credentials.secrets` is a new object after each renewal. */
-const parsed = new WeakMap<SecureContextOptions, CertificateFile[]>();
+/** `Credentials.files` is a new object after each renewal. */
+const described = new WeakMap<TlsFiles, CertificateFile[]>();
 
-/** The validity of the certificates and CAs that a member uses at present. */
-export function certificateFiles(settings: Settings, security: Security): CertificateFile[] {
-  const files = [
-    ...filesOf(
-      security.clients,
-      settings['cert-file'],
-      settings['trusted-ca-file'],
-      settings['admin-ca-file'],
-    ),
-    ...filesOf(security.peers, settings['peer-cert-file'], settings['peer-trusted-ca-file']),
-  ];
-  return [...new Map(files.map((file) => [file.path, file])).values()];
+export function certificateFiles({ clients, peers }: Security): CertificateFile[] {
+  const byPath = new Map<string, CertificateFile>();
+  for (const credentials of [clients, peers]) {
+    if (credentials === undefined) continue;
+    const { files } = credentials;
+    const all = described.get(files) ?? describe(credentials, files);
+    described.set(files, all);
+    for (const file of all) if (!byPath.get(file.path)?.fault) byPath.set(file.path, file);
+  }
+  return [...byPath.values()];
 }
 
-function filesOf(
-  credentials: Credentials | undefined,
-  certPath: string,
-  caPath: string,
-  adminCaPath = '',
-): CertificateFile[] {
-  if (credentials === undefined) return [];
-  const { secrets } = credentials;
-  const cas = [secrets.ca ?? []].flat();
-  const [ca, adminCa] = caPath === '' ? [[], cas] : [cas.slice(0, 1), cas.slice(1)];
+function describe(credentials: Credentials, files: TlsFiles): CertificateFile[] {
+  const { certFile, clientCertFile, trustedCaFile, adminCaFile, revokedFile } = credentials.options;
+  const { own, client, trusted, admin, revoked = [] } = files;
+  const lists = revoked.flatMap(({ thisUpdate: validFrom, nextUpdate: validTo, format }) =>
+    validTo === undefined ? [] : [{ path: revokedFile!, validFrom, validTo, listFormat: format }],
+  );
   // A chain ends with its first expiry. In a rotation, a CA file has the old CA and the new one.
-  const files = parsed.get(secrets) ?? [
-    ...byExpiry(certPath, secrets.cert).slice(0, 1),
-    ...byExpiry(caPath, ca).slice(-1),
-    ...byExpiry(adminCaPath, adminCa).slice(-1),
+  return [
+    ...byExpiry(certFile, own.chain, ownFault(credentials, files)).slice(0, 1),
+    ...byExpiry(clientCertFile, client?.chain, clientFault(credentials, files)).slice(0, 1),
+    ...byExpiry(trustedCaFile, trusted?.certificates).slice(-1),
+    ...byExpiry(adminCaFile, admin?.certificates).slice(-1),
+    ...lists.sort((a, b) => a.validTo - b.validTo).slice(0, 1),
   ];
-  parsed.set(secrets, files);
-  return files;
 }
 
-function byExpiry(path: string, pem: SecureContextOptions['cert']): CertificateFile[] {
-  const files = (String(pem ?? '').match(PEM) ?? []).flatMap((block) => {
-    try {
-      const { validFrom, validTo } = new X509Certificate(block);
-      return [{ path, validFrom: Date.parse(validFrom), validTo: Date.parse(validTo) }];
-    } catch {
-      // TLS skips a broken block in a CA file too.
-      return [];
-    }
-  });
-  return files.sort((a, b) => a.validTo - b.validTo);
+function byExpiry(
+  path = '',
+  certificates: readonly X509Certificate[] = [],
+  fault?: Fault,
+): CertificateFile[] {
+  return certificates
+    .map(({ validFrom, validTo }) => [Date.parse(validFrom), Date.parse(validTo)] as const)
+    .map(([validFrom, validTo]) => ({ path, validFrom, validTo, fault }))
+    .sort((a, b) => a.validTo - b.validTo);
+}
+
+const PEER_REMEDY =
+  "A member's certificate needs the usage clientAuth. It must pass --peer-cert-allowed-cn or " +
+  '--peer-cert-allowed-hostname, or without these name the host of its peer address.';
+
+function ownFault(credentials: Credentials, { own, client }: TlsFiles): Fault {
+  if (!allows(own.chain[0]!.toLegacyObject(), 'serverAuth')) {
+    const reason = 'is no server certificate: its extended key usage lacks serverAuth';
+    return { reason, remedy: 'Issue the certificate again, with the usage serverAuth.' };
+  }
+  if (credentials.options.member === undefined || client !== undefined) return undefined;
+  const objection = credentials.objectionTo(own);
+  if (objection === undefined) return undefined;
+  return {
+    reason: `does not suit connections to other members: ${objection}`,
+    remedy: `${PEER_REMEDY} --peer-client-cert-file can name a second certificate for this.`,
+  };
+}
+
+function clientFault(credentials: Credentials, { client }: TlsFiles): Fault {
+  const objection = client && credentials.objectionTo(client);
+  if (objection === undefined) return undefined;
+  const instead = credentials.outgoing === client ? '' : ', so --peer-cert-file is presented';
+  const reason = `does not suit connections to other members: ${objection}${instead}`;
+  return { reason, remedy: PEER_REMEDY };
 }

@@ -13,6 +13,8 @@ export interface ClusterDescription {
   /** Removed for good, and in no configuration any more. */
   readonly removed: readonly MemberId[];
   readonly voters: readonly MemberId[];
+  /** Why the asker's certificate was refused. It is then told only `cluster` and `removed`. */
+  readonly refusal?: string;
 }
 
 export interface DescribedMember {
@@ -57,6 +59,16 @@ export function describeCluster(
   };
 }
 
+/** Enough for a member that is not added yet, or was removed, to learn that. */
+export function describeToStranger(
+  description: ClusterDescription | null,
+  refusal: string,
+): ClusterDescription | null {
+  if (description === null) return null;
+  const { cluster, removed } = description;
+  return { cluster, token: '', members: [], removed, voters: [], refusal };
+}
+
 const ANSWER_MS_MAX = 1000;
 
 /**
@@ -79,7 +91,7 @@ async function askPeer(
   try {
     const answer = await withDeadline(ANSWER_MS_MAX, async (signal) => {
       const { status, text } = await askHttp(url, { signal, security: credentials?.dialling });
-      return status === 200 ? (JSON.parse(text) as ClusterDescription | null) : null;
+      return status === 200 || status === 403 ? (JSON.parse(text) as ClusterDescription | null) : null;
     });
     // A member that is still opening its log has nothing to say yet.
     return answer === null || !Array.isArray(answer.members) ? undefined : answer;

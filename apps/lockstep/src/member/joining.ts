@@ -40,12 +40,16 @@ export async function formOrJoin(
   }
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     const [description] = newestFirst(await askPeers(others, credentials));
+    if (description?.refusal !== undefined) say(refusedText(self, description.refusal));
     if (description !== undefined) return joiningFrom(settings, formation, description);
     if (asked === 0) say(`${self.name} is joining a cluster: waiting for ${others.join(' or ')}`);
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
   throw new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
 }
+
+const refusedText = ({ name }: FoundingMember, refusal: string): string =>
+  `The cluster does not take ${name} for a member. Once it is added, ${refusal}.`;
 
 /**
  * As in ZooKeeper, a new server starts with a list of the present servers and itself, and waits
@@ -66,7 +70,8 @@ async function enterEnsemble(
     const entered = newest && placeInEnsemble(settings, formation, newest, descriptions);
     if (entered !== undefined) return entered;
     if (asked % ASKS_MAX === 0) {
-      const cluster = newest?.members.map(({ name }) => name).join(', ') ?? othersOf(settings);
+      if (newest?.refusal !== undefined) say(refusedText(formation.self, newest.refusal));
+      const cluster = newest?.members.map(({ name }) => name).join(', ') || othersOf(settings);
       const { name } = formation.self;
       const waits = `${name} waits until reconfig adds it to ${cluster}`;
       say(`${waits}. Initial members must all list the same server ids and roles.`);
@@ -106,8 +111,10 @@ function placeOf(
 
 /** Members are only added and removed, and ids only grow: the larger counts know more. */
 function newestFirst(descriptions: readonly ClusterDescription[]): ClusterDescription[] {
-  const knows = ({ members, removed }: ClusterDescription): number =>
-    Math.max(0, ...members.map(({ id }) => id), ...removed) + removed.length;
+  const knows = ({ members, removed, refusal }: ClusterDescription): number =>
+    refusal === undefined
+      ? Math.max(0, ...members.map(({ id }) => id), ...removed) + removed.length
+      : 0;
   return [...descriptions].sort((a, b) => knows(b) - knows(a));
 }
 

@@ -2,7 +2,6 @@ import { ClusterMonitor, type Instruments } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import type { Logger } from 'pino';
 import type { Security } from '../settings/security.ts';
-import type { Settings } from '../settings/settings.ts';
 import { releaseOf } from '../version.ts';
 import { certificateFiles } from './certificate-files.ts';
 import { nodeClock } from './node-ports.ts';
@@ -11,7 +10,6 @@ import { nodeClock } from './node-ports.ts';
 export function startMonitor(
   replica: Replica,
   instruments: Instruments,
-  settings: Settings,
   security: Security,
   log: Logger,
 ): ClusterMonitor {
@@ -19,7 +17,7 @@ export function startMonitor(
     replica,
     clock: nodeClock,
     instruments,
-    certificates: () => certificateFiles(settings, security),
+    certificates: () => certificateFiles(security),
     peersSecured: security.peers !== undefined,
     releaseOf,
     onEvent: ({ kind, level, text }, fields) => log[level]({ event: kind, ...fields }, text),

@@ -2,13 +2,14 @@ import type { Credentials } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import type { Formation } from './formation.ts';
-import { askPeers } from './introduction.ts';
+import { askPeers, type DescribedMember } from './introduction.ts';
 import { standingRefusal } from './joining.ts';
 
 /**
  * A member that hears no leader may be none any more: removed while it was away, or its directory
  * was lost and another bound in its place. Its peers refuse the link then and it would wait for
- * ever, so it asks them, over and over, and `ended` is told why it has to stop.
+ * ever, so it asks them, over and over, and `ended` is told why it has to stop. `heard` gets
+ * the members that each peer knows.
  */
 export function watchStanding(
   replica: MemberReplica,
@@ -17,6 +18,7 @@ export function watchStanding(
   intervalMs: number,
   credentials: Credentials | undefined,
   ended: (reason: LockstepError) => void,
+  heard: (members: readonly DescribedMember[]) => void = () => {},
 ): { close(done: () => void): void } {
   const { member } = replica;
   const look = async (): Promise<void> => {
@@ -30,6 +32,7 @@ export function watchStanding(
     for (const description of await askPeers([...addresses], credentials)) {
       const { cluster } = description;
       if (BigInt(`0x${cluster}`) !== formation.clusterId) continue;
+      heard(description.members);
       const reason = standingRefusal(description, member, dataDirectory);
       if (reason !== undefined) ended(reason);
       // Peers also refuse an incarnation that is lower than one they have seen.

@@ -19,7 +19,8 @@ const V2 = 'the v2 API is not supported';
 const ENGINE = 'Lockstep does not use bbolt';
 const PINGS = 'clients may ping at any rate, and the server pings after five idle minutes';
 const FOUND = 'name the members with --initial-cluster';
-const SHOWN = 'members also present --peer-cert-file when they connect';
+const GATEWAY = 'the JSON gateway does not connect to the gRPC port';
+const SOURCE = "a peer's certificate is never compared with the source address of its connection";
 const METRICS = '/metrics reports slow requests';
 const TRACES = 'tracing is not supported; --metrics extensive reports call durations';
 
@@ -50,9 +51,8 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('txn-mode-write-with-shared-buffer', { because: ENGINE }),
   ...rows('grpc-keepalive-min-time grpc-keepalive-interval', { because: PINGS }),
   ...rows('grpc-keepalive-timeout', { because: PINGS }),
-  ...rows('client-cert-file client-key-file', { because: SHOWN }),
-  ...rows('peer-client-cert-file peer-client-key-file', { because: SHOWN }),
-  ...rows('peer-skip-client-san-verification', { because: ALWAYS }),
+  ...rows('client-cert-file client-key-file', { because: GATEWAY }),
+  ...rows('peer-skip-client-san-verification', { because: SOURCE }),
   ...rows('enable-distributed-tracing distributed-tracing-address', { because: TRACES }),
   ...rows('distributed-tracing-service-name distributed-tracing-instance-id', { because: TRACES }),
   ...rows('distributed-tracing-sampling-rate', { because: TRACES }),

@@ -41,7 +41,7 @@ const SECURITY = [
     'client-cert-auth',
     'Use the common name of a client certificate as the etcd user. Requires --trusted-ca-file.',
   ),
-  file('client-crl-file', 'Revocation list for client certificates (PEM).'),
+  file('client-crl-file', 'Revocation list for client certificates (PEM or DER).'),
   list(
     'client-cert-allowed-hostname',
     'Accept only client certificates for one of these host names.',
@@ -51,12 +51,17 @@ const SECURITY = [
     'Certificate for peer connections (PEM). Set it on all members or on none.',
   ),
   file('peer-key-file', 'Private key of --peer-cert-file (PEM).'),
+  file(
+    'peer-client-cert-file',
+    'Certificate for outgoing peer connections (PEM). Defaults to --peer-cert-file.',
+  ),
+  file('peer-client-key-file', 'Private key of --peer-client-cert-file (PEM).'),
   file('peer-trusted-ca-file', 'CA for peer certificates (PEM).'),
   flag(
     'peer-client-cert-auth',
     'Require a certificate from peers. Always on with --peer-cert-file.',
   ),
-  file('peer-crl-file', 'Revocation list for peer certificates (PEM).'),
+  file('peer-crl-file', 'Revocation list for peer certificates (PEM or DER).'),
   list('peer-cert-allowed-cn', 'Accept only peer certificates with one of these common names.'),
   list('peer-cert-allowed-hostname', 'Accept only peer certificates for one of these host names.'),
   list('cipher-suites', 'Allowed TLS 1.2 cipher suites, named as in etcd.'),

@@ -1,11 +1,10 @@
-import { readFileSync } from 'node:fs';
 import type { SecureVersion } from 'node:tls';
-import { type CredentialOptions, Credentials, type SecureAddress } from '@lockstep/listener';
+import { type CredentialOptions, Credentials, type SecureAddress, type TlsFile, TlsFileError } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import type { Logger } from 'pino';
 import { readAdminToken } from './admin-token.ts';
 import { cipherSuites } from './cipher-suites.ts';
-import { addressesOf, formatAddress, isSocket, parseAddress, parseList } from './option-value.ts';
+import { addressesOf, formatAddress, isSocket, parseAddress, parseCluster, parseList } from './option-value.ts';
 import type { OptionName } from './options.ts';
 import type { Settings } from './settings.ts';
 
@@ -13,6 +12,8 @@ import type { Settings } from './settings.ts';
 interface Names {
   readonly cert: OptionName;
   readonly key: OptionName;
+  readonly clientCert?: OptionName;
+  readonly clientKey?: OptionName;
   readonly trustedCa: OptionName;
   readonly auth: OptionName;
   readonly revoked: OptionName;
@@ -32,6 +33,8 @@ const CLIENTS: Names = {
 const PEERS: Names = {
   cert: 'peer-cert-file',
   key: 'peer-key-file',
+  clientCert: 'peer-client-cert-file',
+  clientKey: 'peer-client-key-file',
   trustedCa: 'peer-trusted-ca-file',
   auth: 'peer-client-cert-auth',
   revoked: 'peer-crl-file',
@@ -66,7 +69,7 @@ export function openSecurity(settings: Settings, log: Logger): Security {
     clients?.asksClients === true ? adminToken !== undefined : settings['admin-ca-file'] !== '';
   const security = {
     clients,
-    peers: open(settings, PEERS, log),
+    peers: open(settings, PEERS, log, { member: { clients, host: peerHostOf(settings) } }),
     admin: isOptional ? clients?.withOptionalCertificate() : undefined,
     adminToken,
     namesAdministrators: hasCertificates || adminToken !== undefined,
@@ -87,6 +90,16 @@ export function openSecurity(settings: Settings, log: Logger): Security {
   return security;
 }
 
+/** Undefined when the flags name only the address that listens everywhere. */
+function peerHostOf(settings: Settings): string | undefined {
+  const { host } =
+    parseAddress(settings['advertise-peer']) ??
+    parseCluster(settings['initial-cluster'])?.get(settings.name) ??
+    parseAddress(settings['listen-peer']) ??
+    {};
+  return host === undefined || /^[0:.]*$/.test(host) ? undefined : host;
+}
+
 type AdminCertificates = Pick<CredentialOptions, 'adminCaFile' | 'adminNames'>;
 
 function adminCertificates(settings: Settings): AdminCertificates {
@@ -98,9 +111,6 @@ function adminCertificates(settings: Settings): AdminCertificates {
   }
   if (caFile === '') return { adminNames: parseList(names) };
   if (settings['cert-file'] === '') throw refusal('admin-ca-file', 'it needs --cert-file');
-  if (!readPem('admin-ca-file', caFile).includes('-----BEGIN CERTIFICATE-----')) {
-    throw refusal('admin-ca-file', 'it contains no PEM certificate');
-  }
   return { adminCaFile: caFile, adminNames: parseList(names) };
 }
 
@@ -108,7 +118,7 @@ function open(
   settings: Settings,
   names: Names,
   log: Logger,
-  administrators: AdminCertificates = {},
+  more: Partial<CredentialOptions>,
 ): Credentials | undefined {
   const given = (name: OptionName | undefined): string | undefined =>
     name === undefined || settings[name] === 'false' ? undefined : settings[name] || undefined;
@@ -116,9 +126,14 @@ function open(
     if (given(name) === undefined || given(other) !== undefined) return;
     throw new LockstepError('INVALID_OPTION', `--${name}`, settings[name], `it needs --${other}`);
   };
-  const { cert, key, trustedCa, auth, revoked, allowedNames, allowedHosts } = names;
+  const { cert, key, clientCert, clientKey, trustedCa, auth, revoked } = names;
+  const { allowedNames, allowedHosts } = names;
   needs(cert, key);
   for (const name of [key, trustedCa, auth]) needs(name, cert);
+  if (clientCert !== undefined && clientKey !== undefined) {
+    for (const name of [clientKey, cert]) needs(clientCert, name);
+    needs(clientKey, clientCert);
+  }
   // Without a CA, any certificate would be accepted.
   for (const name of [auth, revoked, allowedNames, allowedHosts]) {
     if (name !== undefined) needs(name, trustedCa);
@@ -126,42 +141,41 @@ function open(
   // Members always authenticate each other.
   if (names === PEERS) needs(cert, trustedCa);
   if (given(cert) === undefined) return undefined;
-  for (const name of [cert, key, trustedCa, revoked]) {
-    if (given(name) === undefined) continue;
-    const pem = readPem(name, settings[name]);
-    // Node.js accepts such a CA file, and then trusts no certificate.
-    if (name === trustedCa && !pem.includes('CERTIFICATE-----')) {
-      const effect = 'so every TLS connection that it verifies is refused';
-      log.warn(`--${name} ${settings[name]} contains no PEM certificate, ${effect}.`);
-    }
-  }
+  const flags: Record<TlsFile, OptionName | undefined> = {
+    ...{ certFile: cert, keyFile: key, clientCertFile: clientCert, clientKeyFile: clientKey },
+    ...{ trustedCaFile: trustedCa, adminCaFile: 'admin-ca-file', revokedFile: revoked },
+  };
+  const refusal = (flag: OptionName, why: string): LockstepError =>
+    new LockstepError('INVALID_OPTION', `--${flag}`, settings[flag], why);
   const ciphers = cipherSuites(settings['cipher-suites']);
+  const [min, max] = [settings['tls-min-version'], settings['tls-max-version']];
+  if (min > max) throw refusal('tls-min-version', `it is above --tls-max-version ${max}`);
+  let credentials: Credentials;
   try {
-    return new Credentials({
-      ...administrators,
+    credentials = new Credentials({
+      ...more,
       certFile: settings[cert],
       keyFile: settings[key],
+      clientCertFile: given(clientCert),
+      clientKeyFile: given(clientKey),
       trustedCaFile: given(trustedCa),
       revokedFile: given(revoked),
       allowedNames: parseList(given(allowedNames) ?? ''),
       allowedHosts: parseList(given(allowedHosts) ?? ''),
-      minVersion: versionOf(settings['tls-min-version']),
-      maxVersion: versionOf(settings['tls-max-version']),
+      minVersion: versionOf(min),
+      maxVersion: versionOf(max),
       ciphers,
       log: (text) => log.warn(text),
     });
   } catch (error) {
-    const why = (error as Error).message;
-    throw new LockstepError('INVALID_OPTION', `--${cert}`, settings[cert], why);
+    if (!(error instanceof TlsFileError)) throw refusal(cert, (error as Error).message);
+    throw refusal(flags[error.file]!, `it ${error.problem}`);
   }
-}
-
-function readPem(name: OptionName, path: string): string {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch (error) {
-    throw new LockstepError('INVALID_OPTION', `--${name}`, path, (error as Error).message);
+  for (const { file, problem, message } of credentials.files.problems) {
+    if (file === 'adminCaFile') throw refusal('admin-ca-file', `it ${problem}`);
+    log.warn(`--${trustedCa} ${message}. Certificates from a CA that it lacks are refused.`);
   }
+  return credentials;
 }
 
 /** An address to listen on. It uses TLS if it has credentials. */

@@ -1,0 +1,68 @@
+// What a certificate is for, and who issued it.
+import { X509Certificate } from 'node:crypto';
+import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls';
+
+const CHAIN_LENGTH_MAX = 16;
+const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
+
+/** A certificate without an extended key usage is good for any. */
+export function allows(certificate: PeerCertificate, usage: keyof typeof USAGES): boolean {
+  return certificate.ext_key_usage?.includes(USAGES[usage]) ?? true;
+}
+
+/**
+ * Without DNS names, Node.js takes the common name for a host. That holds for a server's
+ * certificate only: a client may be called like a host.
+ */
+export function namesHost(certificate: PeerCertificate, host: string): boolean {
+  const named = allows(certificate, 'serverAuth') ? certificate : { ...certificate, subject: {} };
+  return checkServerIdentity(host, named as PeerCertificate) === undefined;
+}
+
+/** Whether `namesHost` holds for some host. */
+export function namesAnyHost(certificate: PeerCertificate): boolean {
+  const hasNames = /(^|, )(DNS|IP Address):/.test(certificate.subjectaltname ?? '');
+  return hasNames || allows(certificate, 'serverAuth');
+}
+
+/** The certificate and its issuers. Node.js links them by name, so the other side chooses them. */
+export function presentedChain(leaf: PeerCertificate): PeerCertificate[] {
+  const chain = [leaf];
+  for (let last = leaf; chain.length < CHAIN_LENGTH_MAX; chain.push(last)) {
+    last = (last as DetailedPeerCertificate).issuerCertificate;
+    if (last?.raw === undefined || chain.includes(last)) break;
+  }
+  return chain;
+}
+
+/**
+ * The certificate and all its issuers, by signature, among those presented and `others`. Undefined
+ * when they reach none of the `trusted`: the other side has hidden an issuer behind a namesake.
+ */
+export function provenChain(
+  leaf: PeerCertificate,
+  trusted: readonly X509Certificate[],
+  others: readonly X509Certificate[] = [],
+): X509Certificate[] | undefined {
+  const [first, ...presented] = presentedChain(leaf).map(({ raw }) => new X509Certificate(raw));
+  const isCurrent = (ca: X509Certificate): boolean => ca.ca && Date.parse(ca.validTo) > Date.now();
+  const pool = [...trusted, ...[...presented, ...others].filter(isCurrent)];
+  const found = new Map([[first!.fingerprint256, first!]]);
+  for (const certificate of found.values()) {
+    for (const ca of pool) {
+      if (!found.has(ca.fingerprint256) && isIssuedBy(certificate, ca)) {
+        found.set(ca.fingerprint256, ca);
+      }
+    }
+  }
+  return trusted.some((ca) => found.has(ca.fingerprint256)) ? [...found.values()] : undefined;
+}
+
+export function isIssuedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
+  return certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
+}
+
+export function hasSameKey(one: X509Certificate, other: X509Certificate): boolean {
+  const [a, b] = [one.publicKey, other.publicKey];
+  return a.asymmetricKeyType === b.asymmetricKeyType && a.equals(b);
+}

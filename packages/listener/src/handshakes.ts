@@ -1,0 +1,103 @@
+// TLS handshakes under way. They cost a stranger nothing, so they end in time, and give way.
+import type { Socket } from 'node:net';
+import type { Server } from 'node:tls';
+
+/** From the connection on. Node's own limit starts again with every byte, and closes nothing. */
+const HANDSHAKE_MS_MAX = 10_000;
+/** So many of the oldest handshakes are compared when one has to give way. */
+const CANDIDATES_MAX = 64;
+
+/** Is told of each TLS handshake twice: that it has begun, and how it ended. */
+export type OnHandshake = (step: 'begun' | 'done' | 'failed') => void;
+
+interface Handshake {
+  readonly address: string;
+  abort(reason: string): void;
+}
+
+/** The handshakes of the ports that share a number of files. */
+export class HandshakePool {
+  /** Oldest first. */
+  readonly #pending = new Set<Handshake>();
+  readonly #byAddress = new Map<string, number>();
+  readonly #sizeMax: number;
+
+  constructor(sizeMax: number = Number.POSITIVE_INFINITY) {
+    this.#sizeMax = sizeMax;
+  }
+
+  add(handshake: Handshake): void {
+    this.#pending.add(handshake);
+    this.#byAddress.set(handshake.address, this.#countOf(handshake) + 1);
+    if (this.#pending.size > this.#sizeMax) this.makeRoom();
+  }
+
+  delete(handshake: Handshake): void {
+    if (!this.#pending.delete(handshake)) return;
+    const left = this.#countOf(handshake) - 1;
+    if (left === 0) this.#byAddress.delete(handshake.address);
+    else this.#byAddress.set(handshake.address, left);
+  }
+
+  /** Ends an old handshake of the address that has the most. The only one is left alone. */
+  makeRoom(): void {
+    if (this.#pending.size < 2) return;
+    let chosen: Handshake | undefined;
+    let compared = 0;
+    for (const one of this.#pending) {
+      if (chosen === undefined || this.#countOf(one) > this.#countOf(chosen)) chosen = one;
+      if (++compared === CANDIDATES_MAX) break;
+    }
+    chosen?.abort('too many TLS handshakes are unfinished');
+  }
+
+  #countOf({ address }: Handshake): number {
+    return this.#byAddress.get(address) ?? 0;
+  }
+}
+
+/** Ends the handshakes that take too long, have to give way, or outlast the server. */
+export function watchHandshakes(
+  server: Server,
+  poolOf: () => HandshakePool,
+  refused: (address: string, reason: string) => void,
+  onHandshake?: OnHandshake,
+): void {
+  // Node.js does not say which TCP socket a TLS socket wraps.
+  const nameOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
+    `${localAddress} ${remoteAddress} ${remotePort}`;
+  const shaking = new Map<string, { socket: Socket; end(step: 'done' | 'failed'): void }>();
+  server.prependListener('connection', (socket: Socket) => {
+    const [name, pool] = [nameOf(socket), poolOf()];
+    const handshake: Handshake = {
+      address: socket.remoteAddress ?? 'a client',
+      abort(reason) {
+        refused(this.address, reason);
+        end('failed');
+        socket.destroy();
+      },
+    };
+    const late = `its TLS handshake took more than ${HANDSHAKE_MS_MAX / 1000} s`;
+    const timer = setTimeout(() => handshake.abort(late), HANDSHAKE_MS_MAX).unref();
+    let hasEnded = false;
+    const end = (step: 'done' | 'failed'): void => {
+      if (hasEnded) return;
+      hasEnded = true;
+      clearTimeout(timer);
+      pool.delete(handshake);
+      if (shaking.get(name)?.socket === socket) shaking.delete(name);
+      onHandshake?.(step);
+    };
+    shaking.set(name, { socket, end });
+    onHandshake?.('begun');
+    socket.once('close', () => end('failed'));
+    pool.add(handshake);
+  });
+  server.prependListener('secureConnection', (socket) => shaking.get(nameOf(socket))?.end('done'));
+  // Whoever closes a server ends the connections it was given, and waits for all.
+  const close = server.close.bind(server);
+  server.close = (done) => {
+    for (const { socket } of shaking.values()) socket.destroy();
+    return close(done);
+  };
+}
