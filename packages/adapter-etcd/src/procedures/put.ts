@@ -2,6 +2,7 @@ import { copyBytes, LeaseKind, NO_LEASE } from '@lockstep/model';
 import type { Procedure, StateReader, Transaction } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refusePut } from '../state/auth/operation-access.ts';
+import { admitPut } from '../state/bridge-claims.ts';
 import { ETCD, type EtcdRecord, etcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
 import { type PutOperation, readPut } from '../state/operation.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
@@ -34,6 +35,7 @@ export function applyPut(tx: Transaction, put: PutOperation): PutResult {
   const leaseId = put.ignoreLease ? valueLeaseId(before!.value) : put.leaseId;
   const bytes = put.ignoreValue ? valueBytes(before!.value) : copyBytes(put.value);
   const lease = put.ignoreLease ? before!.lease : handleOf(tx, put.leaseId);
+  admitPut(tx, put.key, leaseId);
   const record = tx.put(ETCD, put.key, etcdValue(bytes, leaseId), { lease });
   const previous = put.previous && tx.wanted ? before : undefined;
   return { kind: 'put', previous, revision: record.modRevision };

@@ -1,8 +1,7 @@
 import { fromByteString, NO_LEASE, toByteString } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, type QueuePlace } from '@lockstep/state-machine';
+import { isOccupied, MIRROR, unservedKeys } from './bridge-claims.ts';
 import { ETCD, valueBytes } from './keyspace.ts';
-
-const MIRROR = 'bridge-';
 
 /** etcd's recipe: of the keys under `NAME/`, the one with the lowest create revision holds. */
 export const etcdPlace: QueuePlace = {
@@ -17,11 +16,13 @@ export const etcdPlace: QueuePlace = {
     if (slash < 0) return undefined;
     return { location: key.slice(0, slash), isMirror: key.startsWith(MIRROR, slash + 1) };
   },
+  unserved: unservedKeys,
   ownerOf(reader, key) {
     const value = valueBytes(reader.get(ETCD, key)!.value).subarray(0, BRIDGED_OWNER_BYTES_MAX);
     return toByteString(value) || key.slice(key.lastIndexOf('/') + 1);
   },
   addMirror(tx, location, { ticket, owner, ownKey }) {
+    if (isOccupied(tx, location)) return undefined;
     if (ownKey !== undefined) return '';
     const key = `${location}/${MIRROR}${ticket}`;
     tx.put(ETCD, key, fromByteString(owner), { lease: NO_LEASE });

@@ -1,6 +1,7 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { adminChange, createWithParents } from '../state/admin-change.ts';
+import { admitCreate } from '../state/bridge-claims.ts';
 import { findNode, NodeMode, nodeKey } from '../state/tree.ts';
 import type { TreeChange } from '../state/tree-change.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -21,9 +22,11 @@ const PERSISTENT = { node: NodeMode.Persistent, parents: NodeMode.Persistent };
 function applyWrite(change: TreeChange, { path, data }: AdminWrite): number {
   const target = { path, refusal: ErrorCode.Ok, version: -1 };
   if (data === undefined) return change.apply({ kind: 'delete', ...target }).error;
-  if (change.find(nodeKey(path)) === undefined)
-    return createWithParents(change, path, data, PERSISTENT);
-  return change.apply({ kind: 'setData', ...target, data }).error;
+  if (change.find(nodeKey(path)) !== undefined)
+    return change.apply({ kind: 'setData', ...target, data }).error;
+  const node = { mode: NodeMode.Persistent, sequential: false, nameable: true, ttlMs: 0, acl: [] };
+  admitCreate(change, { kind: 'create', ...target, ...node, data });
+  return createWithParents(change, path, data, PERSISTENT);
 }
 
 /** Its result is an `ErrorCode`. */

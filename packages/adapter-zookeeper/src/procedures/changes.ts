@@ -10,6 +10,7 @@ import {
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
 import { decodeIdentities, type Identity } from '../state/acl.ts';
+import { admitCreate } from '../state/bridge-claims.ts';
 import { createBridgedParent } from '../state/bridge-place.ts';
 import { isSequential } from '../state/locks.ts';
 import {
@@ -53,6 +54,9 @@ function adds({ kind }: TreeOperation): boolean {
   return kind === 'create' || kind === 'setData';
 }
 
+const admit = (change: TreeChange, operation: TreeOperation): TreeOperation =>
+  operation.kind === 'create' ? admitCreate(change, operation) : operation;
+
 function changeProcedure(number: number, name: string): Procedure<ChangeArguments> {
   return {
     id: ProcedureFamily.ZooKeeper + number,
@@ -63,8 +67,9 @@ function changeProcedure(number: number, name: string): Procedure<ChangeArgument
     run(tx, { identities, operation }): OperationResult {
       if (tx.outOfSpace && adds(operation)) return { error: ErrorCode.QuotaExceeded };
       const change = new TreeChange(tx, requesterOf(tx, identities));
-      if (operation.kind === 'create') createBridgedParent(change, operation);
-      const result = change.apply(operation);
+      const admitted = admit(change, operation);
+      if (admitted.kind === 'create') createBridgedParent(change, admitted);
+      const result = change.apply(admitted);
       if (result.error === ErrorCode.Ok) change.commit();
       return result;
     },
@@ -96,7 +101,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
     const change = new TreeChange(tx, requesterOf(tx, identities));
     const results: OperationResult[] = [];
     for (const operation of operations) {
-      const result = change.apply(operation);
+      const result = change.apply(admit(change, operation));
       if (result.error !== ErrorCode.Ok) {
         mark('multi undone');
         const isLost = operation.kind === 'check' && result.error === ErrorCode.NoNode;

@@ -1,11 +1,25 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
-import type { QueuePlace } from '@lockstep/state-machine';
+import type { QueuePlace, StateReader } from '@lockstep/state-machine';
 import { BRIDGED_OWNER_BYTES_MAX, bindingIndex, hasBindings } from '@lockstep/state-machine';
 import { ErrorCode } from '../wire/errors.ts';
 import { baseName, isValidPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
 import { adminChange, createWithParents } from './admin-change.ts';
+import { disturbedLock, isOccupied, isStrict, unservedNodes } from './bridge-claims.ts';
+import {
+  COMMON_MIRROR,
+  CONTENDER,
+  commonMirror,
+  isKazooReader,
+  isMirrorName,
+  KAZOO_MIRROR,
+  kazooMirror,
+  numberOf,
+  recipeOf,
+  renamedMirrors,
+} from './bridge-recipes.ts';
 import type { CreateOperation } from './operations.ts';
 import {
+  childrenIndex,
   findNode,
   NodeMode,
   nodeAt,
@@ -16,17 +30,9 @@ import {
 } from './tree.ts';
 import type { TreeChange } from './tree-change.ts';
 
-const DIGITS = 10;
-/** How Curator, kazoo and go-zookeeper name the nodes of locks, readers, writers and latches. */
-const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
-const MIRROR = /\/\d{10}__WRIT__\d{10}__lock__\d{10}(?:\/|$)/;
-
 /** Parents go when they are empty, or each name under a `*` would leave a node for ever. */
 const MIRROR_MODES = { node: NodeMode.Persistent, parents: NodeMode.Container };
 const CONTAINERS = { node: NodeMode.Container, parents: NodeMode.Container };
-
-/** Curator sorts it by its start, its read-write lock by its middle, and the others by its end. */
-const mirrorName = (number: string): ByteString => `${number}__WRIT__${number}__lock__${number}`;
 
 /** The lock recipes: of a parent's children, the one with the lowest sequence number holds. */
 export const zookeeperPlace: QueuePlace = {
@@ -36,33 +42,49 @@ export const zookeeperPlace: QueuePlace = {
   defaultLocation: (name) => (name.startsWith('/') ? name : `/${name}`),
   normalize: (typed) => typed.replace(/(?<=.)\/$/, ''),
   isLocation: (path) =>
-    path !== '/' && isValidPath(path) && !/^\/zookeeper(\/|$)/.test(path) && !MIRROR.test(path),
-  locate(key) {
+    path !== '/' &&
+    isValidPath(path) &&
+    !/^\/zookeeper(\/|$)/.test(path) &&
+    !KAZOO_MIRROR.test(path),
+  locate(key, reader) {
     const path = pathOfNodeKey(key);
     if (path === undefined || !CONTENDER.test(path)) return undefined;
-    return { location: parentPath(path), isMirror: MIRROR.test(`/${baseName(path)}`) };
+    const name = baseName(path);
+    const isMirror = reader && !isStrict(reader) ? KAZOO_MIRROR.test(name) : isMirrorName(name);
+    return { location: parentPath(path), isMirror };
   },
+  recipeOf(key) {
+    const recipe = isKazooReader(key) ? 'kazoo' : recipeOf(baseName(key));
+    return recipe === 'go' ? 'mutex' : recipe;
+  },
+  unserved: unservedNodes,
   isNewest(reader, key) {
     const parent = findNode(reader, parentPath(key.slice(1)))!;
-    return key.slice(-DIGITS) === sequenceSuffix(parent.creates - 1);
+    return numberOf(key) === sequenceSuffix(parent.creates - 1);
   },
   ownerOf(reader, key) {
     const node = nodeAt(reader, key)!;
     const data = readData(reader, key.slice(1), node)?.subarray(0, BRIDGED_OWNER_BYTES_MAX);
     return data?.length ? toByteString(data) : `0x${BigInt.asUintN(64, node.owner).toString(16)}`;
   },
-  addMirror(tx, location, { owner, ownKey }) {
-    const number = ownKey?.slice(-DIGITS) ?? sequenceSuffix(findNode(tx, location)?.creates ?? 0);
+  addMirror(tx, location, { ticket, owner, ownKey }) {
+    const number = ownKey ? numberOf(ownKey) : sequenceSuffix(findNode(tx, location)?.creates ?? 0);
     // The counter has wrapped, so the recipes would sort this node first.
     if (number.startsWith('-')) return undefined;
-    const path = `${location}/${mirrorName(number)}`;
+    const strict = isStrict(tx);
+    if (strict && ownKey === undefined && !canShowAt(tx, location)) return undefined;
+    const path = `${location}/${strict ? commonMirror(number) : kazooMirror(number)}`;
     const change = adminChange(tx);
     if (createWithParents(change, path, fromByteString(owner), MIRROR_MODES) !== ErrorCode.Ok)
       return undefined;
+    // An older ticket comes from a new binding, which has no other mirrors than these.
+    const joins = strict && ownKey !== undefined && ticket === tx.nextRevision;
+    if (joins && !renameMirrorsFor(change, ownKey.slice(1))) return undefined;
     change.commit();
     return nodeKey(path);
   },
-  remove(tx, key) {
+  remove(tx, queued) {
+    const key = isStrict(tx) ? presentKey(tx, queued) : queued;
     const node = nodeAt(tx, key);
     if (node === undefined || node.children > 0) return node === undefined;
     const change = adminChange(tx);
@@ -71,6 +93,32 @@ export const zookeeperPlace: QueuePlace = {
     return true;
   },
 };
+
+const canShowAt = (reader: StateReader, location: ByteString): boolean =>
+  !COMMON_MIRROR.test(location) &&
+  !isOccupied(reader, location) &&
+  disturbedLock(reader, location) === undefined;
+
+/** Gives the mirrors the names that a new contender's library reads. False if that fails. */
+function renameMirrorsFor(change: TreeChange, contender: ByteString): boolean {
+  const recipe = recipeOf(baseName(contender));
+  if (recipe !== 'kazoo' && recipe !== 'go') return true;
+  const parent = parentPath(contender);
+  return renamedMirrors(childrenIndex(change.tx).list(parent)).every(([from, to]) => {
+    const data = change.dataOf(`${parent}/${from}`);
+    if (change.find(nodeKey(`${parent}/${from}`))!.children > 0) return false;
+    change.remove(`${parent}/${from}`);
+    return createWithParents(change, `${parent}/${to}`, data, MIRROR_MODES) === ErrorCode.Ok;
+  });
+}
+
+/** The queue has the key that a mirror had at first. It may have been renamed since. */
+function presentKey(reader: StateReader, key: ByteString): ByteString {
+  const name = baseName(key);
+  if (!isMirrorName(name) || nodeAt(reader, key) !== undefined) return key;
+  const other = KAZOO_MIRROR.test(name) ? commonMirror : kazooMirror;
+  return key.slice(0, -name.length) + other(numberOf(name));
+}
 
 /**
  * kazoo makes a lock's parent once and relies on it, but one that a mirror made goes when it is

@@ -37,7 +37,7 @@ const READER = /(__READ__|__rlock__|(^|-)read-)\d{10}$/;
 const CURATOR_PERMIT = /\/leases\/[^/]*lease-\d{10}$/;
 const KAZOO_PERMIT = /^[0-9a-f]{32}$/;
 /** Behind the path of a semaphore: the mutex at which those queue who want a permit. */
-const KAZOO_GATE = '-__lock__';
+export const KAZOO_GATE = '-__lock__';
 export const CURATOR_GATE = '/locks';
 
 /** The semaphore that a mutex would guard, judged by its path alone. */

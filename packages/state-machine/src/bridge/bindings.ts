@@ -6,6 +6,8 @@ export const BRIDGE_LEVEL = 3;
 /** From this level on, whatever could be a claim on a bridged lock is queued or refused. */
 export const STRICT_BRIDGE_LEVEL = 4;
 
+export const LOCATION_BYTES_MAX = 1024;
+
 /** Stands after each place's keyspace, so that a keyspace can get further kinds of places. */
 const FIRST_KIND = 0;
 
@@ -99,6 +101,18 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
     for (const [prefix, { name, places, place }] of this.#prefixes.get(keyspace) ?? []) {
       if (!location.startsWith(prefix)) continue;
       return { lock: withSuffix(name, places, location.slice(prefix.length)), place };
+    }
+    return undefined;
+  }
+
+  /** The lock without `*` whose location is the start of `key`, up to one of its slashes. */
+  spotAbove(keyspace: number, key: ByteString): Spot | undefined {
+    const exact = this.#exact.get(keyspace);
+    if (!exact?.size) return undefined;
+    for (let at = key.indexOf('/'); at >= 0 && at <= LOCATION_BYTES_MAX; ) {
+      const bound = exact.get(key.slice(0, at));
+      if (bound !== undefined) return { lock: bound, place: bound.place };
+      at = key.indexOf('/', at + 1);
     }
     return undefined;
   }

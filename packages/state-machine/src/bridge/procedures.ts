@@ -1,5 +1,5 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import type { Extension, PlaceKind, Procedure, StateReader } from '../contract.ts';
+import type { Extension, PlaceKind, Procedure, StateReader, UnservedClaim } from '../contract.ts';
 import { forcedReleaseProcedure } from '../lock/forced-release.ts';
 import { LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
 import type { MachineTransaction } from '../transaction.ts';
@@ -11,7 +11,9 @@ import {
   bindingIndex,
   bridgedLock,
   isPattern,
+  LOCATION_BYTES_MAX,
   readPlaces,
+  STRICT_BRIDGE_LEVEL,
   writePlaces,
 } from './bindings.ts';
 import type { Contender } from './queue.ts';
@@ -33,7 +35,12 @@ export type BindOutcome =
   | { readonly kind: 'busy'; readonly lock: ByteString };
 
 /** Each write to a place is compared with every binding that has a `*`. */
-export const BRIDGE_LIMITS = { bindings: 10_000, patterns: 100, places: 16, bytes: 1024 } as const;
+export const BRIDGE_LIMITS = {
+  bindings: 10_000,
+  patterns: 100,
+  places: 16,
+  bytes: LOCATION_BYTES_MAX,
+} as const;
 
 export function bindingsOf(reader: StateReader): Binding[] {
   const bindings: Binding[] = [];
@@ -111,6 +118,7 @@ interface Present {
   readonly token: number;
   /** False for what cannot be given a ticket. */
   readonly fits: boolean;
+  readonly recipe: string | undefined;
 }
 
 /** The records at the places of a binding, by lock and token. */
@@ -126,7 +134,9 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
       const hasWaiters = tx.waiters(kind.keyspace, key).some((w) => w.kind === LOCK_WAITER_KIND);
       const fits = !at.isMirror && !hasWaiters && !tx.lockNote(kind.keyspace, key)?.sharers;
       const lock = stemOf(name) + at.location.slice(bound.length);
-      present.push({ lock, place, key, token: record.token, fits });
+      const isStrict = tx.featureLevel >= STRICT_BRIDGE_LEVEL;
+      const recipe = isStrict && kind.form === 'queue' ? kind.recipeOf?.(key) : undefined;
+      present.push({ lock, place, key, token: record.token, fits, recipe });
     };
     if (kind.form === 'key' && !isPattern(name)) look(bound);
     else if (!kind.keyspace.ordered) tx.scan(kind.keyspace, look);
@@ -134,6 +144,18 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
   }
   const order = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
   return present.sort((a, b) => order(a.lock, b.lock) || a.token - b.token || order(a.key, b.key));
+}
+
+/** A record that may hold the lock, and that the new queue would leave out. */
+function firstUnserved(tx: MachineTransaction, binding: Binding): UnservedClaim | undefined {
+  if (tx.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
+  for (const { keyspace, location } of binding.places) {
+    const kind = tx.registry.placeKind(keyspace)!;
+    if (kind.form !== 'queue') continue;
+    const claim = kind.unserved?.(tx, location, isPattern(binding.name), 1)[0];
+    if (claim !== undefined) return claim;
+  }
+  return undefined;
 }
 
 /** Steps of the budget for a contender that gets or loses its mirrors. */
@@ -150,10 +172,16 @@ const bind: Procedure<Binding, BindOutcome> = {
     const tx = transaction as MachineTransaction;
     const refusal = checkBinding(tx, (id) => tx.registry.placeKind(id), binding);
     if (refusal !== undefined) return refusal;
+    const unserved = firstUnserved(tx, binding);
+    if (unserved !== undefined) {
+      const { place, key, cause } = unserved;
+      return { kind: 'invalid', why: `'${key}' in ${place} cannot be queued. ${cause}` };
+    }
     const present = presentAt(tx, binding);
     const busy = present.find((one, at) => {
       const former = present[at - 1];
       if (former?.lock !== one.lock) return !one.fits;
+      if (former.recipe !== one.recipe) return true;
       return !one.fits || former.place !== one.place || former.token === one.token;
     });
     if (busy !== undefined) return { kind: 'busy', lock: busy.lock };

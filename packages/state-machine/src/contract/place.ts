@@ -36,6 +36,9 @@ interface Place {
   ): UnservedClaim[];
 }
 
+/** `unserved` looks at no more records than this. */
+export const UNSERVED_VISITS_MAX = 20_000;
+
 /** A claim on a bridged lock that the bridge cannot queue. */
 export interface UnservedClaim {
   /** The name of the bridged lock. */
@@ -62,6 +65,8 @@ export interface QueuePlace extends Place {
    * begins with its location.
    */
   locate(key: ByteString, reader?: StateReader): Located | undefined;
+  /** Contenders of different recipes exclude each other only through the bridge. */
+  recipeOf?(key: ByteString): string | undefined;
   /** Whether clients will sort this new contender behind all others. Left out: always. */
   isNewest?(reader: StateReader, key: ByteString): boolean;
   /**

@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.ts';
 const WRITES = 'packages/state-machine/src/bridge/bridge-writes.ts';
 const PROCEDURES = 'packages/state-machine/src/bridge/procedures.ts';
 const TURNS = 'packages/state-machine/src/bridge/turns.ts';
-const ZOOKEEPER_PLACE = 'packages/adapter-zookeeper/src/state/bridge-place.ts';
+const ZOOKEEPER_RECIPES = 'packages/adapter-zookeeper/src/state/bridge-recipes.ts';
 
 /** The simulator's first seed that can have bridged locks. */
 const firstSeed = 1_000_000;
@@ -16,8 +16,8 @@ export const BRIDGE: readonly Mutant[] = [
     firstSeed,
     killedBy: ['OneHolder'],
     edits: [
-      { file: ZOOKEEPER_PLACE, find: '}__lock__$', replace: '}__rlock__$' },
-      { file: ZOOKEEPER_PLACE, find: '{10}__lock__', replace: '{10}__rlock__' },
+      { file: ZOOKEEPER_RECIPES, find: '}__lock__$', replace: '}__rlock__$' },
+      { file: ZOOKEEPER_RECIPES, find: '{10}__lock__', replace: '{10}__rlock__' },
     ],
   },
   {

@@ -57,7 +57,7 @@ export class BridgedEtcdClient extends EtcdDoorClient {
 
   #enter(connection: EtcdConnection, lock: BridgedLock, lease: bigint): void {
     const owner = this.unique();
-    const key = `${lock.name}/${owner}`;
+    const key = `${lock.name}/${lease.toString(16)}`;
     const request = {
       compare: [{ result: 0, target: 1, key: bytes(key), createRevision: 0, rangeEnd: NO_RANGE }],
       success: [{ requestPut: { ...PLAIN, key: bytes(key), value: bytes(owner), lease } }],

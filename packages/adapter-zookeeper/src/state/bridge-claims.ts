@@ -1,0 +1,241 @@
+// A new node at or below a bridged path is queued, is a parent, or is refused.
+import type { ByteString } from '@lockstep/model';
+import {
+  bindingIndex,
+  contendersOf,
+  hasBindings,
+  STRICT_BRIDGE_LEVEL,
+  type StateReader,
+  UNSERVED_VISITS_MAX,
+  type UnservedClaim,
+} from '@lockstep/state-machine';
+import { ErrorCode } from '../wire/errors.ts';
+import { baseName, childPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
+import {
+  CONTENDER,
+  isKazooReader,
+  isMirrorName,
+  misreads,
+  readableByGo,
+  recipeOf,
+} from './bridge-recipes.ts';
+import { isSequential, KAZOO_GATE } from './locks.ts';
+import type { CreateOperation } from './operations.ts';
+import { childrenIndex, findNode, NodeMode, nodeKey, ZOOKEEPER_KEYSPACE } from './tree.ts';
+import type { TreeChange } from './tree-change.ts';
+
+const CAUSE = {
+  atPath:
+    'A client created an ephemeral, TTL or sequential node at the bridged path, which must be' +
+    ' the parent of the contenders.',
+  child:
+    'A client created a child that is not named as the locks of Curator, kazoo or ' +
+    "go-zookeeper name theirs. ZooKeeper's own election and WriteLock recipes do so.",
+  deeper: 'A client created a node more than one level below the bridged path.',
+  semaphore:
+    "A client used the path as a semaphore, as Curator's InterProcessSemaphoreMutex and " +
+    "kazoo's Semaphore do.",
+  reader:
+    "A client used kazoo's ReadLock, which in some versions waits for later contenders too. " +
+    'Use Lock or WriteLock.',
+  numbered:
+    "A client chose its own sequence number, as Curator's read lock does inside its write lock.",
+  wrapped: "The parent's sequence numbers are used up. Delete the parent while the lock is free.",
+  misread:
+    "A contender could not read a sibling, as go-zookeeper cannot read a LeaderLatch's node. " +
+    'Give each library its own parent, and keep other nodes out of it.',
+  nested: 'A client created a node among the contenders of a lock, as a nested lock name does.',
+  occupied: 'A client that the bridge cannot queue still has an ephemeral node under the path.',
+} as const;
+
+/** A step of the budget pays for looking at so many children. */
+const CHILDREN_PER_STEP = 4;
+
+export const isStrict = (reader: StateReader): boolean =>
+  reader.featureLevel >= STRICT_BRIDGE_LEVEL;
+
+interface NewNode {
+  readonly path: ByteString;
+  readonly mode: NodeMode;
+  readonly sequential: boolean;
+}
+
+/** The name of the lock that has this path as a place, and of one that is bridged above it. */
+interface Bridged {
+  at(path: ByteString): ByteString | undefined;
+  above(path: ByteString): ByteString | undefined;
+}
+
+function bridgedPaths(reader: StateReader): Bridged {
+  const index = bindingIndex(reader);
+  return {
+    at: (path) => index.spotAt(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
+    above: (path) => index.spotAbove(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
+  };
+}
+
+const claimOf = (lock: ByteString, key: ByteString, cause: string): UnservedClaim => ({
+  lock,
+  place: 'zookeeper',
+  key,
+  cause,
+});
+
+const isPlain = ({ path, mode, sequential }: NewNode): boolean =>
+  !sequential &&
+  !CONTENDER.test(path) &&
+  (mode === NodeMode.Persistent || mode === NodeMode.Container);
+
+function childCause({ path, sequential }: NewNode): string {
+  if (isKazooReader(path)) return CAUSE.reader;
+  if (!sequential && CONTENDER.test(path)) return CAUSE.numbered;
+  if (sequential && !isSequential(path)) return CAUSE.wrapped;
+  return /\/(?:locks|leases(?:\/[^/]*)?|[0-9a-f]{32})$/.test(path) ? CAUSE.semaphore : CAUSE.child;
+}
+
+/** Why a node is refused, judged by its path and mode alone. */
+function unservedNode(bridged: Bridged, node: NewNode): UnservedClaim | undefined {
+  const { path } = node;
+  const parent = parentPath(path);
+  const guarded = parent.endsWith(KAZOO_GATE) && bridged.at(parent.slice(0, -KAZOO_GATE.length));
+  if (guarded) return claimOf(guarded, path, CAUSE.semaphore);
+  const isQueueable = node.sequential && recipeOf(baseName(path)) !== undefined;
+  const [own, parents] = [bridged.at(path), bridged.at(parent)];
+  if (own !== undefined && isPlain(node)) return undefined;
+  if (parents !== undefined) {
+    return isQueueable ? undefined : claimOf(parents, path, childCause(node));
+  }
+  if (own !== undefined) return isQueueable ? undefined : claimOf(own, path, CAUSE.atPath);
+  const above = bridged.above(path);
+  if (above === undefined) return undefined;
+  return claimOf(above, path, /\/(?:locks|leases)$/.test(parent) ? CAUSE.semaphore : CAUSE.deeper);
+}
+
+/**
+ * Whether the parent has a claim from before the strict rules. It is in no queue, so nobody may
+ * join until it has gone.
+ */
+export function isOccupied(reader: StateReader, parent: ByteString): boolean {
+  return childrenIndex(reader)
+    .list(parent)
+    .some((name) => {
+      if (CONTENDER.test(name)) return false;
+      const { mode, children } = findNode(reader, childPath(parent, name))!;
+      return mode === NodeMode.Ephemeral || (name === 'leases' && children > 0);
+    });
+}
+
+/** The lock whose contenders would get a new sibling that disturbs them, if `path` were created. */
+export function disturbedLock(
+  reader: StateReader,
+  path: ByteString,
+  hasData = false,
+): ByteString | undefined {
+  let added: ByteString | undefined;
+  for (let at = path; findNode(reader, at) === undefined; at = parentPath(at)) added = at;
+  const spot = added && bindingIndex(reader).spotAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
+  if (!spot) return undefined;
+  // kazoo's leases keep their holder in a child, which they write while they have the lock.
+  const isRecord = hasData && added === path;
+  const isDisturbed = contendersOf(reader, spot.lock.name).some(
+    ({ place, key }) =>
+      place === spot.place && (isRecord || misreads(baseName(key), baseName(added!))),
+  );
+  return isDisturbed ? spot.lock.name : undefined;
+}
+
+/** The children of a parent that are no mirrors, with those of a multi's earlier operations. */
+function siblingsIn(change: TreeChange, parent: ByteString): ByteString[] {
+  const names = new Set(childrenIndex(change.tx).list(parent));
+  let visits = names.size;
+  for (const [path, node] of change.all()) {
+    visits++;
+    if (parentPath(path) !== parent) continue;
+    if (node === undefined) names.delete(baseName(path));
+    else names.add(baseName(path));
+  }
+  change.tx.spend(Math.floor(visits / CHILDREN_PER_STEP));
+  return [...names].filter((name) => !isMirrorName(name));
+}
+
+function contenderCause(
+  reader: StateReader,
+  path: ByteString,
+  siblings: readonly ByteString[],
+): string | undefined {
+  const [parent, name] = [parentPath(path), baseName(path)];
+  if (disturbedLock(reader, parent) !== undefined) return CAUSE.nested;
+  if (isOccupied(reader, parent)) return CAUSE.occupied;
+  const isGo = recipeOf(name) === 'go';
+  // Curator may take an earlier contender for a later one: that one's mirror keeps it waiting.
+  const clashes = (other: ByteString): boolean =>
+    CONTENDER.test(other)
+      ? misreads(other, name) || (isGo && misreads(name, other))
+      : misreads(name, other);
+  return siblings.some(clashes) ? CAUSE.misread : undefined;
+}
+
+/**
+ * Call it before a client's create. It undoes the transaction if the node could be a claim that the
+ * bridge cannot queue. Otherwise it returns the operation to apply.
+ */
+export function admitCreate(change: TreeChange, operation: CreateOperation): CreateOperation {
+  const { tx } = change;
+  const { mode, sequential, nameable, refusal } = operation;
+  if (!hasBindings(tx) || !isStrict(tx) || !nameable || refusal !== ErrorCode.Ok) return operation;
+  const parent = parentPath(operation.path);
+  const number = sequential ? sequenceSuffix(change.find(nodeKey(parent))?.creates ?? 0) : '';
+  const node = { path: operation.path + number, mode, sequential };
+  // Libraries make sure of a parent by creating it, and expect NodeExists.
+  if (isPlain(node) && change.find(nodeKey(node.path)) !== undefined) return operation;
+  const bridged = bridgedPaths(tx);
+  const unserved = unservedNode(bridged, node);
+  if (unserved !== undefined) tx.bridge!.reject!(unserved);
+  const lock = bridged.at(parent);
+  if (lock === undefined) return operation;
+  if (!sequential) {
+    const outer = disturbedLock(tx, node.path, Boolean(operation.data?.length));
+    return outer ? tx.bridge!.reject!(claimOf(outer, node.path, CAUSE.nested)) : operation;
+  }
+  const siblings = siblingsIn(change, parent);
+  // A LeaderLatch would only log a refusal. It uses the name that the reply gives it.
+  const isRenamed =
+    recipeOf(baseName(node.path)) === 'latch' && siblings.some((one) => recipeOf(one) === 'go');
+  const stem = isRenamed ? readableByGo(operation.path, number) : operation.path;
+  const cause = contenderCause(tx, stem + number, siblings);
+  if (cause !== undefined) tx.bridge!.reject!(claimOf(lock, node.path, cause));
+  return isRenamed ? { ...operation, path: stem } : operation;
+}
+
+/** See `Place.unserved`. The place need not be bridged yet. */
+export function unservedNodes(
+  reader: StateReader,
+  location: ByteString,
+  isPattern: boolean,
+  limit: number,
+): UnservedClaim[] {
+  const named = (path: ByteString): ByteString => bridgedPaths(reader).at(path) ?? path;
+  const isPlace = (path: ByteString): boolean =>
+    isPattern ? path.startsWith(location) : path === location;
+  const bridged: Bridged = {
+    at: (path) => (isPlace(path) ? named(path) : bridgedPaths(reader).at(path)),
+    above: (path) => (path.startsWith(`${location}/`) ? named(location) : undefined),
+  };
+  const index = childrenIndex(reader);
+  const childrenOf = (path: ByteString): ByteString[] =>
+    index.list(path).map((name) => childPath(path, name));
+  const paths = isPattern ? childrenOf(parentPath(location)).filter(isPlace) : [location];
+  if (!isPattern) paths.push(location + KAZOO_GATE);
+  const claims: UnservedClaim[] = [];
+  for (let left = UNSERVED_VISITS_MAX; left > 0 && paths.length > 0; left--) {
+    const path = paths.pop()!;
+    const node = findNode(reader, path);
+    if (node === undefined || isMirrorName(baseName(path))) continue;
+    // The tree does not record how a node got its number, and a lock's name may end in digits.
+    const sequential = CONTENDER.test(path);
+    const claim = unservedNode(bridged, { path, mode: node.mode, sequential });
+    if (claim !== undefined && claims.push(claim) >= limit) break;
+    if (node.children > 0) paths.push(...childrenOf(path).slice(0, left));
+  }
+  return claims;
+}

@@ -1,0 +1,93 @@
+// The lock recipes that a bridge queues, and the names of the mirrors that they honour.
+// docs/internals/bridge.md says how each library reads the children of a lock.
+import type { ByteString } from '@lockstep/model';
+
+export const DIGITS = 10;
+export const numberOf = (name: ByteString): string => name.slice(-DIGITS);
+
+/** The queued nodes of every feature level. From level 4 on, a new one needs a `Recipe` too. */
+export const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
+
+/** `mutex`, `latch` and `read-write` are Curator's. The two Go libraries use the same names. */
+export type Recipe = 'kazoo' | 'go' | 'mutex' | 'latch' | 'read-write';
+
+/** The first match counts. `_c_` begins a name that Curator or Go protects with a random id. */
+const RECIPES: readonly (readonly [Recipe, RegExp])[] = [
+  ['kazoo', /__lock__\d{10}$/],
+  ['latch', /^_c_.*-latch-(?:\d{10}-lock-)?\d{10}$/],
+  ['read-write', /^_c_.*-__(?:READ|WRIT)__\d{10}$/],
+  ['go', /^_c_[0-9a-f]{32}-lock-\d{10}$/],
+  ['mutex', /^_c_.*-lock-\d{10}$/],
+];
+
+/** The recipe of a child that is no mirror. */
+export const recipeOf = (name: ByteString): Recipe | undefined =>
+  RECIPES.find(([, pattern]) => pattern.test(name))?.[0];
+
+export const isKazooReader = (name: ByteString): boolean => /__rlock__\d{10}$/.test(name);
+
+/**
+ * For Curator and both Go libraries; kazoo ignores it. The `~` lists it after the contender with
+ * the same number, and Curator's sort keeps that order.
+ */
+export const commonMirror = (number: string): ByteString =>
+  `~bridge-latch-${number}__WRIT__${number}-lock-${number}`;
+
+/**
+ * For kazoo, Curator and go-zookeeper/zk. No name serves kazoo and samuel/go-zookeeper: one needs
+ * a hyphen before the number, which the other takes for a minus.
+ */
+export const kazooMirror = (number: string): ByteString =>
+  `${number}__WRIT__${number}__lock__${number}`;
+
+/** They match a name, and any path that passes through one. */
+export const KAZOO_MIRROR = /(?:^|\/)\d{10}__WRIT__\d{10}__lock__\d{10}(?:\/|$)/;
+export const COMMON_MIRROR = /(?:^|\/)~bridge-latch-\d{10}__WRIT__\d{10}-lock-\d{10}(?:\/|$)/;
+
+export const isMirrorName = (name: ByteString): boolean =>
+  COMMON_MIRROR.test(name) || KAZOO_MIRROR.test(name);
+
+/** A name that Curator sorts as before and that Go can parse, before its sequence number. */
+export const readableByGo = (stem: ByteString, number: string): ByteString =>
+  `${stem}${number}-lock-`;
+
+const after = (mark: string, name: ByteString): ByteString =>
+  name.includes(mark) ? name.slice(name.lastIndexOf(mark) + mark.length) : name;
+
+/** Curator sorts by the text after the recipe's mark, and a name without the mark as a whole. */
+function curatorRank(recipe: Recipe, name: ByteString): ByteString {
+  if (recipe === 'read-write') return after('__WRIT__', after('__READ__', name));
+  return after(recipe === 'latch' ? 'latch-' : 'lock-', name);
+}
+
+/**
+ * Whether a contender's library fails on a sibling, or waits for it. The sibling is a later
+ * contender, or a child that is none.
+ */
+export function misreads(contender: ByteString, sibling: ByteString): boolean {
+  const recipe = recipeOf(contender);
+  if (recipe === undefined || recipe === 'kazoo') return false;
+  if (recipe === 'go') return !CONTENDER.test(sibling) || !/(?:lock-|__)\d{10}$/.test(sibling);
+  return curatorRank(recipe, sibling) <= curatorRank(recipe, contender);
+}
+
+/** The mirrors among `children` that need the other name, as pairs of old and new name. */
+export function renamedMirrors(children: readonly ByteString[]): [ByteString, ByteString][] {
+  const mirrors: ByteString[] = [];
+  const seenByKazoo = new Set<string>();
+  let lastKazoo = '';
+  for (const name of children) {
+    if (isMirrorName(name)) mirrors.push(name);
+    else if (/__r?lock__\d{10}$/.test(name)) {
+      if (!isKazooReader(name)) seenByKazoo.add(numberOf(name));
+      if (numberOf(name) > lastKazoo) lastKazoo = numberOf(name);
+    }
+  }
+  return mirrors.flatMap((name): [ByteString, ByteString][] => {
+    const number = numberOf(name);
+    // kazoo 2.7 and 2.8 would wait for their own mirror, since it has their number.
+    const isForKazoo = number < lastKazoo && !seenByKazoo.has(number);
+    const wanted = isForKazoo ? kazooMirror(number) : commonMirror(number);
+    return wanted === name ? [] : [[name, wanted]];
+  });
+}
