@@ -79,13 +79,13 @@ describe.runIf(previous.main !== undefined)('members whose CA also signs clients
     const peer = ['--peer', `127.0.0.1:${awaited.ports.peer}`];
     expect(await lockstep(MAIN, 'member', 'add', 'j1', ...peer, ...adminOf(first))).toContain('j1');
 
-    const web = withFlags(awaited, ...flagsOf('peer-', 'web'));
+    const web = withFlags(awaited, ...flagsOf('peer-', 'web'), ...flagsOf('peer-client-', 'web'));
     web.start();
     await logged(web, /the certificate must name the member's host|j1 is ready/);
     await web.stop();
     expect(web.output).not.toContain('is ready');
 
-    const ada = withFlags(awaited, ...flagsOf('peer-', 'ada'));
+    const ada = withFlags(awaited, ...flagsOf('peer-', 'ada'), ...flagsOf('peer-client-', 'ada'));
     ada.start();
     await logged(first, /refused at the peer port: its certificate "ada" .* A member needs/);
     const report = await lockstep(MAIN, 'doctor', ...adminOf(first));

@@ -10,7 +10,13 @@ import { commonNameOf } from './certificate-name.ts';
 import { allows, hasSameKey, isIssuedBy, namesHost, provenChain } from './chain.ts';
 import { Reloaded } from './reloaded.ts';
 import { isRevoked } from './revocation-list.ts';
-import { type KeyPair, readTlsFiles, TLS_FILES, type TlsFiles, type TlsPaths } from './tls-files.ts';
+import {
+  type KeyPair,
+  readTlsFiles,
+  TLS_FILES,
+  type TlsFiles,
+  type TlsPaths,
+} from './tls-files.ts';
 
 /** Files, and who may come. */
 export interface CredentialOptions extends TlsPaths {

@@ -21,7 +21,13 @@ export { RefusalLog } from './refusal-log.ts';
 export { Reloaded } from './reloaded.ts';
 export { SocketOutput } from './socket-output.ts';
 export { TimeSlicer } from './time-slicer.ts';
-export { type KeyPair, readKeyPair, type TlsFile, TlsFileError, type TlsFiles } from './tls-files.ts';
+export {
+  type KeyPair,
+  readKeyPair,
+  type TlsFile,
+  TlsFileError,
+  type TlsFiles,
+} from './tls-files.ts';
 export {
   ADMINISTRATION_REFUSED,
   type ClientStanding,

@@ -2,7 +2,8 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 
 /** A block that is commented out does not start its line. */
-const BLOCK = /(?<=^[ \t]*|-----)-----BEGIN ([A-Z\d ]+)-----(.*?)(-----END \1-----|(?=-----BEGIN )|$(?!.))/gms;
+const BLOCK =
+  /(?<=^[ \t]*|-----)-----BEGIN ([A-Z\d ]+)-----(.*?)(-----END \1-----|(?=-----BEGIN )|$(?!.))/gms;
 const BYTE_ORDER_MARKS = /\xef\xbb\xbf|\xff\xfe|\xfe\xff|\0/g;
 const BASE64 = /^[A-Za-z\d+/]+={0,2}$/;
 const SEQUENCE = 0x30;

@@ -23,7 +23,8 @@ export function parseRevocationLists(bytes: Buffer): RevocationList[] {
     throw new Error('contains no revocation list in PEM or DER');
   }
   try {
-    const lists = blocks.length === 0 ? elementsOf(bytes) : blocks.flatMap((der) => elementsOf(der!));
+    const lists =
+      blocks.length === 0 ? elementsOf(bytes) : blocks.flatMap((der) => elementsOf(der!));
     const format = blocks.length === 0 ? 'DER' : 'PEM';
     return lists.map((list) => ({ format, ...parseList(list) }));
   } catch (error) {

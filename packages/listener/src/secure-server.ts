@@ -84,7 +84,9 @@ export function secure<S extends Server>(
     if (!authorizationError && error.code === 'ECONNRESET') return;
     refused(remoteAddress, String(authorizationError ?? error.reason ?? error.message));
   });
-  const own = new HandshakePool(Math.min(OWN_HANDSHAKES_MAX, openFilesMax() * OWN_HANDSHAKES_SHARE));
+  const own = new HandshakePool(
+    Math.min(OWN_HANDSHAKES_MAX, openFilesMax() * OWN_HANDSHAKES_SHARE),
+  );
   watchHandshakes(server, () => clientHandshakesOf(server) ?? own, refused, onHandshake);
   return server;
 }
@@ -110,7 +112,7 @@ function trustIntermediates(server: Server): void {
 
 /**
  * OpenSSL does not look at the certificates of a session that it resumes. So all tickets end when
- * the first certificate behind one does. The result notes a certificate, and says if it has expired.
+ * the first certificate behind one does. The result notes a certificate; true: it has expired.
  */
 function endSessionsAtExpiry(server: Server): (certificate: PeerCertificate) => boolean {
   let firstExpiryMs = Number.POSITIVE_INFINITY;

@@ -141,7 +141,9 @@ describe('a listener with a certificate', () => {
     await authority.revoke(bob);
     expect((await visit(bob)).answer).toBe('');
     expect((await visit(client)).answer).toBe('ada CN=ada');
-    expect(lines.at(-1)).toBe("127.0.0.1 was refused: the certificate of 'bob' is revoked (CERT_REVOKED)");
+    expect(lines.at(-1)).toBe(
+      "127.0.0.1 was refused: the certificate of 'bob' is revoked (CERT_REVOKED)",
+    );
   });
 
   it('shows a renewed certificate from the next handshake on', async () => {

@@ -158,7 +158,9 @@ export const ERRORS = {
   NO_PEER_ANSWERS: {
     outcome: 'failed',
     message: 'cannot join the cluster: no answer from {}',
-    hint: 'check that --initial-cluster lists the peer addresses of running members',
+    hint:
+      'check that --initial-cluster lists the peer addresses of running members, ' +
+      "and that their logs show no refusal of this member's certificate",
   },
   SOFTWARE_TOO_OLD: {
     outcome: 'failed',

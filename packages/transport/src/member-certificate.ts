@@ -51,7 +51,11 @@ export class MemberCertificates {
     const hosts = new Set((own.length > 0 ? own : all).map(({ address }) => hostOf(address)));
     if ([...hosts].some((host) => namesHost(certificate, host))) return true;
     const whose = own.length > 0 ? `member ${member}` : 'a known member';
-    this.#refuse(socket, certificate, `does not name the host of ${whose} (${[...hosts].join(', ')})`);
+    this.#refuse(
+      socket,
+      certificate,
+      `does not name the host of ${whose} (${[...hosts].join(', ')})`,
+    );
     return false;
   }
 

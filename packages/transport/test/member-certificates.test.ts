@@ -119,7 +119,9 @@ describe('where the peer CA also signs clients', () => {
     first.mesh.setPeers([TWO, { id: 5, address: '127.0.0.1:1' }]);
     expect(first.told.at(-1)).toBe('down 5/1');
     expect(await claim(await startFirst(), await naming('n6.example'), 6)).toBe(false);
-    expect(await claim(await startFirst({}, { addresses }), await naming('localhost'), 4)).toBe(false);
+    expect(await claim(await startFirst({}, { addresses }), await naming('localhost'), 4)).toBe(
+      false,
+    );
   });
 
   it('only a member is told who the members are', async () => {

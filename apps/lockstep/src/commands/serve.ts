@@ -193,7 +193,16 @@ function openMemberMesh(
   formation: Formation,
   data: MemberData,
   log: Logger,
-  identity: Pick<MeshOptions, 'verify' | 'describe' | 'describeToStranger' | 'addresses' | 'credentials' | 'traffic' | 'nameOf'>,
+  identity: Pick<
+    MeshOptions,
+    | 'verify'
+    | 'describe'
+    | 'describeToStranger'
+    | 'addresses'
+    | 'credentials'
+    | 'traffic'
+    | 'nameOf'
+  >,
 ): Promise<Mesh> {
   return new Promise((resolve, reject) => {
     openMesh(

@@ -91,7 +91,9 @@ async function askPeer(
   try {
     const answer = await withDeadline(ANSWER_MS_MAX, async (signal) => {
       const { status, text } = await askHttp(url, { signal, security: credentials?.dialling });
-      return status === 200 || status === 403 ? (JSON.parse(text) as ClusterDescription | null) : null;
+      return status === 200 || status === 403
+        ? (JSON.parse(text) as ClusterDescription | null)
+        : null;
     });
     // A member that is still opening its log has nothing to say yet.
     return answer === null || !Array.isArray(answer.members) ? undefined : answer;

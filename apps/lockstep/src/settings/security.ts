@@ -1,10 +1,23 @@
 import type { SecureVersion } from 'node:tls';
-import { type CredentialOptions, Credentials, type SecureAddress, type TlsFile, TlsFileError } from '@lockstep/listener';
+import {
+  type CredentialOptions,
+  Credentials,
+  type SecureAddress,
+  type TlsFile,
+  TlsFileError,
+} from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import type { Logger } from 'pino';
 import { readAdminToken } from './admin-token.ts';
 import { cipherSuites } from './cipher-suites.ts';
-import { addressesOf, formatAddress, isSocket, parseAddress, parseCluster, parseList } from './option-value.ts';
+import {
+  addressesOf,
+  formatAddress,
+  isSocket,
+  parseAddress,
+  parseCluster,
+  parseList,
+} from './option-value.ts';
 import type { OptionName } from './options.ts';
 import type { Settings } from './settings.ts';
 
