@@ -424,7 +424,7 @@ describe('a bridged lock', () => {
     expect(errors).toEqual([
       "its name or a place overlaps 'job/*'",
       "its name or a place overlaps 'report'",
-      "'/a//b' is not a possible place for zookeeper",
+      expect.stringContaining("zookeeper '/a//b': a path begins with a slash, and has no '//'"),
       'a name is needed',
       'a place can end with * only if the name does',
       "'nothing' is not bridged",
@@ -523,7 +523,7 @@ describe('a bridged lock', () => {
 
   it('is added, listed and removed from the command line', async () => {
     const run = (...words) => lockstep('bridge', ...words);
-    expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toBe(
+    expect(await run('add', 'mail:*', '--zookeeper', '/mail/*', '--redis-db', '1')).toContain(
       'mail:* is bridged: etcd mail:*, zookeeper /mail/*, redis/1 mail:*, consul mail:*/.lock\n',
     );
     expect(await run('list')).toContain(

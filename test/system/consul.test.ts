@@ -95,7 +95,9 @@ describe('the Consul port of a member, with TLS and a token', () => {
 
   it('shares a bridged lock with Redis, at each key that is named', async () => {
     const keys = ['--consul', 'tf/*/.lock', '--consul', 'leader/*'];
-    expect(await lockstep('bridge', 'add', 'b/*', ...keys, '--admin', admin())).toContain(
+    const add = ['bridge', 'add', 'b/*', ...keys, '--admin', admin()];
+    await expect(lockstep(...add)).rejects.toThrow('consul has its own password or users');
+    expect(await lockstep(...add, '--cross-authentication')).toContain(
       'consul tf/*/.lock, consul/key leader/*',
     );
     const redis = await Redis.open(cluster.members[0]!.ports.redis);

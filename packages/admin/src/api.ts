@@ -209,6 +209,10 @@ export interface BridgePlace {
 export interface Bridge {
   readonly name: string;
   readonly places: readonly BridgePlace[];
+  /** The operator has allowed its places to admit different clients. */
+  readonly crossAuthentication?: true;
+  /** The operator has said that what looks like a wildcard or a typing error is meant. */
+  readonly literal?: true;
 }
 
 /** `GET /api/bridges`, by name. */
@@ -216,19 +220,57 @@ export interface BridgeList {
   readonly bridges: readonly Bridge[];
 }
 
+/** In `places`: this protocol gets no place. */
+export interface NoBridgePlace {
+  readonly protocol: string;
+  readonly location: null;
+}
+
+/** See `Bridge`. They last until the bridge is removed. */
+export interface BridgeAllowances {
+  readonly crossAuthentication?: boolean;
+  readonly literal?: boolean;
+}
+
 /**
  * `POST /api/bridges`. A protocol that `places` does not name gets its default place. It fails with
  * 423 while a lock has contenders in several places: then it can be repeated.
  */
 export type BridgeChange = { readonly name: string; readonly reason?: string } & (
-  | { readonly action: 'add'; readonly places?: readonly BridgePlace[] }
+  | ({
+      readonly action: 'add';
+      readonly places?: readonly (BridgePlace | NoBridgePlace)[];
+    } & BridgeAllowances)
+  | ({ readonly action: 'allow' } & BridgeAllowances)
   | { readonly action: 'remove' }
 );
 
+/** What the clients of one place pass to their library. A `*` stands for the rest of the name. */
+export interface BridgeKey {
+  readonly protocol: string;
+  /** Such as `lock name` or `key in database 0`. */
+  readonly what: string;
+  readonly key: string;
+}
+
 export interface BridgeChangeReply {
   readonly bridge: Bridge;
-  /** False when it was bound in just this way already. */
+  /** False when it was bound, or allowed, in just this way already. */
   readonly changed: boolean;
+  /** After `add`. */
+  readonly keys?: readonly BridgeKey[];
+  /** After `add`: the faults of a bridge that existed already, and what could not be checked. */
+  readonly warnings?: readonly string[];
+}
+
+/**
+ * `GET /api/bridges/findings`: the claims that this member saw refused in the last day. With
+ * `search=1` it also examines every bridge and every lock.
+ */
+export interface BridgeFindings {
+  readonly findings: readonly Alarm[];
+  /** False when a limit cut the search or the list short. */
+  readonly complete: boolean;
 }
 
 /** `GET /api/cluster`: the cluster as this member sees it. It answers without a quorum too. */

@@ -3,6 +3,7 @@ import { memberName, type Replica, type ReplicaStatus } from '@lockstep/replica'
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { type Audit, describeAct } from './audit.ts';
+import { BridgeMonitor, type BridgeMonitorOptions } from './bridges/bridge-monitor.ts';
 import { clusterAlarms } from './cluster-alarms.ts';
 import { ClusterJournal } from './cluster-journal.ts';
 import type { Instruments } from './instruments.ts';
@@ -25,6 +26,8 @@ export interface ClusterMonitorOptions {
   readonly peersSecured?: boolean;
   /** The release that a member runs. Left out: the version in its record. */
   readonly releaseOf?: (member: MemberRecord) => string;
+  /** Left out: no alarms about bridges. */
+  readonly bridges?: BridgeMonitorOptions;
   readonly onEvent?: (event: ClusterEvent, fields?: object) => void;
 }
 
@@ -40,6 +43,7 @@ interface Received {
  * reports by gossip, outside the log, so the view needs no quorum.
  */
 export class ClusterMonitor {
+  readonly bridges: BridgeMonitor | undefined;
   readonly #options: ClusterMonitorOptions;
   readonly #journal: ClusterJournal;
   readonly #sampler = new TrafficSampler();
@@ -56,6 +60,7 @@ export class ClusterMonitor {
   constructor(options: ClusterMonitorOptions) {
     const { replica, clock } = options;
     this.#options = options;
+    this.bridges = options.bridges && new BridgeMonitor(replica, clock, options.bridges);
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({
       idle: true,
@@ -81,6 +86,7 @@ export class ClusterMonitor {
     const alarms = [
       ...clusterAlarms({ state, status, quorum, members, connectionError }),
       ...this.#ownAlarms(status),
+      ...(this.bridges?.alarms() ?? []),
       ...reports.flatMap((report) => report.alarms),
     ];
     return {
@@ -145,6 +151,7 @@ export class ClusterMonitor {
     const { commitIndex } = this.#options.replica.status();
     const lag = Math.max(0, Math.max(commitIndex, report.commitIndex) - report.appliedIndex);
     this.#received.set(from, { report, tick: this.#ticks, lag });
+    this.bridges?.receive(from, report.access);
   }
 
   #tick(): void {
@@ -163,6 +170,7 @@ export class ClusterMonitor {
     // The next process of a member may be of a release that sends no reports.
     for (const id of this.#received.keys()) if (!isConnected(id, status)) this.#received.delete(id);
     if (status.peers.length > 0) replica.gossip(REPORT_GOSSIP, encodeReport(this.#report(status)));
+    this.bridges?.tick();
     const { alarms, members } = this.view();
     const self = members.find(({ id }) => id === replica.member);
     this.#journal.followLeadership(status, nowMs);
@@ -177,6 +185,7 @@ export class ClusterMonitor {
       missing: missingEntries(status),
       alarms: this.#ownAlarms(status),
       traffic: this.#traffic,
+      access: this.bridges?.report(),
     };
   }
 

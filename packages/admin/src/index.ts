@@ -1,5 +1,7 @@
 export { type AdministrativeAct, type Audit, describeAct } from './audit.ts';
-export { bridgeRoutes } from './bridges.ts';
+export type { MemberAccess, ProtocolAccess } from './bridges/authentication.ts';
+export { bridgeFindingsRoute } from './bridges/findings.ts';
+export { bridgeRoutes } from './bridges/routes.ts';
 export { clusterMetrics } from './cluster-metrics.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { Instruments } from './instruments.ts';

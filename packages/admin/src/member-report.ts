@@ -1,5 +1,6 @@
 import { utf8Bytes, utf8Text } from '@lockstep/model';
 import type { Alarm } from './api.ts';
+import type { AccessReport } from './bridges/bridge-monitor.ts';
 import type { TrafficSample, TrafficSamples } from './traffic.ts';
 
 /** The name under which reports are gossiped. Releases up to 0.2.0 ignore it. */
@@ -15,6 +16,8 @@ export interface MemberReport {
   /** The alarms that only this member can detect. */
   readonly alarms: readonly Alarm[];
   readonly traffic: TrafficSamples;
+  /** Releases up to 0.3.0 leave it out. */
+  readonly access?: AccessReport | undefined;
 }
 
 export const encodeReport = (report: MemberReport): Uint8Array => utf8Bytes(JSON.stringify(report));

@@ -25,7 +25,7 @@ export const Table = {
   LockNotes: 8,
   Fences: 9,
   RemovedMembers: 10,
-  // 11 to 14 are the keyspaces of the bridge.
+  // 11 to 15 are the keyspaces of the bridge.
   /** Keyspaces of doors begin here. */
   FirstKeyspace: 16,
 } as const;

@@ -1,3 +1,4 @@
+export { Allowance, allowancesOf, encodeAllow } from './bridge/allowances.ts';
 export {
   BINDINGS as BRIDGE_BINDINGS,
   type BoundPlace,

@@ -13,6 +13,7 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
+import { ALLOWANCES } from './bridge/allowances.ts';
 import { BINDINGS } from './bridge/bindings.ts';
 import { POLLERS, QUEUE, TICKETS } from './bridge/queue.ts';
 import type { AnyKeyspace, ImageSink, StateMachineOptions } from './contract.ts';
@@ -107,7 +108,7 @@ export class Store {
     this.image = new ImageWriter(sink);
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     const tables: KeyspaceTable[] = [];
-    const own: AnyKeyspace[] = [BINDINGS, QUEUE, TICKETS, POLLERS];
+    const own: AnyKeyspace[] = [BINDINGS, QUEUE, TICKETS, POLLERS, ALLOWANCES];
     for (const extension of [{ keyspaces: own }, ...options.extensions]) {
       for (const definition of extension.keyspaces) {
         const { id, name } = definition;

@@ -1,4 +1,5 @@
 import {
+  bridgeFindingsRoute,
   bridgeRoutes,
   clusterRoute,
   keyRoutes,
@@ -40,6 +41,8 @@ export async function openAdmin(
   ];
   const names = known.map((text) => parseAddress(text)!.host);
   const protocols = adapters.map(({ adapter }) => adapter);
+  const extensions = protocols.map(({ extension }) => extension);
+  const { bridges } = member.monitor;
   const refusals = new RefusalLog(
     (text) => member.log.warn(text),
     () => performance.now(),
@@ -60,10 +63,8 @@ export async function openAdmin(
       clusterRoute(member.monitor),
       ...keyRoutes(replica, protocols),
       leaseRoute(replica, protocols),
-      ...bridgeRoutes(
-        replica,
-        protocols.map(({ extension }) => extension),
-      ),
+      ...bridgeRoutes(replica, extensions, bridges),
+      ...(bridges ? [bridgeFindingsRoute(monitor, extensions, bridges)] : []),
       ...lockRoutes(monitor),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),

@@ -34,7 +34,12 @@ export function publishedPortOf(
 ): Port {
   const port = portOf(settings, name);
   const advertised = addressesOf(settings[`advertise-${name}`]);
-  return { ...port, published: publishedAddress(addressesOf(port.listen), advertised, isSecure) };
+  const listened = addressesOf(port.listen);
+  return {
+    ...port,
+    published: publishedAddress(listened, advertised, isSecure),
+    requiresCertificate: settings['trusted-ca-file'] !== '' && listened.every(isSecure),
+  };
 }
 
 /** The advertised address, or else a usable one of the listener. */

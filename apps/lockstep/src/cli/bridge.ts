@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
@@ -6,7 +6,34 @@ const loadBridgeCommands = () => import('../commands/bridge.ts');
 
 const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
 
-interface AddFlags extends AdminFlags {
+const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'];
+
+function collectProtocols(text: string, earlier: readonly string[] = []): string[] {
+  const names = text.split(',');
+  if (names.every((name) => PROTOCOLS.includes(name))) return [...earlier, ...names];
+  throw new InvalidArgumentError(`Expected one of ${PROTOCOLS.join(', ')}.`);
+}
+
+interface AllowFlags extends AdminFlags {
+  readonly crossAuthentication?: boolean;
+  readonly literal?: boolean;
+}
+
+const withAllowances = (command: Command): Command =>
+  command
+    .option(
+      '--cross-authentication',
+      "Let the clients of every place read, take and break the lock, past the others' passwords.",
+    )
+    .option('--literal', 'Take what looks like a wildcard or a typing error as written.');
+
+const allowancesOf = ({ crossAuthentication, literal }: AllowFlags) => ({
+  ...(crossAuthentication && { crossAuthentication }),
+  ...(literal && { literal }),
+});
+
+interface AddFlags extends AllowFlags {
+  readonly without?: string[];
   readonly etcd?: string[];
   readonly zookeeper?: string[];
   readonly redis?: string[];
@@ -31,12 +58,14 @@ export function declareBridge(program: Command): void {
       .addOption(adminOption())
       .addOption(outputOption());
 
-  command('add <name>', "Bridge a lock. With a final *, as in 'jobs/*', every lock that begins so.")
+  const add = "Bridge a lock. With a final *, as in 'jobs/*', every lock that begins so.";
+  withAllowances(command('add <name>', add))
     .option('--etcd <prefix>', 'The etcd prefix. Defaults to NAME/. Can be repeated.', collect)
     .option('--zookeeper <path>', 'The parent node. Defaults to /NAME. Can be repeated.', collect)
     .option('--redis <key>', 'The Redis key. Defaults to NAME. Can be repeated.', collect)
     .option('--redis-db <n>', 'The database of the Redis key. Defaults to 0.', wholeNumber(0, 15))
     .option('--consul <key>', 'The Consul key. Defaults to NAME/.lock. Can be repeated.', collect)
+    .option('--without <protocol>', 'Leave a protocol out. Can be repeated.', collectProtocols)
     .addOption(reasonOption())
     .action(async (name: string, flags: AddFlags) => {
       const { etcd = [], zookeeper = [], redisDb, redis = redisDb ? [name] : [] } = flags;
@@ -46,8 +75,17 @@ export function declareBridge(program: Command): void {
         ...zookeeper.map(at('zookeeper')),
         ...redis.map(at(redisDb ? `redis/${redisDb}` : 'redis')),
         ...(flags.consul ?? []).map(consulPlace),
+        ...(flags.without ?? []).map((protocol) => ({ protocol, location: null })),
       ];
-      await (await loadBridgeCommands()).changeBridge({ action: 'add', name, places }, flags);
+      const change = { action: 'add', name, places, ...allowancesOf(flags) } as const;
+      await (await loadBridgeCommands()).changeBridge(change, flags);
+    });
+
+  withAllowances(command('allow <name>', 'Accept what `doctor` reports about a bridge.'))
+    .addOption(reasonOption())
+    .action(async (name: string, flags: AllowFlags) => {
+      const change = { action: 'allow', name, ...allowancesOf(flags) } as const;
+      await (await loadBridgeCommands()).changeBridge(change, flags);
     });
 
   command('list', 'List the bridged locks and their places.').action(async (flags: AdminFlags) =>

@@ -7,6 +7,7 @@ import { askOne } from '../client/admin-client.ts';
 import { type AdminFailure, wrongPort } from '../client/admin-failure.ts';
 import { printJson, shellWord } from '../client/output.ts';
 import { EXIT_CODES } from '../exit-code.ts';
+import { bridgeFindings } from './bridge-findings.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
 
 export interface DoctorOptions {
@@ -18,6 +19,8 @@ export interface DoctorOptions {
   readonly json: boolean;
 }
 
+const PARTIAL = 'There may be more findings about bridges and locks: the search reached a limit.\n';
+
 /** Prints the findings and returns the exit code. */
 export async function runDoctor({
   admin,
@@ -26,7 +29,12 @@ export async function runDoctor({
   json,
 }: DoctorOptions): Promise<number> {
   const observations = await observeCluster(admin, guessed);
-  const findings = diagnose(observations).map((finding) => ({
+  const bridges = await bridgeFindings(observations);
+  // The alarm about bridges sums up what the findings list one by one.
+  const general = diagnose(observations).filter(({ id }) =>
+    bridges.findings.every((finding) => finding.id !== id),
+  );
+  const findings = [...general, ...bridges.findings].map((finding) => ({
     ...finding,
     command: withFlags(finding.command, connectionFlags),
   }));
@@ -34,9 +42,10 @@ export async function runDoctor({
     ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
   ].sort();
   const health = findings[0]?.level ?? 'ok';
-  if (json) printJson({ health, checked, findings });
+  if (json) printJson({ health, checked, findings, ...(!bridges.complete && { partial: true }) });
   else {
     for (const finding of findings) console.log(describe(finding));
+    if (!bridges.complete) console.log(PARTIAL);
     const errors = findings.filter(({ level }) => level === 'error').length;
     const counts = `${count(errors, 'error')}, ${count(findings.length - errors, 'warning')}`;
     const who =

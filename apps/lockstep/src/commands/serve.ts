@@ -32,6 +32,7 @@ import {
 import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
+import { memberAccess } from '../adapters/access.ts';
 import { openAdmin } from '../adapters/admin.ts';
 import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authentication.ts';
 import type { Port } from '../adapters/port.ts';
@@ -127,7 +128,10 @@ export async function serve(
   };
   const own = replica.state.members().find(({ id }) => id === replica.member);
   for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
-  const monitor = startMonitor(replica, instruments, security, log);
+  const monitor = startMonitor(replica, instruments, security, log, {
+    extensions: adapters.map(({ adapter }) => adapter.extension),
+    access: () => memberAccess(adapters, settings, replica.state, zoo),
+  });
   events = monitor;
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>

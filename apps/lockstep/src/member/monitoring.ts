@@ -1,4 +1,4 @@
-import { ClusterMonitor, type Instruments } from '@lockstep/admin';
+import { ClusterMonitor, type ClusterMonitorOptions, type Instruments } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import type { Logger } from 'pino';
 import type { Security } from '../settings/security.ts';
@@ -12,6 +12,7 @@ export function startMonitor(
   instruments: Instruments,
   security: Security,
   log: Logger,
+  bridges: NonNullable<ClusterMonitorOptions['bridges']>,
 ): ClusterMonitor {
   return new ClusterMonitor({
     replica,
@@ -20,6 +21,7 @@ export function startMonitor(
     certificates: () => certificateFiles(security),
     peersSecured: security.peers !== undefined,
     releaseOf,
+    bridges,
     onEvent: ({ kind, level, text }, fields) => log[level]({ event: kind, ...fields }, text),
   });
 }

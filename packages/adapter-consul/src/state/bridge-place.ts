@@ -1,7 +1,8 @@
-import { type ByteString, fromByteString } from '@lockstep/model';
+import { fromByteString } from '@lockstep/model';
 import type { KeyPlace, KeyspaceDefinition } from '@lockstep/state-machine';
+import { keyAddress, namedAddress } from './bridge-address.ts';
 import { breakHold, putEntry } from './entry-writes.ts';
-import { heldKeyAt, holdPlaceOf, LOCK_SUFFIX, MIRROR_SESSION } from './holds.ts';
+import { heldKeyAt, holdPlaceOf, MIRROR_SESSION } from './holds.ts';
 import { ENTRIES, type Hold, KEY_BYTES_MAX, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
 
 /** Go's Lock refuses a key with other flags. */
@@ -34,10 +35,6 @@ function placeOf(name: string, keyspace: KeyspaceDefinition<Hold>): KeyPlace {
 
 /** `consul` is the lock that `consul lock LOCATION` takes, and `consul/key` any other key. */
 export const consulPlaces: readonly KeyPlace[] = [
-  {
-    ...placeOf('consul', NAMED_HOLDS),
-    suffix: LOCK_SUFFIX,
-    defaultLocation: (name: ByteString) => name,
-  },
-  placeOf('consul/key', KEY_HOLDS),
+  { ...placeOf('consul', NAMED_HOLDS), ...namedAddress },
+  { ...placeOf('consul/key', KEY_HOLDS), ...keyAddress },
 ];

@@ -1,5 +1,6 @@
 import { fromByteString, NO_LEASE, toByteString } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, type QueuePlace } from '@lockstep/state-machine';
+import { etcdAddress } from './bridge-address.ts';
 import { isOccupied, MIRROR, unservedKeys } from './bridge-claims.ts';
 import { ETCD, valueBytes } from './keyspace.ts';
 
@@ -8,8 +9,7 @@ export const etcdPlace: QueuePlace = {
   name: 'etcd',
   form: 'queue',
   keyspace: ETCD,
-  defaultLocation: (name) => name,
-  normalize: (typed) => typed.replace(/\/$/, ''),
+  ...etcdAddress,
   isLocation: () => true,
   locate(key) {
     const slash = key.lastIndexOf('/');

@@ -1,6 +1,7 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import type { KeyPlace } from '@lockstep/state-machine';
 import { BRIDGE_POLLERS_MAX, spotAtKey } from '@lockstep/state-machine';
+import { redisAddress } from './bridge-address.ts';
 import { dropElements } from './collections.ts';
 import type { Execution } from './command.ts';
 import { DATABASES } from './keyspace-numbers.ts';
@@ -44,7 +45,7 @@ function placeOf(db: number): KeyPlace {
     name: db === 0 ? 'redis' : `redis/${db}`,
     form: 'key',
     keyspace,
-    ...(db === 0 && { defaultLocation: (name: ByteString) => name }),
+    ...redisAddress(db),
     isLocation: () => true,
     ownerOf: (reader, key) => bridgedOwner(reader.get(keyspace, key)!.value),
     putMirror(tx, key, owner, deadline = 0) {

@@ -4,6 +4,7 @@ import { BRIDGED_OWNER_BYTES_MAX, bindingIndex, hasBindings } from '@lockstep/st
 import { ErrorCode } from '../wire/errors.ts';
 import { baseName, isValidPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
 import { adminChange, createWithParents } from './admin-change.ts';
+import { zookeeperAddress } from './bridge-address.ts';
 import { disturbedLock, isOccupied, isStrict, unservedNodes } from './bridge-claims.ts';
 import {
   COMMON_MIRROR,
@@ -39,8 +40,7 @@ export const zookeeperPlace: QueuePlace = {
   name: 'zookeeper',
   form: 'queue',
   keyspace: ZOOKEEPER_KEYSPACE,
-  defaultLocation: (name) => (name.startsWith('/') ? name : `/${name}`),
-  normalize: (typed) => typed.replace(/(?<=.)\/$/, ''),
+  ...zookeeperAddress,
   isLocation: (path) =>
     path !== '/' &&
     isValidPath(path) &&

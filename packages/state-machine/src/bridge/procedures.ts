@@ -3,6 +3,7 @@ import type { Extension, PlaceKind, Procedure, StateReader, UnservedClaim } from
 import { forcedReleaseProcedure } from '../lock/forced-release.ts';
 import { LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
 import type { MachineTransaction } from '../transaction.ts';
+import { ALLOWANCES, allow, allowancesOf } from './allowances.ts';
 import {
   BINDINGS,
   type BoundPlace,
@@ -223,6 +224,7 @@ const unbind: Procedure<ByteString, BindOutcome> = {
     if (busy !== undefined) return { kind: 'busy', lock: busy };
     for (const one of names) dissolve(tx, bridgedLock(tx, one)!);
     tx.delete(BINDINGS, name);
+    if (allowancesOf(tx, name) !== 0) tx.delete(ALLOWANCES, name);
     tx.bridge.acceptChanges();
     return { kind: 'done' };
   },
@@ -252,7 +254,7 @@ export const BRIDGE_EXTENSION: Extension = {
   name: 'bridge',
   // The store has them from the start.
   keyspaces: [],
-  procedures: [bind, unbind, bridgeForcedRelease],
+  procedures: [bind, unbind, bridgeForcedRelease, allow],
   options: [TURN_MS_OPTION],
 };
 

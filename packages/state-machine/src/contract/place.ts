@@ -1,4 +1,4 @@
-import type { ByteString, ClusterTimeMs, Token } from '@lockstep/model';
+import type { ByteString, ClusterTimeMs, Sliced, Token } from '@lockstep/model';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace } from './record.ts';
 import type { Transaction } from './writing.ts';
@@ -6,17 +6,41 @@ import type { Transaction } from './writing.ts';
 /** How the clients of one keyspace take part in bridged locks. See docs/internals/bridge.md. */
 export type PlaceKind = QueuePlace | KeyPlace;
 
-interface Place {
+/** How operators write and protect a kind of place. Only the admin port uses it, never apply. */
+export interface PlaceAddress {
+  /** The location of a lock's name, if the binding names no places. Left out: none. */
+  defaultLocation?(name: ByteString): ByteString;
+  /** A location as it is stored, from what a person typed. Left out: the same. */
+  normalize?(typed: ByteString, isPattern?: boolean): ByteString;
+  /** What clients add to a location to name their key. Shown to people. */
+  readonly suffix?: string;
+  /** What a client passes to its library, and the protocol's word for that. Left out: a key. */
+  usage?(location: ByteString): { readonly what: string; readonly key: ByteString };
+  /** Why clients would not contend at a location that is written like this. */
+  misspelling?(location: ByteString): Misspelling | undefined;
+  /** Whether rules that are stored with the data keep some clients from this location. */
+  isRestricted?(reader: StateReader, location: ByteString, isPattern: boolean): boolean;
+  /** The same for the records below the location, which can be many. */
+  isRestrictedBelow?(
+    reader: StateReader,
+    location: ByteString,
+    isPattern: boolean,
+  ): Sliced<boolean>;
+}
+
+export interface Misspelling {
+  readonly why: string;
+  /** The location that was probably meant. */
+  readonly instead?: ByteString;
+  /** Clients can use the location as it is written. */
+  readonly mayBeMeant?: boolean;
+}
+
+interface Place extends PlaceAddress {
   /** As `lockstep bridge` and the lock listings call it. */
   readonly name: string;
   /** It has no other kind of place. */
   readonly keyspace: AnyKeyspace;
-  /** The location of a lock's name, if the binding names no places. Left out: none. */
-  defaultLocation?(name: ByteString): ByteString;
-  /** A location as it is stored, from what a person typed. Left out: the same. */
-  normalize?(typed: ByteString): ByteString;
-  /** What clients add to a location to name their key. Shown to people. */
-  readonly suffix?: string;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
   /** Who owns a contender's record, for people. */

@@ -1,0 +1,115 @@
+// What `bridge add` checks before the log.
+import type { ByteString } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import {
+  Allowance,
+  type Binding,
+  type BindOutcome,
+  bindingsOf,
+  checkBinding,
+} from '@lockstep/state-machine';
+import { keyText } from '../keys/key-text.ts';
+import { inSlices } from '../replica-calls.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import { crossingAlarm, spellingAlarm } from './alarms.ts';
+import { fullCrossingOf } from './authentication.ts';
+import type { BridgeMonitor } from './bridge-monitor.ts';
+import type { PlaceKinds } from './places.ts';
+import { Nesting, type SpellingFault, spellingFaults } from './spelling.ts';
+
+interface Review {
+  readonly replica: Replica;
+  readonly kinds: PlaceKinds;
+  readonly monitor: BridgeMonitor | undefined;
+  readonly call: ApiCall;
+  /** Bits of `Allowance`. */
+  readonly allowed: number;
+  /** The binding exists already, so its faults are only warnings. */
+  readonly isStored: boolean;
+}
+
+/** Throws an ApiError, or resolves to warnings. */
+export async function reviewBinding(binding: Binding, review: Review): Promise<string[]> {
+  return [...reviewSpelling(binding, review), ...(await reviewAuthentication(binding, review))];
+}
+
+function reviewSpelling(binding: Binding, review: Review): string[] {
+  const { replica, kinds, allowed, isStored } = review;
+  const faults = spellingFaults(kinds, binding, (allowed & Allowance.Literal) !== 0);
+  if (faults.length === 0) {
+    const refusal = checkBinding(replica.state, (id) => kinds.get(id), binding);
+    if (refusal !== undefined && refusal.kind !== 'unchanged') throw errorOf(refusal, binding.name);
+    faults.push(...nestingFaults(kinds, binding, bindingsOf(replica.state)));
+  }
+  if (faults.length === 0) return [];
+  if (isStored) {
+    const { reason, remedy } = spellingAlarm(binding.name, faults);
+    return [`${reason} ${remedy}`];
+  }
+  const literal = faults.every(({ mayBeMeant }) => mayBeMeant)
+    ? ', or pass --literal if clients use it as written'
+    : '';
+  const fixes = faults.map(({ fix }) => fix).join(', and ');
+  throw new ApiError(400, faults.map(({ cause }) => cause).join('; '), fixes + literal);
+}
+
+function nestingFaults(kinds: PlaceKinds, binding: Binding, others: Binding[]): SpellingFault[] {
+  const nesting = new Nesting(kinds);
+  nesting.add(binding);
+  for (const other of others) {
+    const below = nesting.faultOf(other);
+    if (below !== undefined) return [below];
+  }
+  for (const other of others) nesting.add(other);
+  return [nesting.faultOf(binding) ?? []].flat();
+}
+
+async function reviewAuthentication(binding: Binding, review: Review): Promise<string[]> {
+  const { replica, kinds, monitor, call, allowed, isStored } = review;
+  if (monitor === undefined || allowed & Allowance.CrossAuthentication) return [];
+  const { known, tooOld, unheard } = await monitor.survey();
+  const crossing = await inSlices(call, fullCrossingOf(replica.state, kinds, known, binding));
+  if (isStored) {
+    if (crossing === undefined) return [];
+    const { reason } = crossingAlarm(replica.state, binding.name, crossing);
+    return [`${reason} If this is intended, add --cross-authentication.`];
+  }
+  if (crossing !== undefined) {
+    throw new ApiError(
+      409,
+      `this bridge would cross authentication: ${crossing}`,
+      'pass --cross-authentication to let the clients of every place read, take and break the ' +
+        'lock, or leave a protocol out with --without (docs/operations/security.md#bridges)',
+    );
+  }
+  if (tooOld.length > 0) {
+    throw new ApiError(
+      409,
+      `authentication cannot be checked on ${tooOld.join(', ')}, whose release does not report it`,
+      'finish upgrading the members, or pass --cross-authentication',
+    );
+  }
+  return unheard.map(
+    (name) =>
+      `Authentication was not checked on ${name}, which does not answer. ` +
+      'An alarm is raised if it comes back with other settings.',
+  );
+}
+
+export function errorOf(outcome: BindOutcome, name: ByteString): ApiError {
+  const see = '`lockstep bridge list` shows what is bridged';
+  switch (outcome.kind) {
+    case 'invalid':
+      return new ApiError(400, keyText(outcome.why));
+    case 'overlaps':
+      return new ApiError(409, `its name or a place overlaps '${keyText(outcome.other)}'`, see);
+    case 'busy':
+      return new ApiError(
+        423,
+        `lock '${keyText(outcome.lock)}' is in use in a way that cannot be carried over`,
+        'try again when one protocol alone uses it, with no shares and no LOCK waiters',
+      );
+    default:
+      return new ApiError(404, `'${keyText(name)}' is not bridged`, see);
+  }
+}

@@ -1,0 +1,61 @@
+// What an operator has allowed one bridge. Only the admin port reads it, to decide on warnings.
+import {
+  BinaryWriter,
+  type ByteString,
+  ProcedureFamily,
+  UnknownFormatError,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { KeyspaceDefinition, Procedure, StateReader } from '../contract.ts';
+import { BINDINGS, STRICT_BRIDGE_LEVEL } from './bindings.ts';
+
+export const Allowance = {
+  /** Its places need not admit the same clients. */
+  CrossAuthentication: 1,
+  /** What looks like a wildcard or a typing error in its name and places is meant. */
+  Literal: 2,
+} as const;
+
+const KNOWN = Allowance.CrossAuthentication | Allowance.Literal;
+
+/** Bits of `Allowance` by the name of a binding. The record ends with the binding. */
+export const ALLOWANCES: KeyspaceDefinition<number> = {
+  id: 15,
+  name: 'bridge/allowances',
+  since: STRICT_BRIDGE_LEVEL,
+  unnumbered: true,
+  history: false,
+  ordered: false,
+  codec: {
+    encode: (writer, bits) => void writer.u8(bits),
+    decode(reader) {
+      const bits = reader.u8();
+      if ((bits & ~KNOWN) === 0) return bits;
+      throw new UnknownFormatError(`bridge allowances ${bits} are unknown`);
+    },
+    sizeBytes: () => 1,
+  },
+};
+
+export const allowancesOf = (reader: StateReader, name: ByteString): number =>
+  reader.get(ALLOWANCES, name)?.value ?? 0;
+
+export const allow: Procedure<{ name: ByteString; bits: number }, { kind: 'done' | 'unknown' }> = {
+  id: ProcedureFamily.Lock + 9,
+  version: 1,
+  since: STRICT_BRIDGE_LEVEL,
+  name: 'bridge.allow',
+  readOnly: false,
+  decode: (reader) => ({ name: reader.byteString(), bits: reader.u8() & KNOWN }),
+  run(tx, { name, bits }) {
+    if (tx.get(BINDINGS, name) === undefined) return { kind: 'unknown' };
+    tx.put(ALLOWANCES, name, allowancesOf(tx, name) | bits);
+    return { kind: 'done' };
+  },
+};
+
+/** Adds to the allowances of a binding. Its result is a `BindOutcome`. */
+export function encodeAllow(name: ByteString, bits: number): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(64), allow.id, allow.version);
+  return writer.byteString(name).u8(bits).take();
+}
