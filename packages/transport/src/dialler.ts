@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Credentials } from '@lockstep/listener';
 import WebSocket from 'ws';
+import { lookupPeer } from './peer-lookup.ts';
 
 const BACKOFF_FIRST_MS = 50;
 const BACKOFF_LAST_MS = 1000;
@@ -81,6 +82,7 @@ export class Dialler {
     const scheme = credentials === undefined ? 'ws' : 'wss';
     return new WebSocket(`${scheme}://${address}/peer`, {
       ...credentials?.dialling,
+      lookup: lookupPeer,
       perMessageDeflate: false,
       skipUTF8Validation: true,
       generateMask: zeroMask,

@@ -11,6 +11,8 @@ export interface HttpQuestion {
   readonly security?: ConnectionOptions | undefined;
   /** Sent as `Authorization: Bearer`. */
   readonly token?: string | undefined;
+  /** Left out: `dns.lookup`. */
+  readonly lookup?: RequestOptions['lookup'];
 }
 
 export interface HttpAnswer {
@@ -36,11 +38,12 @@ export async function textOf(response: IncomingMessage): Promise<string> {
 
 /** The same for an answer that is read while it comes. */
 export function openHttp(url: string, question: HttpQuestion): Promise<IncomingMessage> {
-  const { signal, body, security, token } = question;
+  const { signal, body, security, token, lookup } = question;
   const text = body === undefined ? undefined : JSON.stringify(body);
   const options: RequestOptions = {
     signal,
     agent: false,
+    lookup,
     method: text === undefined ? 'GET' : 'POST',
     headers: {
       ...(text !== undefined && { 'content-type': 'application/json' }),

@@ -1,6 +1,7 @@
 import type { Credentials } from '@lockstep/listener';
 import type { MemberId } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
+import { lookupPeer } from '@lockstep/transport';
 import { withDeadline } from '../client/deadline.ts';
 import { askHttp } from '../client/http-client.ts';
 
@@ -90,7 +91,8 @@ async function askPeer(
   const url = `${credentials === undefined ? 'http' : 'https'}://${address}/members`;
   try {
     const answer = await withDeadline(ANSWER_MS_MAX, async (signal) => {
-      const { status, text } = await askHttp(url, { signal, security: credentials?.dialling });
+      const security = credentials?.dialling;
+      const { status, text } = await askHttp(url, { signal, security, lookup: lookupPeer });
       return status === 200 || status === 403
         ? (JSON.parse(text) as ClusterDescription | null)
         : null;
