@@ -1,3 +1,4 @@
+import dns from 'node:dns';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { isLong, rounds } from '../../../test/support/rounds.ts';
 import { KvService } from '../../adapter-etcd/src/services/kv.ts';
@@ -197,3 +198,27 @@ it('renews many holds on one stream', async () => {
   const range = { key: b('many-'), rangeEnd: b('many.'), countOnly: true };
   expect(await member.door.call(KV.range, range)).toMatchObject({ count: 0 });
 }, 600_000);
+
+describe.runIf(process.platform === 'linux')('one DNS name for several members', () => {
+  it('is a list of them: the client leaves the one that is cut off, and keeps its lock', async () => {
+    const first = await member.wire();
+    const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
+    const wires = [first];
+    for (const host of hosts.slice(1)) wires.push(await member.wire(host, first.port));
+    const addresses = hosts.map((address) => ({ address, family: 4 }));
+    vi.spyOn(dns.promises, 'lookup').mockResolvedValue(addresses as never);
+    const client = await member.connect({ endpoints: `members.test:${first.port}` });
+    const hold = await client.lock('named', LONG);
+
+    // Like a member without a quorum, each accepts connections and fails the request.
+    for (const wire of wires.slice(0, 2)) {
+      wire.onRequest = (chunk) => {
+        if (chunk.includes('wanted')) wire.reset('open');
+      };
+    }
+    await member.put('wanted', 'value');
+    expect(await client.get('wanted')).toEqual(b('value'));
+    expect(wires.map(({ connections }) => connections)).toEqual([1, 1, 1]);
+    hold.assertHeld();
+  });
+});

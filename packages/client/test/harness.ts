@@ -27,10 +27,10 @@ export class Wire {
   readonly #sockets = new Set<Socket>();
   readonly #server = createServer({ noDelay: true });
 
-  static async to(port: number) {
+  static async to(port: number, host = '127.0.0.1', listen = 0) {
     const wire = new Wire();
     wire.#server.on('connection', (socket) => wire.#accept(socket, port));
-    await new Promise<void>((resolve) => wire.#server.listen(0, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => wire.#server.listen(listen, host, resolve));
     wire.port = (wire.#server.address() as { port: number }).port;
     return wire;
   }
@@ -92,8 +92,8 @@ export function useMember(options: () => Parameters<typeof DoorFixture.open>[0] 
       clients.push(client);
       return client;
     },
-    async wire() {
-      const wire = await Wire.to(member.door.handle.port);
+    async wire(host?: string, port?: number) {
+      const wire = await Wire.to(member.door.handle.port, host, port);
       wires.push(wire);
       return wire;
     },

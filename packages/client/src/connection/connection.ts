@@ -4,6 +4,7 @@ import { Limiter } from '../async/limiter.ts';
 import { settled, waitFor } from '../async/wait.ts';
 import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
 import { LOGIN, type Method, TIME_TO_LIVE } from '../etcd.ts';
+import { AddressOrder } from './address-order.ts';
 import { type Endpoint, endpointsOf } from './endpoints.ts';
 import {
   describe,
@@ -36,6 +37,7 @@ export interface CallOptions {
 export class Connection {
   readonly timeoutMs: number;
   readonly #endpoints: readonly Endpoint[];
+  readonly #orders: readonly AddressOrder[];
   readonly #user: { name: string; password: string } | undefined;
   readonly #limiter = new Limiter(CALLS_MAX);
   readonly #sessions = new Set<Session>();
@@ -54,6 +56,7 @@ export class Connection {
     const { user, password, timeout = 10_000 } = options;
     this.timeoutMs = checkMs('timeout', timeout, 100);
     this.#endpoints = endpointsOf(options);
+    this.#orders = this.#endpoints.map(({ address }) => new AddressOrder(address));
     if (user === undefined && password === undefined) return;
     if (user === undefined || typeof password !== 'string') {
       throw new TypeError('user and password must be given together, as strings');
@@ -144,7 +147,10 @@ export class Connection {
     }
     this.#failuresInARow += 1;
     if (this.canLogInAgain(failure)) this.#token = undefined;
-    else this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
+    else {
+      this.#orders[this.#endpointIndex]!.failed(session.peer);
+      this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
+    }
     this.#current = undefined;
     session.retire();
     setTimeout(() => {
@@ -164,7 +170,9 @@ export class Connection {
       await waitFor(backoffMs * (0.5 + Math.random() / 2), this.#closing.signal);
       this.#closing.signal.throwIfAborted();
     }
-    const session = new Session(this.#endpoints[this.#endpointIndex]!);
+    const target = await this.#orders[this.#endpointIndex]!.target(this.#closing.signal);
+    this.#closing.signal.throwIfAborted();
+    const session = new Session(this.#endpoints[this.#endpointIndex]!, target);
     this.#sessions.add(session);
     if (this.#user !== undefined && this.#token === undefined) {
       const limitMs = ATTEMPT_MS * Math.min(2 + this.#failuresInARow, 5);

@@ -21,10 +21,12 @@ export class Session {
   readonly #metadata = new Metadata();
   readonly #calls = new Set<{ cancel(): void }>();
   readonly #retirement = new AbortController();
+  #lastCall: { getPeer(): string } | undefined;
 
-  constructor({ address, credentials, servername }: Endpoint) {
+  constructor({ address, credentials, servername }: Endpoint, target = `dns:${address}`) {
     this.address = address;
-    this.#client = new Client(`dns:${address}`, credentials, {
+    this.#client = new Client(target, credentials, {
+      'grpc.default_authority': address,
       'grpc.use_local_subchannel_pool': 1,
       'grpc.max_receive_message_length': -1,
       'grpc.service_config_disable_resolution': 1,
@@ -40,6 +42,11 @@ export class Session {
   /** Fires when new requests go to another session. Answers may still arrive on this one. */
   get retired(): AbortSignal {
     return this.#retirement.signal;
+  }
+
+  /** The `ip:port` that the session is connected to. Before that, gRPC gives its target. */
+  get peer(): string | undefined {
+    return this.#lastCall?.getPeer();
   }
 
   useToken(token: string): void {
@@ -67,6 +74,7 @@ export class Session {
         },
       );
       this.#calls.add(call);
+      this.#lastCall = call;
       const stopListening = onAbort(signal, () => call.cancel());
     });
   }
@@ -78,6 +86,7 @@ export class Session {
   ): Stream<Request> {
     const call = this.#client.makeBidiStreamRequest(path, encode, decode, this.#metadata);
     this.#calls.add(call);
+    this.#lastCall = call;
     call.on('data', onReply);
     // The status event reports the same error.
     call.on('error', () => undefined);
