@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { connect, createServer, type Socket } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { which } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
@@ -94,6 +96,52 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
     const [pid] = await run.prints(/^(\d+)$/m);
     await redis.call('LOCK', 'ACQUIRE', 'at once', 'next', 'PX', 1000, 'BLOCK', 0);
     expect(isRunning(pid)).toBe(false);
+  });
+
+  it('ends the background workers of a nested lock before the next holder', async () => {
+    const inner = `${process.execPath} ${MAIN} lock --redis ${portsOf(leader)} inner --`;
+    // One orphan has left its session. The other has dropped its environment.
+    const orphans = ['setsid', 'env -i'].map((how) => `$(${how} sleep 60 >/dev/null & echo $!)`);
+    const run = lock(
+      [leader],
+      '10s',
+      'outer',
+      `${inner} sh -c 'echo $$ ${orphans.join(' ')}; sleep 60'`,
+    );
+    const pids = await run.prints(PIDS);
+    run.child.kill('SIGSTOP');
+    await redis.call('LOCK', 'ACQUIRE', 'outer', 'next', 'PX', 1000, 'BLOCK', 0);
+    expect(pids.filter(isRunning)).toEqual([]);
+  });
+
+  it('keeps the lock through another address of its one name', async () => {
+    const port = await freePort();
+    const sockets: Socket[] = [];
+    const relays = [follower, leader].map((member, i) =>
+      createServer((client) => {
+        const server = connect(member.ports.redis, '127.0.0.1');
+        for (const socket of [client, server]) sockets.push(socket.on('error', () => undefined));
+        client.pipe(server).pipe(client);
+      }).listen(port, `127.0.0.${i + 1}`),
+    );
+    onTestFinished(() => {
+      for (const socket of sockets) socket.destroy();
+      for (const relay of relays) relay.close();
+    });
+    const env = {
+      ...process.env,
+      NODE_OPTIONS: `--import=${new URL('../support/pretend.js', import.meta.url)}`,
+      PRETEND_ADDRESSES: '127.0.0.1,127.0.0.2',
+    };
+    const words = ['lock', '--redis', `members.test:${port}`, '--ttl', '8s', 'named', '--'];
+    const job = ['sh', '-c', 'echo $LOCKSTEP_TOKEN; read line'];
+    const run = watch(spawn(process.execPath, [MAIN, ...words, ...job], { env }));
+    const [token] = await run.prints(/^(\d+)$/m);
+    follower.signal('SIGSTOP');
+    await pass(8500);
+    expect(await redis.call('LOCK', 'TOKEN', 'named')).toBe(token);
+    run.child.stdin!.end('\n');
+    expect(await run.exit).toBe(0);
   });
 
   it('keeps the lock through another member when its own is paused', async () => {

@@ -1,3 +1,4 @@
+import type { LookupFunction } from 'node:net';
 import { type Address, formatAddress } from '../settings/option-value.ts';
 import { explainFailure } from './connection-failure.ts';
 import { memberSecurity } from './credentials.ts';
@@ -7,6 +8,8 @@ import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './res
 export interface RedisAddress extends Address {
   /** The address was given as `rediss://`: use TLS. */
   readonly secure: boolean;
+  /** Orders the addresses of `host`. Left out: as the system does. */
+  readonly lookup?: LookupFunction;
 }
 
 const CONNECT_MS_MAX = 3000;

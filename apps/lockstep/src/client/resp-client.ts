@@ -1,4 +1,4 @@
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecure, TLSSocket } from 'node:tls';
 import type { Address } from '../settings/option-value.ts';
 import { type RespEncoding, RespParser, type RespValue } from './resp-parser.ts';
@@ -37,7 +37,7 @@ export class RespClient {
 
   /** Over TLS when `security` is given. `signal` aborts connecting. */
   static open(
-    { host, port }: Address,
+    { host, port, lookup }: Address & { readonly lookup?: LookupFunction },
     security?: ConnectionOptions,
     encoding: RespEncoding = 'utf8',
     signal?: AbortSignal,
@@ -46,9 +46,8 @@ export class RespClient {
       const secure = security !== undefined;
       // Hosted servers choose their certificate by the name, which Node does not send unasked.
       const name = isIP(host) === 0 && { servername: host };
-      const socket = secure
-        ? connectSecure({ ...name, ...security, host, port })
-        : connect(port, host);
+      const to = { host, port, ...(lookup && { lookup, autoSelectFamily: true }) };
+      const socket = secure ? connectSecure({ ...name, ...security, ...to }) : connect(to);
       socket.once('error', reject);
       signal?.addEventListener('abort', () => socket.destroy(signal.reason));
       socket.once(secure ? 'secureConnect' : 'connect', () => {

@@ -21,6 +21,7 @@ import {
   Job,
   MARGIN,
 } from './job.ts';
+import { checkProcessControl } from './process-tree.ts';
 
 export interface EtcdFlags {
   readonly endpoints: string;
@@ -57,6 +58,7 @@ export async function runElected(
   flags: ElectFlags,
 ): Promise<number> {
   const { ttl, value = `${hostname()}:${process.pid}` } = flags;
+  checkProcessControl();
   const client = await connectWith(flags);
   const interruption = new AbortController();
   const { signal } = interruption;

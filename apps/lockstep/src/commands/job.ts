@@ -1,11 +1,14 @@
 // The process handling that `lockstep lock` and `lockstep elect` share.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 import { monotonicMs } from '../client/deadline.ts';
 import { EXIT_CODES } from '../exit-code.ts';
 import { hasTerminal, isInForeground, NO_PID, ProcessTree } from './process-tree.ts';
+
+const JOB_VARIABLE_PREFIX = 'LOCKSTEP_JOB_';
 
 const EXIT_NOT_EXECUTABLE = EXIT_CODES.notExecutable.code;
 const EXIT_NOT_FOUND = EXIT_CODES.notFound.code;
@@ -52,25 +55,30 @@ export class Job {
   ) {
     this.#say = say;
     const [program = '', ...args] = command;
-    const marker = `LOCKSTEP_OWNER=${owner}`;
+    // A nested `lockstep lock` replaces LOCKSTEP_OWNER, but passes this variable on.
+    const own = `${JOB_VARIABLE_PREFIX}${randomBytes(8).toString('hex').toUpperCase()}`;
+    const markers = [`LOCKSTEP_OWNER=${owner}`, `${own}=`];
     const script = fileURLToPath(new URL('./lock-watchdog.js', import.meta.url));
-    this.#watchdog = spawn(process.execPath, [script, marker], {
+    this.#watchdog = spawn(process.execPath, [script, ...markers], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
     });
     this.#watchdog.on('error', (error) => say(`could not start the watchdog: ${error.message}`));
+    if (this.#watchdog.pid === undefined) {
+      throw new Error('the command was not started, because its watchdog process could not be');
+    }
     this.#watchdog.stdin?.on('error', () => undefined);
     // This process may be suspended as soon as the command runs, so the deadline goes first.
     this.#watchdog.stdin?.write(`${NO_PID} ${killAtMs}\n`);
     const variables = { LOCKSTEP_LOCK: name, LOCKSTEP_OWNER: owner, LOCKSTEP_TOKEN: String(token) };
     this.#child = spawn(program, args, {
       stdio: 'inherit',
-      env: { ...process.env, ...variables },
+      env: { ...process.env, ...variables, [own]: '1' },
       // Node makes a process group only with a new session, which would lose the terminal.
       detached: !this.#sharesTerminal,
     });
     const { pid } = this.#child;
-    this.#tree = pid === undefined ? undefined : new ProcessTree(pid, marker);
+    this.#tree = pid === undefined ? undefined : new ProcessTree(pid, markers);
   }
 
   get wasAskedToStop(): boolean {

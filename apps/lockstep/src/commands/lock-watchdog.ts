@@ -1,7 +1,7 @@
 // A process that `lockstep lock` starts beside its command. It stops the command in time when
 // `lockstep lock` itself cannot, because it was killed or suspended.
 //
-// Its argument is the command's environment marker. Each line on stdin is `PID KILL_AT_MS`, where
+// Its arguments are the markers of `ProcessTree`. Each line on stdin is `PID KILL_AT_MS`, where
 // the time is of `monotonicMs`, and the pid is NO_PID until the command has started. The end of
 // stdin means that `lockstep lock` has died.
 import { createInterface } from 'node:readline';
@@ -11,9 +11,9 @@ import { NO_PID, ProcessTree } from './process-tree.ts';
 
 const GRACE_MS_MAX = 10_000;
 
-const marker = process.argv[2]!;
+const markers = process.argv.slice(2);
 let root = NO_PID;
-let tree = new ProcessTree(root, marker);
+let tree = new ProcessTree(root, markers);
 let killAtMs = 0;
 let cancel = (): void => undefined;
 
@@ -28,7 +28,7 @@ for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => u
 createInterface({ input: process.stdin })
   .on('line', (line) => {
     const [pid = NO_PID, atMs = 0] = line.split(' ').map(Number);
-    if (pid !== root) tree = new ProcessTree(pid, marker);
+    if (pid !== root) tree = new ProcessTree(pid, markers);
     root = pid;
     killAtMs = atMs;
     cancel();

@@ -4,6 +4,7 @@ import { printable } from '@lockstep/model';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from '../client/deadline.ts';
 import { LockLease, type LockOptions } from '../client/lock-lease.ts';
+import { membersBehind } from '../client/named-members.ts';
 import { EXIT_CODES } from '../exit-code.ts';
 import {
   catchSignals,
@@ -13,6 +14,7 @@ import {
   Job,
   MARGIN,
 } from './job.ts';
+import { checkProcessControl } from './process-tree.ts';
 
 /** Exit codes of our own; the command's code is passed on otherwise. */
 const EXIT_TIMED_OUT = EXIT_CODES.timedOut.code;
@@ -31,7 +33,9 @@ export async function runLocked(
   options: LockOptions,
 ): Promise<number> {
   const owner = `${hostname()}:${process.pid}:${randomUUID()}`;
-  const lease = new LockLease(name, owner, options);
+  if (command.length > 0) checkProcessControl();
+  const addresses = await membersBehind(options.addresses);
+  const lease = new LockLease(name, owner, { ...options, addresses });
   let onSignal: (signal: NodeJS.Signals) => void;
   const interrupted = new Promise<NodeJS.Signals>((resolve) => {
     onSignal = resolve;
@@ -54,8 +58,13 @@ export async function runLocked(
 
   const graceMs = Math.min(options.ttlMs / 5, GRACE_MS_MAX);
   const killAt = (): number => lease.untilMs - options.ttlMs * MARGIN;
-  const job =
-    command.length === 0 ? undefined : new Job(command, name, owner, lease.token, killAt(), say);
+  let job: Job | undefined;
+  try {
+    if (command.length > 0) job = new Job(command, name, owner, lease.token, killAt(), say);
+  } catch (error) {
+    await lease.release();
+    throw error;
+  }
   if (job !== undefined) onSignal = (signal) => job.forward(signal);
   else console.log(`holding '${printable(name)}' with token ${lease.token}; Ctrl-C releases it`);
   const lost = new Promise<Loss>((resolve) => {

@@ -11,7 +11,7 @@ interface ProcessRow {
   readonly started: string;
 }
 
-/** As the root of a tree: its processes are found by the marker alone. */
+/** As the root of a tree: its processes are found by the markers alone. */
 export const NO_PID = -1;
 
 const POLL_MS = 20;
@@ -19,28 +19,29 @@ const POLL_MS = 20;
 const KILL_WAIT_MS_MAX = 1000;
 
 /**
- * A command and everything it started: its descendants, its process group if it leads one, and on
- * Linux every process that inherited `marker` in its environment, which finds orphans and daemons.
+ * A command and everything it started: its descendants, the process groups that they lead, and on
+ * Linux every process that inherited a marker in its environment, which finds orphans and daemons.
  */
 export class ProcessTree {
   readonly #root: number;
-  readonly #marker: string;
+  readonly #markers: readonly string[];
   /** Start times by pid. Remembered, because a child loses its ancestry when its parent exits. */
   #known = new Map<number, string>();
-  /** Processes whose environment lacks the marker, as `pid started`. */
+  /** Processes whose environment lacks the markers, as `pid started`. */
   #unmarked = new Set<string>();
   #groupIsOurs = true;
 
-  constructor(root: number, marker: string) {
+  constructor(root: number, markers: readonly string[]) {
     this.#root = root;
-    this.#marker = marker;
-    const row = process.platform === 'linux' ? procRow(String(root)) : listProcesses();
+    this.#markers = markers;
+    const row = process.platform === 'linux' ? procRow(String(root)) : (listProcesses() ?? []);
     for (const { pid, started } of row) if (pid === root) this.#known.set(pid, started);
   }
 
   /** The pids of the tree that run now. */
   list(): number[] {
     const rows = listProcesses();
+    if (rows === undefined) return this.#listBlindly();
     const found = new Map<number, string>();
     const unmarked = new Set<string>();
     const isReused = (row: ProcessRow): boolean =>
@@ -51,16 +52,24 @@ export class ProcessTree {
       const isOurs =
         this.#known.get(pid) === started ||
         (this.#groupIsOurs && group === this.#root) ||
-        (!this.#unmarked.has(id) && environmentOf(pid).includes(this.#marker));
+        (!this.#unmarked.has(id) && hasMarker(pid, this.#markers));
       if (isOurs) found.set(pid, started);
       else unmarked.add(id);
     }
     for (let size = -1; size !== found.size; ) {
       size = found.size;
-      for (const { pid, parent, started } of rows) if (found.has(parent)) found.set(pid, started);
+      for (const { pid, parent, group, started } of rows) {
+        if (found.has(parent) || found.has(group)) found.set(pid, started);
+      }
     }
     [this.#known, this.#unmarked] = [found, unmarked];
     return [...found.keys()];
+  }
+
+  /** When `ps` fails, as it does at the limit of processes: the last list, and the root's group. */
+  #listBlindly(): number[] {
+    const root = this.#root !== NO_PID && this.#groupIsOurs ? [this.#root, -this.#root] : [];
+    return [...new Set([...root, ...this.#known.keys()])].filter(exists);
   }
 
   /** SIGTERM now, and SIGKILL to what still runs at `killAtMs`. Resolves when all are gone. */
@@ -82,6 +91,28 @@ export class ProcessTree {
   }
 }
 
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
+
+/** Throws where a command's processes cannot be found, so that they could not be stopped. */
+export function checkProcessControl(): void {
+  const { platform } = process;
+  if (platform !== 'win32' && listProcesses()?.some(({ pid }) => pid === process.pid)) return;
+  const remedies: Partial<Record<NodeJS.Platform, string>> = {
+    win32: 'this does not work on Windows; use WSL, or @lockstep/client in your program',
+    linux: 'mount /proc, which lists the processes',
+  };
+  const remedy = remedies[platform] ?? 'put `ps`, which lists the processes, on the PATH';
+  throw new Error(
+    `the command was not started, because it could not be stopped in time: ${remedy}`,
+  );
+}
+
 function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   for (const pid of pids) {
     try {
@@ -92,13 +123,19 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   }
 }
 
-/** All processes but zombies. */
-function listProcesses(): ProcessRow[] {
-  if (process.platform === 'linux') {
+/** All processes but zombies. Undefined if the system does not list them. */
+function listProcesses(): ProcessRow[] | undefined {
+  try {
+    if (process.platform !== 'linux') return psRows();
     return readdirSync('/proc')
       .filter((name) => /^\d+$/.test(name))
       .flatMap(procRow);
+  } catch {
+    return undefined;
   }
+}
+
+function psRows(): ProcessRow[] {
   const columns = ['pid=', 'ppid=', 'pgid=', 'state=', 'lstart='].flatMap((one) => ['-o', one]);
   return execFileSync('ps', ['-A', ...columns], { encoding: 'utf8' })
     .split('\n')
@@ -124,7 +161,10 @@ function procRow(pid: string): ProcessRow[] {
   return [{ pid: Number(pid), parent: Number(parent), group: Number(group), started }];
 }
 
-const environmentOf = (pid: number): string => readProc(`/proc/${pid}/environ`);
+function hasMarker(pid: number, markers: readonly string[]): boolean {
+  const environment = readProc(`/proc/${pid}/environ`);
+  return markers.some((marker) => environment.includes(marker));
+}
 
 function readProc(path: string): string {
   try {

@@ -24,12 +24,16 @@ const KNOWN = [
 /** What Kubernetes sets in every pod beside a service that is called lockstep. */
 const OF_A_SERVICE = /^LOCKSTEP_(\w+_)?(SERVICE|PORT)(_|$)/;
 
+/** What `lockstep lock` marks its command's processes with. */
+const OF_A_JOB = /^LOCKSTEP_JOB_[\dA-F]+$/;
+
 /** One line for each variable that looks like an option and sets none. */
 export function describeUnknownVariables(
   environment: Readonly<Record<string, string | undefined>>,
 ): string[] {
   return Object.keys(environment)
     .filter((name) => name.startsWith(PREFIX) && !KNOWN.includes(name) && !OF_A_SERVICE.test(name))
+    .filter((name) => !OF_A_JOB.test(name))
     .sort()
     .map(
       (name) =>
