@@ -17,12 +17,15 @@ const SPACE_RETRY_MS = 1000;
 
 /**
  * ImageStore on classic-level. One write is in flight at a time: LevelDB would merge several only
- * by blocking threads of the pool that file operations need too.
+ * by blocking threads of the pool that file operations need too. So is one `getMany`: clients
+ * cause those in any number, and they would queue in the pool ahead of the log's writes.
  */
 export class LevelImageStore implements ImageStore {
   readonly #database: LevelDatabase;
   #isWriting = false;
   #isClosed = false;
+  /** Settles when the last `getMany` has. */
+  #reads: Promise<unknown> = Promise.resolve();
   /** What waits for a database that is open again. */
   #waiting: (() => void)[] | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -98,8 +101,12 @@ export class LevelImageStore implements ImageStore {
   }
 
   async #reopen(): Promise<void> {
-    await this.#database.close();
+    await this.#closeAfterReads();
     await this.#database.open();
+  }
+
+  #closeAfterReads(): Promise<void> {
+    return this.#reads.then(() => this.#database.close());
   }
 
   getMany(
@@ -110,7 +117,9 @@ export class LevelImageStore implements ImageStore {
       this.#waiting.push(() => this.getMany(keys, done));
       return;
     }
-    settlePromise(this.#database.getMany(keys as Uint8Array[]), (error, values) => {
+    const read = this.#reads.then(() => this.#database.getMany(keys as Uint8Array[]));
+    this.#reads = read.catch(() => undefined).then(() => undefined);
+    settlePromise(read, (error, values) => {
       done(error, error === undefined ? values : []);
     });
   }
@@ -122,7 +131,7 @@ export class LevelImageStore implements ImageStore {
   close(done: Done): void {
     this.#isClosed = true;
     clearTimeout(this.#retry);
-    settlePromise(this.#database.close(), (error) => {
+    settlePromise(this.#closeAfterReads(), (error) => {
       if (error === undefined) this.onClosed();
       done(error);
     });

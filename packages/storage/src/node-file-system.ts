@@ -226,6 +226,11 @@ export class NodeFileSystem implements FileSystem {
 
 /** Makes the names in a directory durable. */
 export function syncDirectory(path: string, done: Done): void {
+  // Windows refuses to flush a directory that is open for reading. NTFS journals changes of names.
+  if (process.platform === 'win32') {
+    fs.access(path, settle(done));
+    return;
+  }
   let descriptor = -1;
   const open = (next: Done): void =>
     fs.open(path, 'r', (error, opened) => {
