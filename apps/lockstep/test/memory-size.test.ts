@@ -1,4 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { cgroupMemoryBytes } from '../src/member/cgroup-memory.ts';
 import { dataLimitBytes, largerHeapBytes, MIB, oldSpaceOption } from '../src/member/memory-size.ts';
 
 const facts = (total: number, heap: number, isExplicit = false) => ({
@@ -27,4 +31,41 @@ describe('memory sizing', () => {
     expect(oldSpaceOption('--max-old-space-size=100 --max_old_space_size=200')).toBe(200);
     expect(oldSpaceOption('--max-semi-space-size=4')).toBeUndefined();
   });
+});
+
+const SERVICE = '0::/small.slice/lockstep.service\n';
+const stat = (bytes: number | string) => `cache 0\nhierarchical_memory_limit ${bytes}\n`;
+
+it.each([
+  [
+    'a slice',
+    SERVICE,
+    { 'small.slice/memory.max': '1000\n', 'small.slice/lockstep.service/memory.max': 'max\n' },
+    1000,
+  ],
+  [
+    'the lowest of several',
+    SERVICE,
+    { 'small.slice/memory.high': '900\n', 'small.slice/lockstep.service/memory.max': '2000\n' },
+    900,
+  ],
+  ['a container', '0::/\n', { 'memory.max': '700\n' }, 700],
+  ['a sibling, which does not count', SERVICE, { 'other.slice/memory.max': '1000\n' }, Infinity],
+  [
+    'a parent in version 1',
+    '5:cpu:/\n4:memory:/a/b\n0::/\n',
+    { 'memory/memory.stat': stat('9223372036854771712'), 'memory/a/b/memory.stat': stat(600) },
+    600,
+  ],
+  ['a container in version 1', '4:memory:/docker/1f\n', { 'memory/memory.stat': stat(500) }, 500],
+  ['a system without cgroups', '', {}, Infinity],
+])('reads the memory limit of %s', (_, cgroups, limits, bytes) => {
+  const root = mkdtempSync(join(tmpdir(), 'lockstep-cgroup-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const files = Object.entries(limits).map(([name, text]) => [`sys/fs/cgroup/${name}`, text]);
+  for (const [name, text] of [['proc/self/cgroup', cgroups], ...files]) {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), text);
+  }
+  expect(cgroupMemoryBytes(root)).toBe(bytes);
 });

@@ -1,6 +1,7 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
+import { cgroupMemoryBytes } from './cgroup-memory.ts';
 
 export const MIB = 1024 * 1024;
 
@@ -28,7 +29,11 @@ export interface MemoryFacts {
 
 export function readMemoryFacts(): MemoryFacts {
   // Without a cgroup limit this is undefined, 0 or 2^64, depending on Node's version.
-  const totalBytes = Math.min(totalmem(), process.constrainedMemory() || totalmem());
+  const totalBytes = Math.min(
+    totalmem(),
+    process.constrainedMemory() || totalmem(),
+    cgroupMemoryBytes(),
+  );
   const options = `${process.env.NODE_OPTIONS ?? ''} ${process.execArgv.join(' ')}`;
   const mebibytes = oldSpaceOption(options) ?? resourceLimits.maxOldGenerationSizeMb;
   const reported = getHeapStatistics().heap_size_limit;
