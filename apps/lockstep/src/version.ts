@@ -12,10 +12,11 @@ const unreleased = existsSync(changesets) && readdirSync(changesets).some((f) =>
  */
 export const VERSION: string = unreleased ? `${version}+dev` : version;
 
-/** Releases that report another version, by that version and their feature level. */
-const MISNAMED: Readonly<Record<string, string>> = { '0.1.0 2': '0.2.0', '0.2.0+dev 3': '0.3.0' };
-
-/** The release that a member runs. */
+/**
+ * The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2, and
+ * release 0.3.0 as 0.2.0+dev.
+ */
 export function releaseOf(member: { version: string; featureLevel: number }): string {
-  return MISNAMED[`${member.version} ${member.featureLevel}`] ?? member.version;
+  if (member.version === '0.2.0+dev') return '0.3.0';
+  return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
 }

@@ -7,10 +7,11 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
+import { freePort } from '../../../test/support/ports.ts';
 import { adminTokenFor, useAdminToken } from '../src/client/credentials.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 
-const DOWN = '127.0.0.1:1';
+const DOWN = `127.0.0.1:${await freePort()}`;
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
 const servers: Server[] = [];
 afterEach(() => vi.unstubAllEnvs());
@@ -124,6 +125,10 @@ describe('doctor sees what no member can', () => {
   it.each([
     [[], 0, () => healthy('n2', { appliedIndex: 6, stateHash: 'bb' })],
     [['different-state'], 1, () => healthy('n2', { stateHash: 'bb' })],
+    // Release 0.2.0, which reports 0.1.0, may give the hash of a half-applied entry.
+    [['mixed-versions'], 4, () => healthy('n2', { version: '0.1.0', stateHash: 'bb' })],
+    [[], 0, () => healthy('n2', { version: '0.2.0+dev', featureLevel: 2 })],
+    [[], 0, () => healthy('n2', { health: 'image is being replaced', stateHash: 'bb' })],
     [['different-clusters'], 1, () => healthy('n2', { clusterId: 'c2', stateHash: 'bb' })],
     [['mixed-versions'], 4, () => healthy('n2', { version: '0.4.0' })],
     [['clock-skew'], 4, () => healthy('n2', {}, -3_600_000)],

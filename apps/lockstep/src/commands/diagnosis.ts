@@ -165,9 +165,19 @@ function clusterFindings(observations: readonly Observation[]): Alarm[] {
   ];
 }
 
+/**
+ * Releases before 0.3.0, which all report 0.1.0, may give the hash of a half-applied entry.
+ * A member that waits for a snapshot has no state to compare.
+ */
+const hasExactHash = ({ version, health }: MemberStatus): boolean =>
+  version !== '0.1.0' && !health.includes('being replaced');
+
 /** Hashes can be compared only at the same applied index. */
 function hashFindings(selves: readonly MemberStatus[]): Alarm[] {
-  const peers = groupBy(selves, ({ clusterId, appliedIndex }) => `${clusterId} ${appliedIndex}`);
+  const peers = groupBy(
+    selves.filter(hasExactHash),
+    ({ clusterId, appliedIndex }) => `${clusterId} ${appliedIndex}`,
+  );
   return peers.flatMap(([, members]): Alarm[] => {
     const hashes = groupBy(members, ({ stateHash }) => stateHash);
     if (hashes.length <= 1) return [];
