@@ -6,11 +6,12 @@ import { Metadata } from '@grpc/grpc-js';
 import { SignJWT } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
+import { WatchCreateRequest } from '../src/gen/rpc.ts';
 import { parseTokenOption } from '../src/local/auth/token-option.ts';
 import { DEFAULT_SETTINGS, Door } from '../src/local/door.ts';
 import { WatchHub } from '../src/local/hub.ts';
 import { routes } from '../src/services/routes.ts';
-import { AUTH, KV } from '../src/wire/api.ts';
+import { AUTH, KV, WATCH } from '../src/wire/api.ts';
 import type { Call, RpcError } from '../src/wire/call.ts';
 import { b, countingRandom, DoorFixture } from './door-fixture.ts';
 
@@ -81,6 +82,18 @@ describe('signed tokens', () => {
     expect(await door.refusal(KV.put, { key: b('a') }, ann)).toBe(
       '3 etcdserver: revision of auth store is old',
     );
+    await door.close();
+  });
+
+  it('lose no request of a stream that is the first to use them', async () => {
+    const door = await open(`jwt,sign-method=ES256,priv-key=${files.ec}`);
+    const { token } = await door.call(AUTH.authenticate, { name: 'root', password: 'r' });
+    const stream = door.stream(WATCH.watch, bearing(token));
+    const empty = WatchCreateRequest.decode(new Uint8Array());
+    for (const key of ['a', 'b']) stream.send({ createRequest: { ...empty, key: b(key) } });
+    for (const watchId of [0n, 1n]) {
+      expect(await stream.next()).toMatchObject({ watchId, created: true, canceled: false });
+    }
     await door.close();
   });
 

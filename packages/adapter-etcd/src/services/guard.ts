@@ -13,6 +13,7 @@ import {
 } from '../wire/call.ts';
 import { type EtcdErrorName, StatusCode } from '../wire/errors.ts';
 import type { Route } from '../wire/route.ts';
+import { holdStream } from './held-stream.ts';
 
 /**
  * What a caller needs while authentication is on:
@@ -109,7 +110,7 @@ export function guarded(door: Door, route: Route): Route {
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
     const refused = (error: RpcError): void => call.end(error);
-    if (identity.enabled) admit(undefined, call, refused, () => route.handler(call));
+    if (identity.enabled) admit(undefined, call, refused, holdStream(call, route.handler));
     else if (isAllowed(undefined, call)) route.handler(call);
     else refused(NOT_AN_ADMINISTRATOR);
   };
