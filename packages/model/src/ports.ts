@@ -68,6 +68,8 @@ export interface LinkInfo {
   readonly incarnation: Incarnation;
   /** Grows with each link to that member; a frame's link is the newest when numbers are equal. */
   readonly link: number;
+  /** The newest feature level that the member supports. Left out: unknown. */
+  readonly featureLevel?: number;
 }
 
 export interface NetworkHandler {

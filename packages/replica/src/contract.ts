@@ -81,6 +81,8 @@ export interface Replica {
   readonly inContact: boolean;
   /** False until local replay is done; then local (serializable) reads may be answered. */
   readonly serving: boolean;
+  /** See `hasJoined`. Left out: the same as `serving`. */
+  readonly joined?: boolean;
 
   /** Hands leadership to `target` or the most caught-up voter; done when it moved or failed. */
   transferLeadership(
@@ -196,3 +198,10 @@ export interface ReplicaObserver {
   imageCut(state: StateView): void;
   imageDurable(wallMs: number): void;
 }
+
+/**
+ * False at a member that starts without data, until it has caught up with its cluster once. Its
+ * state has no keys and no users before that, so a request must first wait for `barrier`.
+ */
+export const hasJoined = (replica: Pick<Replica, 'serving' | 'joined'>): boolean =>
+  replica.joined ?? replica.serving;

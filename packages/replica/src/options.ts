@@ -64,6 +64,11 @@ export interface ReplicaOptions {
    * started with other values; those of the first leader count, for all.
    */
   readonly formation?: readonly Uint8Array[];
+  /**
+   * The level in `hello`. With it, a new cluster starts at the level that its started members
+   * support. Left out: it stays at level 1 until all members have said hello.
+   */
+  readonly featureLevel?: number;
   /** Set for a member whose directory was made by `restore` or `refound`. */
   readonly restored?: RestoredStart;
   /** Command that carries the majority's state hash at an index; left out: no checks are made. */

@@ -99,6 +99,7 @@ class Member implements MemberReplica {
   #inContact = false;
   #serving = false;
   #servingTold = false;
+  #joined = false;
   #leader: MemberId = 0;
   #configuration: Configuration | undefined;
   #closing = false;
@@ -154,6 +155,16 @@ class Member implements MemberReplica {
 
   get serving(): boolean {
     return this.#serving;
+  }
+
+  get joined(): boolean {
+    const { machine, reader } = this.#loop;
+    // A hello on record was applied here, so everything that was committed before it was too.
+    this.#joined ||=
+      reader.hasServed ||
+      (this.#serving &&
+        machine.members().some((one) => one.id === this.member && one.incarnation > 0));
+    return this.#joined;
   }
 
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {

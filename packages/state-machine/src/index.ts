@@ -95,10 +95,12 @@ export { encodePeerAddressHint } from './system/peer-address-hint.ts';
 export {
   encodeAdvanceRevision,
   encodeCheckHash,
+  encodeInitialFeatureLevel,
   encodeRaiseFeatureLevel,
   encodeReleaseWaiter,
   encodeSeedOption,
   encodeSetOption,
+  INITIAL_LEVEL_SINCE,
   type SetOptionOutcome,
 } from './system/procedures.ts';
 export { encodeRefound, type Refound } from './system/refound.ts';

@@ -379,7 +379,7 @@ class WebSocketMesh implements Mesh {
   }
 
   #opened(connection: Connection): void {
-    const { member, incarnation, channel } = connection.theirs!;
+    const { member, incarnation, channel, levels } = connection.theirs!;
     this.#admission.settled(connection.theirs!);
     const peer = this.#peers.get(member) ?? newPeer(member);
     this.#peers.set(member, peer);
@@ -387,7 +387,12 @@ class WebSocketMesh implements Mesh {
     peer.connections[channel]?.end('replaced by a newer connection');
     peer.connections[channel] = connection;
     if (channel === 'bulk') return;
-    const info: LinkInfo = { member, incarnation, link: ++this.#links };
+    const info: LinkInfo = {
+      member,
+      incarnation,
+      link: ++this.#links,
+      featureLevel: levels.newest,
+    };
     peer.info = info;
     this.#log(`peer connection ${info.link} with member ${member} is up`);
     this.#options.traffic?.connected?.(member);

@@ -11,6 +11,7 @@ import {
 import { restrictTrust } from '@lockstep/listener';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
+  hasJoined,
   isLedByAnother,
   levelRefusal,
   type MemberReplica,
@@ -97,7 +98,7 @@ export async function serve(
       ? isPeer
         ? undefined
         : `member ${theirs.member} is not known here yet`
-      : (levelRefusal(member.state.featureLevel, theirs) ??
+      : (levelRefusal(member.state.featureLevel, theirs, memberName(member.state, theirs.member)) ??
         peerRefusal(member.state, theirs, isPeer, isLedByAnother(member, theirs.member)));
   const describe = () =>
     member === undefined
@@ -136,6 +137,8 @@ export async function serve(
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||
+    // Until then, the member does not know whether the cluster has users.
+    !hasJoined(replica) ||
     requiresAuthentication(adapters, settings, replica.state, zoo);
   const context = {
     isProtected,
@@ -276,6 +279,7 @@ function openMember(
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
         ...(restoredIndex !== undefined && { restored: restoredStart(restoredIndex, log) }),
+        featureLevel: FEATURE_LEVEL,
         hashCheck: encodeCheckHash,
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,

@@ -1,6 +1,6 @@
 import { TimeSlicer } from '@lockstep/listener';
 import type { Clock, LockstepError, Random, Scheduler, Sliced, Timer } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { hasJoined, type Replica } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
@@ -86,7 +86,7 @@ export class BlockingQueries {
   /** Calls `then` once the state is new enough for the read, or fails the call. */
   whenCurrent(call: Call, { consistency }: ReadOptions, then: () => void): void {
     if (consistency === 'stale') this.#replica.attend?.();
-    if (consistency === 'stale' && this.#replica.serving) then();
+    if (consistency === 'stale' && hasJoined(this.#replica)) then();
     else this.#replica.barrier({ reached: then, failed: (why) => call.reply(failureReply(why)) });
   }
 

@@ -18,6 +18,7 @@ import { LeaseService } from './lease.ts';
 import { LockService } from './lock.ts';
 import { MaintenanceService } from './maintenance.ts';
 import { metered } from './metered.ts';
+import { onceJoined } from './once-joined.ts';
 import { ReflectionService } from './reflection.ts';
 import { streamSnapshot } from './snapshot.ts';
 import { WatchService } from './watch.ts';
@@ -82,7 +83,9 @@ export function routes(door: Door): Route[] {
   for (const rpc of Object.values(api.REFLECTION)) {
     all.push(bidi(rpc, (call) => reflection.inform(call), always));
   }
-  return all.map((route) => metered(guarded(door, audited(door, route)), door.settings.meter));
+  return all.map((route) =>
+    metered(onceJoined(door, guarded(door, audited(door, route))), door.settings.meter),
+  );
 }
 
 function kvRoutes(kv: KvService): Route[] {

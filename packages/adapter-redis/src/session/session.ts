@@ -1,6 +1,7 @@
 import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
+import { hasJoined } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { READ } from '../acl/key-access.ts';
 import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from '../acl/user-table.ts';
@@ -56,6 +57,8 @@ const LIBRARY_LEVEL = 2;
 const LIBRARY_BYTES_MAX = 64;
 /** Many clients write a whole pipeline before they read: not reading it would be a deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
+/** Commands that a member answers before it has joined its cluster. */
+const PROBES = /^(?:ping|info|quit)$/i;
 
 /**
  * One connection: requests in, replies out in their order. Reads alone wait for a
@@ -248,13 +251,14 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   #start(request: Request): boolean {
     const size = request.sizeBytes;
+    if (this.#awaitsJoining(request)) return false;
     const spec = admit(this, request, size, this.#core.simple);
     if (spec === 'close') {
       this.destroy();
       return false;
     }
     if (isErrorReply(spec)) {
-      this.#answer(NO_COMMAND, reject(this, request, spec), size);
+      this.#answer(NO_COMMAND, this.#current?.failure ?? reject(this, request, spec), size);
       return true;
     }
     if (this.#postpones(spec, request) || this.#checksClient(spec, request)) return false;
@@ -274,6 +278,29 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
+  }
+
+  /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
+  #awaitsJoining(request: Request): boolean {
+    const { replica } = this.door;
+    if (hasJoined(replica) || this.#current !== undefined) return false;
+    if (PROBES.test(request.argument(0))) return false;
+    this.#postponed = true;
+    replica.barrier({
+      reached: () => this.#goOn(),
+      failed: (failure) => {
+        const reply = replyOf(failure);
+        if (reply === undefined) this.destroy();
+        else this.#goOn(reply);
+      },
+    });
+    return true;
+  }
+
+  /** The waiting request has its read index, or the error instead. */
+  #goOn(failure?: Reply): void {
+    this.#current = failure === undefined ? {} : { failure };
+    this.resume();
   }
 
   /** After a stall, a change of a lock starts only if its client is still there. */
@@ -304,17 +331,13 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const isPossible = announcer.usesLog && this.door.replica.inContact;
     if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
     this.#postponed = true;
-    const goOn = (failure?: Reply) => {
-      this.#current = failure === undefined ? {} : { failure };
-      this.resume();
-    };
     announcer.whenCurrent({
-      reached: () => goOn(),
+      reached: () => this.#goOn(),
       failed: (failure) => {
         const reply = replyOf(failure);
-        if (!isNeeded) goOn();
+        if (!isNeeded) this.#goOn();
         else if (reply === undefined || transaction !== undefined) this.destroy();
-        else goOn(reply);
+        else this.#goOn(reply);
       },
     });
     return true;

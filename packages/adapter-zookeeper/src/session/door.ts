@@ -7,7 +7,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import type { EventSink } from '@lockstep/replica';
+import { type EventSink, hasJoined } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { Availability } from '../local/availability.ts';
 import { ConnectionTokens } from '../local/connection-tokens.ts';
@@ -229,13 +229,13 @@ export class Door implements EventSink {
   /** In contact with the majority, and with a state that may be shown. */
   get inService(): boolean {
     const { replica } = this.settings;
-    return replica.inContact && replica.serving;
+    return replica.inContact && hasJoined(replica);
   }
 
   /** Out of contact, but open to clients that are content with reading what is here. */
   get isReadOnly(): boolean {
     const { readOnlyMode, replica } = this.settings;
-    return readOnlyMode && replica.serving && !replica.inContact;
+    return readOnlyMode && hasJoined(replica) && !replica.inContact;
   }
 
   /** The whole answer at once. */

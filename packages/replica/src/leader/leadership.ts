@@ -17,6 +17,8 @@ export interface TermStartOptions {
   /** Commands of the very first entry of a cluster. */
   readonly formation: readonly Uint8Array[];
   readonly restored?: RestoredStart | undefined;
+  /** Commands that set the feature level of a new or restored cluster. */
+  readonly initialLevel?: () => readonly Uint8Array[];
 }
 
 /**
@@ -42,9 +44,10 @@ export function termStartEntry(
 function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
   const { formation, restored } = options;
   const machine = options.machine();
-  if (machine.appliedIndex === 0) return formation;
+  const level = options.initialLevel?.() ?? [];
+  if (machine.appliedIndex === 0) return [...formation, ...level];
   if (machine.appliedIndex !== restored?.index) return [];
-  return restored.commands(machine, options.wallMs());
+  return [...restored.commands(machine, options.wallMs()), ...level];
 }
 
 /** True when only an entry of the leader's own makes due expiry happen, or lets

@@ -11,6 +11,7 @@ import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { ImageWriter } from '../image/image-writer.ts';
 import { ClusterClock } from '../leader/cluster-clock.ts';
+import { initialLevelCommands } from '../leader/feature-level.ts';
 import { Fitness } from '../leader/fitness.ts';
 import { Gatherer } from '../leader/gatherer.ts';
 import { LeaderTransfers } from '../leader/leader-transfer.ts';
@@ -130,6 +131,7 @@ export class Loop implements NetworkHandler {
           member,
           formation: options.formation ?? [],
           restored: options.restored,
+          initialLevel: () => initialLevelCommands(options.featureLevel, this.#links.values()),
         }),
       ),
     );

@@ -58,13 +58,14 @@ export function isLedByAnother(
 export function levelRefusal(
   featureLevel: number,
   { member, levels }: Pick<Handshake, 'member' | 'levels'>,
+  name = `member ${member}`,
 ): string | undefined {
   const { oldest, newest } = levels;
   const place = `the cluster is at ${featureLevel}`;
   if (newest < featureLevel) {
     mark('older software refused');
-    return `member ${member} supports feature level ${newest}, ${place}: upgrade it`;
+    return `${name} supports feature level ${newest}, ${place}: upgrade it`;
   }
   if (oldest <= featureLevel) return undefined;
-  return `member ${member} needs feature level ${oldest}, ${place}: upgrade the others first`;
+  return `${name} needs feature level ${oldest}, ${place}: upgrade the others first`;
 }

@@ -141,6 +141,7 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
               dataDirectory,
               addresses: {},
             }),
+          featureLevel: FEATURE_LEVEL,
           hashCheck: encodeCheckHash,
           electionMs: ELECTION_MS,
           onFatal: options.onFatal,

@@ -44,6 +44,8 @@ export class Reader {
   /** The newest question was dropped: the next one waits for a tick or a leader. */
   #paused = false;
   #counter = 0;
+  /** Apply has reached a read index at least once. */
+  hasServed = false;
 
   /** `incarnation` of the process: contexts of a former life must not come true in this one. */
   constructor(member: MemberId, incarnation: Incarnation) {
@@ -111,6 +113,7 @@ export class Reader {
     for (let next = this.#reached[0]; next !== undefined; next = this.#reached[0]) {
       if (next.index > index) return;
       this.#reached.shift();
+      this.hasServed = true;
       for (const { waiter } of next.barriers) waiter.reached(next.times);
     }
   }

@@ -2,6 +2,7 @@
  * What a cluster may write depends on its feature level, replicated and never lowered.
  * The leader raises it once every member on record, learners too, has said that it knows more;
  * until then nothing newer is written, so that a member may still go back to older software.
+ * A new cluster does not wait for members that have not started: its first entry sets the level.
  *
  * 1. The first release.
  * 2. Adding members, tombstones of removed ones, joint configurations; and what names it as its

@@ -110,10 +110,21 @@ export function encodeRaiseFeatureLevel(level: number): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), RAISE_FEATURE_LEVEL, 1).varint(level).take();
 }
 
-/** Void (false) unless every member on record, learners too, said hello with that level. */
-const raiseFeatureLevel: Procedure<number, boolean> = {
+/** The oldest feature level whose software knows `encodeInitialFeatureLevel`. */
+export const INITIAL_LEVEL_SINCE = 4;
+
+/** For a cluster's first entry: raises the level without the members that have not started. */
+export function encodeInitialFeatureLevel(level: number): Uint8Array {
+  return writeCommandHead(new BinaryWriter(16), RAISE_FEATURE_LEVEL, 2).varint(level).take();
+}
+
+/**
+ * Void (false) unless every member on record, learners too, said hello with that level. Version 2
+ * leaves out the members that have never said hello.
+ */
+const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
   id: RAISE_FEATURE_LEVEL,
-  version: 1,
+  version,
   name: 'system.raise-feature-level',
   readOnly: false,
   decode: (reader: BinaryReader) => reader.varint(),
@@ -122,7 +133,8 @@ const raiseFeatureLevel: Procedure<number, boolean> = {
     const { meta } = tx.store;
     const before = meta.featureLevel;
     if (level <= before) return false;
-    if (tx.members().some((member) => member.featureLevel < level)) return false;
+    const members = tx.members().filter((member) => version === 1 || member.featureLevel > 0);
+    if (members.some((member) => member.featureLevel < level)) return false;
     // The members on record allow it, but this process may be older than what they ran then.
     tx.store.checkFeatureLevel(level);
     meta.featureLevel = level;
@@ -131,7 +143,7 @@ const raiseFeatureLevel: Procedure<number, boolean> = {
     });
     return true;
   },
-};
+});
 
 /** A majority's state hash after entry `index`, for all to compare. */
 export function encodeCheckHash(index: Index, hash: string): Uint8Array {
@@ -193,7 +205,8 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     releaseWaiter,
     setOption,
     seedOption,
-    raiseFeatureLevel,
+    raiseFeatureLevel(1),
+    raiseFeatureLevel(2),
     checkHash(ring),
     advanceRevision,
     ...MEMBERSHIP_PROCEDURES,
