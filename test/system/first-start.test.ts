@@ -9,7 +9,7 @@ import { AUTH, HEALTH, MAINTENANCE, WATCH } from '../../packages/adapter-etcd/sr
 import { MAIN, Member } from '../support/cluster.ts';
 import { Etcd, Watch } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
-import { previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 
@@ -61,7 +61,8 @@ function etcdAt({ ports }: Member) {
 }
 
 const levelOf = async (member: Member) => (await member.status())?.self.featureLevel;
-const previous = previousBuild();
+/** The last release that waits for all members before it raises the level. */
+const previous = previousBuild(RELEASES[2]);
 
 describe('a new cluster', () => {
   it('serves its first request at the newest level, and refuses an older member by name', async () => {

@@ -17,6 +17,7 @@ interface Build {
   readonly stateMachine: typeof stateMachine;
 }
 
+/** From `src`, as the release's packages import each other here: a module must exist once. */
 async function moduleOf<T>(main: string, path: string): Promise<T> {
   const root = join(main, '../../../..');
   return import(/* @vite-ignore */ pathToFileURL(join(root, 'packages', path)).href) as Promise<T>;
@@ -129,12 +130,14 @@ for (const release of RUN_RELEASES) {
   it.skipIf(previous.missing !== undefined)(
     `random Redis commands leave the state that they left in ${release.version}`,
     async () => {
-      const table = await previousModule<Table>('adapter-redis/dist/command-table.js');
+      const table = await previousModule<Table>(
+        `adapter-redis/src/${release.featureLevel < 3 ? '' : 'commands/'}command-table.ts`,
+      );
       const before = open(
         {
-          redis: await previousModule('adapter-redis/dist/index.js'),
-          replica: await previousModule('replica/dist/index.js'),
-          stateMachine: await previousModule('state-machine/dist/index.js'),
+          redis: await previousModule('adapter-redis/src/index.ts'),
+          replica: await previousModule('replica/src/index.ts'),
+          stateMachine: await previousModule('state-machine/src/index.ts'),
         },
         release,
       );

@@ -7,7 +7,7 @@ import { body } from '../../packages/adapter-zookeeper/test/frames.ts';
 import { SocketClient } from '../../packages/adapter-zookeeper/test/socket-client.ts';
 import { MAIN, type Member } from '../support/cluster.ts';
 import { Ensemble } from '../support/ensemble.ts';
-import { previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { isLong } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
 
@@ -156,7 +156,7 @@ describe('an ensemble of servers 0 and 1 with the observers 2 and 10', () => {
   });
 });
 
-const previous = isLong ? previousBuild().main : undefined;
+const previous = isLong ? previousBuild(RELEASES[1]).main : undefined;
 
 describe.runIf(previous !== undefined)('an ensemble that release 0.2.0 formed', () => {
   let zoo: Ensemble;

@@ -9,8 +9,22 @@ export const LEASE_SECONDS = 20 * 365 * 86_400;
 /** The high-water mark of the resource `invoices` is the token of this lock. */
 export const LOCK = 'order:7';
 
-/** Clients of all three protocols at one member. */
-export async function connect({ ports }: Member) {
+/** From level 3 on, a Redis client holds this bridged lock, and a Consul session that key. */
+export const BRIDGED = 'bridged';
+export const CONSUL_LOCK = 'service/leader';
+
+/** Clients of all protocols at one member. */
+export async function connect({ ports }: Member, consulPort: number) {
+  const http = async (port: number, method: string, path: string, body?: string) => {
+    const headers = { 'content-type': 'application/json' };
+    const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method, headers, body });
+    if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
+    return answer.json();
+  };
+  const consul = (method: string, path: string, body?: string) =>
+    http(consulPort, method, `/v1/${path}`, body);
+  const bridges = (change?: object) =>
+    http(ports.admin, change ? 'POST' : 'GET', '/api/bridges', JSON.stringify(change));
   const etcd = new Etcd(ports.etcd);
   const redis = await Redis.open(ports.redis);
   const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
@@ -24,13 +38,14 @@ export async function connect({ ports }: Member) {
     if (reply instanceof RedisError) throw new Error(`${line}: ${reply.message}`);
     return reply;
   };
-  return { etcd, redis, zookeeper, call, close };
+  return { etcd, redis, zookeeper, consul, bridges, call, close };
 }
 
 export type Clients = Awaited<ReturnType<typeof connect>>;
 
 /** Keys of every kind that a feature level has, named after `part`. */
-export async function writeKeys({ etcd, zookeeper, call }: Clients, part: string, level: number) {
+export async function writeKeys(clients: Clients, part: string, level: number) {
+  const { etcd, zookeeper, consul, call } = clients;
   await etcd.put(`${part}/config`, 'first');
   await etcd.put(`${part}/config`, 'zweite Größe');
   await etcd.put(`${part}/deleted`, 'gone');
@@ -50,9 +65,11 @@ export async function writeKeys({ etcd, zookeeper, call }: Clients, part: string
   await call(`SADD ${part}:set a b`);
   await call(`ZADD ${part}:zset 1.5 a 2 b`);
   await call(`XADD ${part}:stream 1-1 a 1`);
+  if (level < 3) return;
+  await consul('PUT', `kv/${part}/config?flags=7`, 'Größe');
 }
 
-export async function writeLockAndUsers({ etcd, call }: Clients, level: number) {
+export async function writeLockAndUsers({ etcd, consul, bridges, call }: Clients, level: number) {
   const token = await call(`LOCK ACQUIRE ${LOCK} worker-1 EX ${LEASE_SECONDS}`);
   await call(`GUARD HIGH invoices ${token} SET invoice:7 paid`);
   if (level < 2) return;
@@ -60,6 +77,11 @@ export async function writeLockAndUsers({ etcd, call }: Clients, level: number) 
   await etcd.call(AUTH.roleAdd, { name: 'root' });
   await etcd.call(AUTH.userAdd, { name: 'root', password: PASSWORD });
   await etcd.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+  if (level < 3) return;
+  const { ID } = await consul('PUT', 'session/create', '{"Name":"stored","LockDelay":"0s"}');
+  await consul('PUT', `kv/${CONSUL_LOCK}?acquire=${ID}`, 'worker-1');
+  await bridges({ action: 'add', name: BRIDGED });
+  await call(`SET ${BRIDGED} worker-1 NX EX ${LEASE_SECONDS}`);
 }
 
 const READ_BY_TYPE = {
@@ -72,7 +94,7 @@ const READ_BY_TYPE = {
 };
 
 /** Everything that clients can list, as plain JSON. */
-export async function readAll({ etcd, zookeeper, call }: Clients, level: number) {
+export async function readAll({ etcd, zookeeper, consul, bridges, call }: Clients, level: number) {
   const { kvs } = await etcd.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
   const etcdKeys = kvs.map(
     (kv) =>
@@ -101,5 +123,12 @@ export async function readAll({ etcd, zookeeper, call }: Clients, level: number)
     level < 2
       ? undefined
       : { redis: await call('ACL LIST'), etcd: (await etcd.call(AUTH.userList)).users };
-  return { etcdKeys, leases, nodes, redisKeys, token, users };
+  const all = { etcdKeys, leases, nodes, redisKeys, token, users };
+  if (level < 3) return all;
+  const consulKeys = await consul('GET', 'kv/?recurse');
+  const sessions = await consul('GET', 'session/list');
+  const bound = (await bridges()).bridges.flatMap(({ name, places }) =>
+    places.map(({ protocol, location }) => `${name} ${protocol} ${location}`),
+  );
+  return { ...all, consulKeys, sessions, bound };
 }

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { Cluster } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
 import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
 import { until } from '../../support/until.ts';
 import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
@@ -13,6 +14,10 @@ import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
 const release = RELEASES.find(({ version }) => version === process.argv[2]);
 if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
 const level = release.featureLevel;
+
+const consulPort = await freePort();
+const env = (name: string) =>
+  level >= 3 && name === 'n1' ? { LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${consulPort}` } : {};
 
 function mainOf(which: Release): string {
   const { main, missing } = previousBuild(which);
@@ -28,14 +33,14 @@ const compress = (bytes: Buffer) =>
 async function fill(cluster: Cluster, name: string): Promise<void> {
   const member = cluster.members[0]!;
   await until(async () => ((await member.status())?.self.featureLevel ?? 1) === level, 60_000);
-  let clients = await connect(member);
+  let clients = await connect(member, consulPort);
   await writeKeys(clients, 'early', level);
   await writeLockAndUsers(clients, level);
   await clients.close();
   await member.stop('SIGTERM');
   member.start();
   await cluster.allHealthy();
-  clients = await connect(member);
+  clients = await connect(member, consulPort);
   await writeKeys(clients, 'late', level);
   writeFileSync(
     golden(`${name}.json`),
@@ -44,7 +49,7 @@ async function fill(cluster: Cluster, name: string): Promise<void> {
   await clients.close();
 }
 
-const alone = await Cluster.start(1, [], { main: mainOf(release) });
+const alone = await Cluster.start(1, [], { main: mainOf(release), env });
 try {
   await fill(alone, 'data');
   await alone.members[0]!.stop('SIGKILL');
@@ -54,7 +59,7 @@ try {
   await alone.stop();
 }
 
-const three = await Cluster.start(3, [], { main: mainOf(release) });
+const three = await Cluster.start(3, [], { main: mainOf(release), env });
 try {
   await fill(three, 'snapshot');
   const member = three.members[0]!;

@@ -6,22 +6,33 @@ import { brotliDecompressSync } from 'node:zlib';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
-import { Member } from '../../support/cluster.ts';
+import { Cluster, Member } from '../../support/cluster.ts';
 import { freePorts } from '../../support/ports.ts';
 import { RELEASES } from '../../support/previous-build.ts';
-import { startRestored } from '../../support/restore.ts';
+import { restoring } from '../../support/restore.ts';
 import { until } from '../../support/until.ts';
-import { connect, LEASE_SECONDS, LOCK, PASSWORD, readAll } from './contents.ts';
+import {
+  BRIDGED,
+  CONSUL_LOCK,
+  connect,
+  LEASE_SECONDS,
+  LOCK,
+  PASSWORD,
+  readAll,
+} from './contents.ts';
 
 const golden = (name: string) => readFileSync(new URL(`golden/${name}`, import.meta.url));
+
+const [consulPort] = await freePorts(1);
+const CONSUL = `--listen-consul=127.0.0.1:${consulPort}`;
 
 /** The member serves what the old release served, and locks, leases and users still work. */
 async function expectWhole(member: Member, answers: Buffer, level: number): Promise<void> {
   const isUpgraded = async () => (await member.status())?.self.featureLevel === FEATURE_LEVEL;
   await until(isUpgraded, 120_000, () => member.output);
-  const clients = await connect(member);
+  const clients = await connect(member, consulPort);
   onTestFinished(() => clients.close());
-  const { etcd, redis, call } = clients;
+  const { etcd, redis, zookeeper, consul, call } = clients;
   const expected = JSON.parse(answers.toString());
   expect(await readAll(clients, level)).toEqual(expected);
 
@@ -47,6 +58,20 @@ async function expectWhole(member: Member, answers: Buffer, level: number): Prom
   }
   expect((await etcd.prefix('early/leased')).kvs).toEqual([]);
 
+  if (level >= 3) {
+    const { ID } = await consul('PUT', 'session/create', '{}');
+    const acquire = (key: string) => consul('PUT', `kv/${key}?acquire=${ID}`, 'worker-2');
+    expect(await acquire(CONSUL_LOCK)).toBe(false);
+    await consul('PUT', `session/destroy/${expected.sessions[0].ID}`);
+    expect(await acquire(CONSUL_LOCK)).toBe(true);
+
+    expect(await call(`DEL ${BRIDGED}`)).toBe(1);
+    expect((await etcd.prefix(`${BRIDGED}/`)).kvs).toEqual([]);
+    expect(await zookeeper.children(`/${BRIDGED}`)).toEqual([]);
+    expect(await acquire(`${BRIDGED}/.lock`)).toBe(true);
+    expect(await call(`SET ${BRIDGED} worker-3 NX EX 60`)).toBeNull();
+  }
+
   if (level < 2) return;
   expect(await call(`AUTH shop ${PASSWORD}`)).toBe('OK');
   expect(String(await redis.call('GET', 'early:text'))).toContain('NOPERM');
@@ -66,7 +91,7 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
     const [peer, etcd, zookeeper, redis, admin] = await freePorts(5);
     const ports = { peer, etcd, zookeeper, redis, admin };
     const flags = Object.entries(ports).map(([name, port]) => `--listen-${name}=127.0.0.1:${port}`);
-    const member = new Member('n1', ports, ['--data-dir', join(directory, 'n1'), ...flags]);
+    const member = new Member('n1', ports, ['--data-dir', join(directory, 'n1'), ...flags, CONSUL]);
     member.start();
     onTestFinished(() => member.stop());
     await expectWhole(member, golden(`${version}.data.json`), featureLevel);
@@ -75,7 +100,7 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
   it('opens whole from its snapshot', async () => {
     const file = join(directory, 'snapshot');
     writeFileSync(file, brotliDecompressSync(golden(`${version}.snapshot.br`)));
-    const cluster = await startRestored(1, file);
+    const cluster = await Cluster.start(1, [CONSUL], restoring(file));
     onTestFinished(() => cluster.stop());
     await expectWhole(cluster.members[0], golden(`${version}.snapshot.json`), featureLevel);
   });
