@@ -39,6 +39,7 @@ const FINAL: readonly ErrorCode[] = [
   'DATA_DIRECTORY_OUTDATED',
   'DATA_DIRECTORY_REJECTED',
   'HISTORY_DIVERGED',
+  'CLUSTER_RETIRED',
 ];
 
 /** Exit code that tells supervisors not to start this member again; undefined for other errors. */

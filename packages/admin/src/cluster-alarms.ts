@@ -43,7 +43,8 @@ function quorumAlarms({ quorum, members, status }: ClusterFacts): Alarm[] {
   const reason = `${count} and needs ${needed}. Writes and linearizable reads fail.`;
   const remedy =
     `Start or reconnect ${missing.map(({ name }) => name).join(', ')}. Only if their data is ` +
-    'lost for good, run lockstep recover on a survivor (docs/operations/recovery.md).';
+    'lost for good, stop a survivor and run `lockstep recover --data-dir DIR` there ' +
+    '(docs/operations/recovery.md).';
   return [{ ...alarm, reason, remedy }];
 }
 

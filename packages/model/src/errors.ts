@@ -1,3 +1,8 @@
+const JOIN =
+  '`lockstep member add NAME --peer HOST:PORT`, and start it with an empty data directory and ' +
+  '--initial-cluster-state existing';
+const REPLACE = `run \`lockstep member remove NAME\` and ${JOIN}`;
+
 /**
  * The one error table. Adapters map codes to their protocol's errors; people read `message` (the
  * cause, `{}` filled in) and `hint` (the next step). `outcome` tells a client what it may assume.
@@ -91,17 +96,36 @@ export const ERRORS = {
   LOG_DAMAGED: {
     outcome: 'failed',
     message: 'the log is damaged: {} at offset {}: {}',
-    hint: 'remove the member and add it again with an empty data directory, or restore a backup',
+    hint: `restore a backup, or ${REPLACE}`,
   },
   LOG_LOST: {
     outcome: 'failed',
     message: 'entries {} to {} of the log are lost: {} is damaged at offset {} ({}); {}',
-    hint: 'create a new cluster from a backup with `lockstep snapshot restore`',
+    hint: 'create a new cluster from a backup with `lockstep snapshot restore FILE`',
   },
   DATA_DIRECTORY_UNUSABLE: {
     outcome: 'failed',
     message: 'data directory {} cannot be used: {}',
     hint: 'make the directory writable for this user, or choose another with --data-dir',
+  },
+  DATA_DIRECTORY_FORBIDDEN: {
+    outcome: 'failed',
+    message: 'this user may not open {}',
+    hint: 'if the directory belongs to this member, run as root: `{}`',
+  },
+  DATA_ELSEWHERE: {
+    outcome: 'failed',
+    message: '{} sets the data directory to {}: it would serve an empty store instead of {}',
+    hint: '{}',
+  },
+  CLUSTER_RETIRED: {
+    outcome: 'failed',
+    message:
+      'cluster {} was recovered, and the recovered cluster has started; ' +
+      'the former one would issue lower fencing tokens',
+    hint:
+      'to go on from this data, run `lockstep recover --data-dir {}`; ' +
+      'only if no client used the recovered cluster, delete {} instead',
   },
   FOREIGN_DATA_DIRECTORY: {
     outcome: 'failed',
@@ -116,19 +140,17 @@ export const ERRORS = {
   MEMBER_REMOVED: {
     outcome: 'failed',
     message: 'this member was removed from the cluster; its data directory cannot be reused',
-    hint: 'to rejoin, run `lockstep member add` and start with an empty data directory',
+    hint: `to rejoin, run ${JOIN}`,
   },
   MEMBER_HAS_OTHER_DIRECTORY: {
     outcome: 'failed',
     message: 'this member has run with another data directory and could vote twice',
-    hint: 'if that directory is lost, run `lockstep member remove`, then `lockstep member add`',
+    hint: `if that directory is lost, ${REPLACE}`,
   },
   DATA_DIRECTORY_OUTDATED: {
     outcome: 'failed',
     message: 'the data directory is an older copy, or its disk lost synced writes: {}',
-    hint:
-      'start the member on its current directory; if that is lost, run `lockstep member remove` ' +
-      'and `lockstep member add`, and start it with an empty data directory',
+    hint: `start the member on its current directory; if that is lost, ${REPLACE}`,
   },
   HISTORY_DIVERGED: {
     outcome: 'failed',
@@ -136,9 +158,8 @@ export const ERRORS = {
       'the histories differ: entry {} is committed here, and the leader, member {}, has another; ' +
       'a majority was probably formed with an older copy of a data directory',
     hint:
-      'keep this directory, it may hold acknowledged writes that the cluster lost; either ' +
-      'replace this member (`lockstep member remove`, `lockstep member add`), or stop the ' +
-      'others and run `lockstep recover` here',
+      'keep this directory, it may hold acknowledged writes that the cluster lost; either stop ' +
+      `the others and run \`lockstep recover --data-dir DIR\` here, or ${REPLACE}`,
   },
   DATA_DIRECTORY_REJECTED: {
     outcome: 'failed',
@@ -148,7 +169,7 @@ export const ERRORS = {
   CLUSTER_EXISTS: {
     outcome: 'failed',
     message: '{} already belongs to cluster {}',
-    hint: 'to join it, run `lockstep member add` and start with --initial-cluster-state existing',
+    hint: `to join it, run ${JOIN}`,
   },
   NOT_ADDED: {
     outcome: 'failed',

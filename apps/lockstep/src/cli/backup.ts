@@ -78,14 +78,18 @@ export function declareSnapshot(program: Command): void {
     const given = Object.entries(givenFlags(command)).filter(([name]) =>
       [...FORMING, 'config', 'zoo-cfg'].includes(name),
     );
-    const { settings, zoo } = readServeSettings(Object.fromEntries(given), process.env);
+    const { settings, zoo, zooPath, configPath } = readServeSettings(
+      Object.fromEntries(given),
+      process.env,
+    );
     return restoreSnapshot(
       file,
       settings,
       flags.skipHashCheck === true,
       flags.bumpRevision,
       flags.json,
-      { logDirectory: flags.sourceLogDir, zoo, zooCfg: flags.zooCfg },
+      { logDirectory: flags.sourceLogDir, zoo, zooCfg: zooPath },
+      configPath,
     );
   });
 }
@@ -93,7 +97,6 @@ export function declareSnapshot(program: Command): void {
 interface RestoreFlags extends OutputFlags {
   readonly skipHashCheck?: true;
   readonly sourceLogDir?: string;
-  readonly zooCfg?: string;
   readonly bumpRevision?: number;
 }
 

@@ -30,8 +30,9 @@ configuration file work too. Settings that have no effect are logged at startup.
     handleSignals();
     const { readServeSettings } = await import('../settings/sources.ts');
     const { serve } = await import('../commands/serve.ts');
-    const { settings, warnings, zoo } = readServeSettings(givenFlags(command), process.env);
-    return serve(settings, warnings, zoo);
+    const { checkOverriddenData } = await import('../member/overridden-data.ts');
+    const read = readServeSettings(givenFlags(command), process.env);
+    return serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo);
   });
 }
 

@@ -24,6 +24,7 @@ import {
 } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
+import { formerIdentityFile } from '../member/retired-clusters.ts';
 import { describeFloor } from '../member/revision-floor.ts';
 
 export interface RecoverFlags {
@@ -51,7 +52,8 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', `'${advertisePeer}'`, what);
   }
   if (!existsSync(join(dataDir, 'identity.json'))) {
-    throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, 'it holds no member');
+    const why = 'it holds no member that this user can see; under systemd, run this as root';
+    throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, why);
   }
   await whileLocked(dataDir, () => recoverLocked(flags));
 }
@@ -117,7 +119,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     }),
     clock: nodeClock,
   });
-  copyFileSync(join(dataDir, 'identity.json'), join(dataDir, backupName(identity.cluster)));
+  copyFileSync(join(dataDir, 'identity.json'), join(dataDir, formerIdentityFile(identity.cluster)));
   const ids = [identity.member];
   const restoredIndex = made.lastIndex + 1;
   const to = {
@@ -134,8 +136,6 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   if (json) printJson({ name: identity.name, dataDir, cluster, address, revisionBefore, revision });
   else console.log(conclusion(identity, { ...made, cluster, address }, directory.image));
 }
-
-const backupName = (cluster: string): string => `identity.json.before-${cluster}`;
 
 /** `image-7` behind `image-6`. */
 function nextImage(name: string | undefined): string {
@@ -187,8 +187,9 @@ function conclusion(
     `  its log was applied up to entry ${made.lastIndex}, into ${image}`,
     ...describeFloor(made, nodeClock.wallMs()),
     `  no longer members: ${gone.join(', ') || 'none'}`,
-    'Start it with `lockstep serve`; --initial-cluster counts no more. Then add members with empty',
-    'directories (`lockstep member add`). Never start the former ones again.',
+    'Start it as before; its --initial-cluster is ignored now. Then add the other members with',
+    '`lockstep member add NAME --peer HOST:PORT`, and start each on an empty directory with',
+    '--initial-cluster-state existing. Never start them on their old directories.',
   ].join('\n');
 }
 

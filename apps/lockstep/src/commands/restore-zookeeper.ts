@@ -8,7 +8,7 @@ import {
 } from '@lockstep/adapter-zookeeper';
 import { printable } from '@lockstep/model';
 import type { Founding } from '@lockstep/replica';
-import { printJson } from '../client/output.ts';
+import { printJson, shellWord } from '../client/output.ts';
 import type { Progress } from '../client/progress.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import { describeFinding, UNKNOWN_SCHEMES } from './import-zookeeper-report.ts';
@@ -40,7 +40,7 @@ export async function openZooKeeperData(
     summary: describe(data).map((line) => `  ${line}`),
     json: { zookeeper: jsonOf(data) },
     noun: 'ZooKeeper data',
-    serveFlags: zooCfg && `--zoo-cfg ${zooCfg}`,
+    serveFlags: zooCfg && `--zoo-cfg ${shellWord(zooCfg)}`,
   };
 }
 

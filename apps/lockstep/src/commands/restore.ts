@@ -8,7 +8,7 @@ import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
 import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { onInterrupt } from '../client/interrupt.ts';
-import { printJson } from '../client/output.ts';
+import { printJson, shellWord } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
 import {
   configurationOf,
@@ -19,6 +19,7 @@ import {
 } from '../member/formation.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
+import { inheritOwner } from '../member/ownership.ts';
 import { describeFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { RestoreSource } from './restore-source.ts';
@@ -41,6 +42,7 @@ export async function restoreSnapshot(
   bump = 0,
   json = false,
   zookeeper: ZooKeeperSettings = {},
+  configPath?: string,
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
@@ -52,12 +54,13 @@ export async function restoreSnapshot(
     ? await openZooKeeperData(path, zookeeper, skipHashCheck)
     : openFile(path, skipHashCheck);
   const created = mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
+  if (created !== undefined) inheritOwner(created, join(directory, 'images'));
   await whileLocked(directory, async () => {
     const undo = (): void => removePartial(directory, created);
     const dismiss = onInterrupt(undo);
     try {
       rmSync(join(directory, LOG), { recursive: true, force: true });
-      await restoreLocked(file, directory, given, bump, json);
+      await restoreLocked(file, directory, given, bump, json, configPath);
     } catch (error) {
       undo();
       throw error;
@@ -102,6 +105,7 @@ async function restoreLocked(
   given: Formation,
   bump: number,
   json: boolean,
+  configPath: string | undefined,
 ): Promise<void> {
   const { name } = given.self;
   // Another snapshot, token or bump is another cluster: members of the two never meet.
@@ -149,7 +153,7 @@ async function restoreLocked(
   );
   if (json)
     printJson({ name, dataDir: directory, cluster: identity.cluster, ...made, ...file.json });
-  else console.log(conclusion(given, directory, identity.cluster, made, file));
+  else console.log(conclusion(given, directory, identity.cluster, made, file, configPath));
 }
 
 async function fill(
@@ -177,17 +181,20 @@ function conclusion(
   cluster: string,
   made: Restored,
   source: RestoreSource,
+  configPath: string | undefined,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
   const from = source.noun ?? 'file';
   const repeat = `restore ${others.join(', ')} from the same ${from}, each with its own --name`;
-  const start = `lockstep serve --name ${self.name} --data-dir ${directory}`;
+  const start = `lockstep serve --name ${self.name} --data-dir ${shellWord(directory)}`;
+  const files = [configPath && `--config ${shellWord(configPath)}`, source.serveFlags];
+  const flags = files.filter((flag) => flag).join(' ');
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
     ...describeFloor(made, nodeClock.wallMs()),
-    `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member,`,
-    'adding your other --listen-* and TLS flags:',
-    `  ${start} ${source.serveFlags ?? `--listen-peer ${self.dialAddress}`}`,
+    `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
+    `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
+    `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}`,
   ].join('\n');
 }

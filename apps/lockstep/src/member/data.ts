@@ -23,7 +23,9 @@ import {
 } from './formation.ts';
 import { formOrJoin, joinedFormation } from './joining.ts';
 import { MeasuredFileSystem, MeasuredImages } from './measured-files.ts';
+import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
+import { retireFormerClusters } from './retired-clusters.ts';
 
 /** An operating error of the data directory, with its path. */
 class DataError extends Error {
@@ -55,17 +57,27 @@ export async function openMemberData(
   const path = settings['data-dir'];
   // Bad flags leave no directory behind.
   if (!existsSync(path)) formationOf(settings);
+  else checkAccess(path, ['lock', 'identity.json']);
+  if (isRootAsGuest(path)) {
+    say(`Running as root in another user's directory: a clean stop returns ${path} to that user.`);
+  }
   makeDirectories(path, join(path, 'images'));
   const release = await call<(done: (error?: FileError) => void) => void>(path, (done) =>
     lockDirectory(path, done),
   );
   const fileSystem = new MeasuredFileSystem(path, instruments);
-  const unlock = () => new Promise<void>((resolve) => release(() => resolve()));
+  const unlock = async (): Promise<void> => {
+    await new Promise<void>((resolve) => release(() => resolve()));
+    returnToOwner(path);
+  };
   try {
     const { directory, formation } = await openOrCreate(fileSystem, path, settings, (fresh) =>
       formOrJoin(fresh, say, peers),
     );
-    refuseRejected(path, directory.identity);
+    const { identity, image } = directory;
+    checkAccess(path, [identity.log ?? 'wal', join('images', image ?? '')]);
+    refuseRejected(path, identity);
+    retireFormerClusters(path, identity.cluster);
     const incarnation = await call<Incarnation>(path, (done) => directory.nextIncarnation(done));
     const images = new MeasuredImages(join(path, 'images'), instruments);
     return { path, fileSystem, images, directory, formation, incarnation, release: unlock };

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
+import type { DataIdentity } from '@lockstep/storage';
 import { OPTIONS } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -17,12 +18,15 @@ const ETCD: ForeignServer = {
   entry: /^member$/,
   migration:
     'to migrate it, run `etcdctl snapshot save backup.db` against etcd, then ' +
-    '`lockstep snapshot restore backup.db --data-dir NEW`, and start with --data-dir NEW',
+    '`lockstep snapshot restore backup.db --data-dir NEW` with the --name and --initial-cluster ' +
+    'of this member, and start with --data-dir NEW',
 };
+
+export const ZOOKEEPER_ENTRY = /^(version-2|(snapshot|log)\.[0-9a-f]+)$/;
 
 const ZOOKEEPER: ForeignServer = {
   name: 'ZooKeeper',
-  entry: /^(version-2|(snapshot|log)\.[0-9a-f]+)$/,
+  entry: ZOOKEEPER_ENTRY,
   migration:
     'to migrate it, stop ZooKeeper and run `lockstep snapshot restore DATADIR` with the ' +
     '--zoo-cfg or a new --data-dir of this member; or start with another --data-dir and run ' +
@@ -40,7 +44,7 @@ const REDIS: ForeignServer = {
 /**
  * Refuses a first start on another server's data with FOREIGN_DATA_DIRECTORY: its clients would
  * find an empty store, without their locks and with authentication off. A member that already has
- * data of its own only warns.
+ * data of its own only warns, unless it was restored or has joined.
  */
 export function checkForForeignData(
   settings: Settings,
@@ -48,8 +52,10 @@ export function checkForForeignData(
   warn: (text: string) => void,
 ): void {
   const own = settings['data-dir'];
+  if (cameWithData(own)) return;
   const places = [ETCD, ZOOKEEPER, REDIS].map((server) => ({ server, directory: own }));
-  if (own === zoo?.options['data-dir']) {
+  // A member that joins gets ZooKeeper's data from the cluster.
+  if (own === zoo?.options['data-dir'] && settings['initial-cluster-state'] === 'new') {
     places.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
   }
   if (own === OPTIONS.find(({ name }) => name === 'data-dir')?.default) {
@@ -65,6 +71,16 @@ export function checkForForeignData(
       throw new LockstepError('FOREIGN_DATA_DIRECTORY', server.name, path, server.migration);
     }
     warn(`Found ${server.name} data at ${path}. Lockstep does not read it and serves its own.`);
+  }
+}
+
+/** Only a member that was restored, recovered or added has its member ids on record. */
+function cameWithData(directory: string): boolean {
+  try {
+    const [line = ''] = readFileSync(join(directory, 'identity.json'), 'utf8').split('\n');
+    return (JSON.parse(line) as DataIdentity).formation?.ids !== undefined;
+  } catch {
+    return false;
   }
 }
 

@@ -1,16 +1,28 @@
 import type { FileError } from '@lockstep/model';
 import { lockDirectory } from '@lockstep/storage';
+import { onInterrupt } from '../client/interrupt.ts';
+import { returnToOwner } from './ownership.ts';
 
-/** Works on a data directory while no member can start on it. Rejects when one runs there. */
+/**
+ * Works on a data directory while no member can start on it. Rejects when one runs there. However
+ * the work ends, its files belong to the owner of the directory.
+ */
 export async function whileLocked(directory: string, work: () => Promise<void>): Promise<void> {
-  const unlock = await new Promise<(done: () => void) => void>((resolve, reject) =>
+  const handBack = (): void => returnToOwner(directory);
+  const dismiss = onInterrupt(handBack);
+  try {
+    // Even an attempt that fails writes into `lock`.
+    const unlock = await lock(directory).finally(handBack);
+    await work().finally(() => new Promise<void>((done) => unlock(done)));
+  } finally {
+    dismiss();
+    handBack();
+  }
+}
+
+const lock = (directory: string): Promise<(done: () => void) => void> =>
+  new Promise((resolve, reject) =>
     lockDirectory(directory, (error: FileError | undefined, release) =>
       error === undefined ? resolve(release) : reject(new Error(`${directory}: ${error.message}`)),
     ),
   );
-  try {
-    await work();
-  } finally {
-    await new Promise<void>((done) => unlock(done));
-  }
-}

@@ -1,5 +1,6 @@
 import { readConfigFile } from './config-file.ts';
 import { resolveSettings, type Settings } from './settings.ts';
+import { expandHome } from './text-file.ts';
 import { describeUnknownVariables } from './variables.ts';
 import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
 
@@ -7,6 +8,10 @@ import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
 export interface ServeSettings {
   readonly settings: Settings;
   readonly zoo: ZooCfg | undefined;
+  readonly zooPath: string | undefined;
+  /** The data directories that the YAML file and zoo.cfg name, used or not. */
+  readonly fileDataDirectories: readonly string[];
+  readonly configPath: string | undefined;
   /** Where each setting that is not a default was given. */
   readonly origins: ReadonlyMap<string, string>;
   /** For the member's log. */
@@ -38,5 +43,8 @@ export function readServeSettings(
     { ...zoo?.places, ...file?.places },
     origins,
   );
-  return { settings, origins, zoo, warnings };
+  const fileDataDirectories = [file?.values['data-dir'], zoo?.options['data-dir']].flatMap((one) =>
+    one ? [expandHome(one)] : [],
+  );
+  return { settings, origins, zoo, zooPath, configPath: path, fileDataDirectories, warnings };
 }

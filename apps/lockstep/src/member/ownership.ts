@@ -1,0 +1,82 @@
+// Root runs the offline commands of a service, because only root can enter its data directory.
+// Switching to the service's user would therefore not work: root changes the files' owner instead.
+import { accessSync, constants, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { LockstepError } from '@lockstep/model';
+import { shellWord } from '../client/output.ts';
+
+/** What Lockstep writes into a data directory. Other files there are left alone. */
+const OWN = /^(identity\.json.*|images|lock|wal(-[0-9a-f]+)?|rejected\.txt|retired-[0-9a-f]+)$/;
+
+const isRoot = (): boolean => process.geteuid?.() === 0;
+
+/** Whether this is root in another user's directory. */
+export const isRootAsGuest = (directory: string): boolean =>
+  isRoot() && (statSync(directory, { throwIfNoEntry: false })?.uid ?? 0) !== 0;
+
+/** Gives the files that root wrote into a data directory to the owner of that directory. */
+export function returnToOwner(directory: string): void {
+  if (!isRootAsGuest(directory)) return;
+  const { uid, gid } = statSync(directory);
+  for (const name of readdirSync(directory).filter((one) => OWN.test(one))) {
+    for (const path of below(join(directory, name))) {
+      const found = lstatSync(path, { throwIfNoEntry: false });
+      // A second link could be to any of root's files.
+      if (found?.uid === 0 && (found.isDirectory() || found.nlink === 1))
+        lchownSync(path, uid, gid);
+    }
+  }
+}
+
+/** Gives root's new directories, from `created` down to `last`, to their parent's owner. */
+export function inheritOwner(created: string, last: string): void {
+  const parent = dirname(resolve(created));
+  if (!isRootAsGuest(parent)) return;
+  const { uid, gid } = statSync(parent);
+  for (let path = resolve(last); path !== parent; path = dirname(path)) lchownSync(path, uid, gid);
+}
+
+/**
+ * Throws DATA_DIRECTORY_FORBIDDEN if this user cannot open these entries of a data directory. The
+ * member would otherwise stop on one file at a time, or take its checkpoint for damaged.
+ */
+export function checkAccess(directory: string, entries: readonly string[]): void {
+  const paths = entries.flatMap((entry) => [...below(join(directory, entry))]);
+  const closed = [directory, ...paths].find((path) => !mayUse(path));
+  if (closed === undefined) return;
+  throw new LockstepError('DATA_DIRECTORY_FORBIDDEN', closed, chownCommand(directory));
+}
+
+/** The command with which root gives a whole data directory to this user. */
+export function chownCommand(directory: string): string {
+  const path = shellWord(`${resolve(directory)}/`);
+  const [uid, gid] = [process.geteuid?.(), process.getegid?.()];
+  // Outside a systemd service, its dynamic user may have another number.
+  const isOwner = statSync(directory, { throwIfNoEntry: false })?.uid === uid;
+  const owner = isOwner && process.platform === 'linux' ? `--reference=${path}` : `${uid}:${gid}`;
+  return `chown -R ${owner} ${path}`;
+}
+
+/** Only the log and LevelDB's lock are written in place. */
+function mayUse(path: string): boolean {
+  try {
+    const isWritten = basename(path) === 'LOCK' || /^wal\b/.test(basename(dirname(path)));
+    const needsWrite = isWritten || statSync(path).isDirectory();
+    accessSync(path, constants.R_OK | (needsWrite ? constants.W_OK : 0));
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EACCES';
+  }
+}
+
+/** A path and everything below it that can be listed. Follows no link. */
+function* below(path: string): Generator<string> {
+  yield path;
+  let names: string[] = [];
+  try {
+    if (lstatSync(path).isDirectory()) names = readdirSync(path);
+  } catch {
+    // It is gone, or `mayUse` reports it.
+  }
+  for (const name of names) yield* below(join(path, name));
+}

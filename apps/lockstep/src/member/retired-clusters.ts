@@ -1,0 +1,25 @@
+// `recover` keeps the former identity. Once the recovered cluster has started, the former one must
+// not run again: its revision, and so its fencing tokens, are below those issued since.
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { LockstepError } from '@lockstep/model';
+import { shellWord } from '../client/output.ts';
+
+const BEFORE = 'identity.json.before-';
+
+export const formerIdentityFile = (cluster: string): string => BEFORE + cluster;
+
+/**
+ * Throws CLUSTER_RETIRED, or else retires the directory's former clusters. The caller syncs the
+ * directory before the member serves.
+ */
+export function retireFormerClusters(path: string, cluster: string): void {
+  const markOf = (id: string): string => join(path, `retired-${id}`);
+  if (existsSync(markOf(cluster))) {
+    throw new LockstepError('CLUSTER_RETIRED', cluster, shellWord(resolve(path)), markOf(cluster));
+  }
+  for (const name of readdirSync(path).filter((one) => one.startsWith(BEFORE))) {
+    const former = name.slice(BEFORE.length);
+    if (former !== cluster && !existsSync(markOf(former))) writeFileSync(markOf(former), '');
+  }
+}
