@@ -1,11 +1,5 @@
-import type { Command } from 'commander';
-import {
-  type AdminFlags,
-  adminOption,
-  outputOption,
-  reasonOption,
-  typedConnectionFlags,
-} from './shared-flags.ts';
+import { Argument, type Command } from 'commander';
+import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 
 export function declareCluster(program: Command): void {
   program
@@ -32,9 +26,18 @@ export function declareCluster(program: Command): void {
       process.exitCode = await runDoctor({
         admin,
         guessed: command.getOptionValueSource('admin') === 'default',
-        connectionFlags: typedConnectionFlags(command),
         json: json === true,
       });
+    });
+
+  program
+    .command('probe')
+    .description('Exit with 0 if a member passes a health check. For probes that cannot use TLS.')
+    .addArgument(new Argument('<check>').choices(['livez', 'readyz', 'health']))
+    .addOption(adminOption('Admin address of the member. Of several, the first is asked.'))
+    .action(async (check: string, { admin }: AdminFlags) => {
+      const { probe } = await import('../commands/probe.ts');
+      await probe(admin[0]!, check);
     });
 
   program

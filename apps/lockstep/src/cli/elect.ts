@@ -56,7 +56,7 @@ function addEtcdFlags(command: Command): Command {
   return command
     .option(
       '--endpoints <host:port,…>',
-      'etcd addresses of members, tried in order. Use https:// for TLS.',
+      'etcd addresses of members, tried in order. Use https:// for TLS. [LOCKSTEP_ENDPOINTS]',
       DEFAULT_ETCD.join(','),
     )
     .option('--user <name>', 'etcd user.')

@@ -11,6 +11,7 @@ import { declareCompletion } from './completion.ts';
 import { declareDemo } from './demo.ts';
 import { declareElect } from './elect.ts';
 import { declareImport } from './import.ts';
+import { declareInit } from './init.ts';
 import { declareKeys } from './keys.ts';
 import { declareLocks } from './locks.ts';
 import { declareMember } from './member.ts';
@@ -19,7 +20,7 @@ import { completeSharedFlags } from './shared-flags.ts';
 
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
-  'Run:': [declareServe, declareDemo, declareConfig, declareCerts],
+  'Run:': [declareInit, declareServe, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareBridge, declareElect],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareMember],

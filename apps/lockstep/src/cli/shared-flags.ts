@@ -4,8 +4,9 @@ import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { Credentials } from '../client/credentials.ts';
 import { DEFAULT_ADMIN, DEFAULT_REDIS } from '../client/default-addresses.ts';
+import { rememberConnection } from '../client/suggested-command.ts';
 import { formatAddress, parseList } from '../settings/option-value.ts';
-import { PROTOCOLS } from '../settings/options.ts';
+import { PROTOCOLS, variableOf } from '../settings/options.ts';
 import { addressOf, redisOf } from './values.ts';
 
 export interface OutputFlags {
@@ -18,11 +19,10 @@ export interface AdminFlags extends OutputFlags {
   readonly reason?: string;
 }
 
-export const adminOption = (): Flag =>
-  new Flag(
-    '--admin <host:port,…>',
-    'Admin addresses of members. One that answers is enough. [LOCKSTEP_ADMIN]',
-  )
+export const adminOption = (
+  description = 'Admin addresses of members. One that answers is enough.',
+): Flag =>
+  new Flag('--admin <host:port,…>', `${description} [LOCKSTEP_ADMIN]`)
     .argParser(adminAddressesOf)
     .default(DEFAULT_ADMIN, DEFAULT_ADMIN.join(','));
 
@@ -45,7 +45,7 @@ export const reasonOption = (): Flag =>
 export const redisOption = (): Flag =>
   new Flag(
     '--redis <host:port,…>',
-    'Redis addresses of members, tried in order. Use rediss:// for TLS.',
+    'Redis addresses of members, tried in order. Use rediss:// for TLS. [LOCKSTEP_REDIS]',
   )
     .argParser((text) => text.split(',').map((each) => redisOf(each.trim())))
     .default(DEFAULT_REDIS.map(redisOf), DEFAULT_REDIS.join(','));
@@ -88,7 +88,7 @@ export function completeSharedFlags(program: Command): void {
   program.hook('preAction', async (_, command) => {
     if (!connectsToMembers(command)) return;
     const usesAdmin = has(command, '--admin');
-    if (usesAdmin) readAdminVariable(command);
+    for (const name of ['admin', 'redis', 'endpoints']) readAddressVariable(command, name);
     const { env } = process;
     const given: Credentials = {
       cacert: env.LOCKSTEP_CACERT || undefined,
@@ -101,12 +101,13 @@ export function completeSharedFlags(program: Command): void {
     };
     const { trustMembers, useAdminToken } = await import('../client/credentials.ts');
     trustMembers(given);
+    rememberConnection(typedConnectionFlags(command), env.LOCKSTEP_RUN);
     if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
   });
 }
 
 /** The address and credential flags that the user typed, as flag and value. */
-export function typedConnectionFlags(command: Command): [flag: string, value: string][] {
+function typedConnectionFlags(command: Command): [flag: string, value: string][] {
   const given = command.optsWithGlobals<Record<string, string | undefined>>();
   const flags = [
     ...(command.getOptionValueSource('admin') === 'cli' ? [adminOption()] : []),
@@ -119,14 +120,16 @@ export function typedConnectionFlags(command: Command): [flag: string, value: st
 }
 
 /** Commander's own `env()` would refuse an empty variable, which means "not set" here. */
-function readAdminVariable(command: Command): void {
-  const text = process.env.LOCKSTEP_ADMIN?.trim();
-  if (!text || command.getOptionValueSource('admin') !== 'default') return;
+function readAddressVariable(command: Command, name: string): void {
+  const variable = variableOf(name);
+  const text = process.env[variable]?.trim();
+  if (!text || command.getOptionValueSource(name) !== 'default') return;
+  const { parseArg } = command.options.find(({ long }) => long === `--${name}`)!;
   try {
-    command.setOptionValueWithSource('admin', adminAddressesOf(text), 'env');
+    command.setOptionValueWithSource(name, parseArg?.(text, undefined) ?? text, 'env');
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error;
-    throw new LockstepError('INVALID_OPTION', 'LOCKSTEP_ADMIN', `'${text}'`, error.message);
+    throw new LockstepError('INVALID_OPTION', variable, `'${text}'`, error.message);
   }
 }
 

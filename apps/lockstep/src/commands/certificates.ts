@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { createPrivateKey, KeyObject, webcrypto } from 'node:crypto';
+import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import {
   type Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
+  type PublicKey,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
@@ -22,7 +23,7 @@ const DAY_MS = 86_400_000;
 const CA_DAYS = 3650;
 const DAYS = 365;
 
-interface Authority {
+export interface Authority {
   readonly certificate: X509Certificate;
   readonly key: webcrypto.CryptoKey;
 }
@@ -33,23 +34,22 @@ export interface CertificateFiles {
   readonly key: string;
 }
 
-/**
- * A certificate authority of one's own: `ca.pem` and `ca-key.pem` in a directory, taken as they are
- * when they are there.
- */
-export async function openAuthority(directory: string): Promise<Authority> {
-  const files = filesOf(directory, 'ca');
-  if (existsSync(files.cert)) {
-    const key = createPrivateKey(readFileSync(files.key)).export({ type: 'pkcs8', format: 'der' });
-    return {
-      certificate: new X509Certificate(readFileSync(files.cert, 'utf8')),
-      key: await webcrypto.subtle.importKey('pkcs8', key, ALGORITHM, false, ['sign']),
-    };
-  }
-  mkdirSync(directory, { recursive: true });
+/** A certificate and its private key, as PEM text. */
+export interface KeyedCertificate {
+  readonly certPem: string;
+  readonly keyPem: string;
+}
+
+/** A certificate with hosts is for servers and clients; one without is for clients only. */
+export interface Subject {
+  readonly name: string;
+  readonly hosts: readonly string[];
+}
+
+export async function createAuthority(name: string): Promise<Authority & KeyedCertificate> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
-    name: [{ CN: ['Lockstep trial CA'] }],
+    name: [{ CN: [name] }],
     keys,
     signingAlgorithm: ALGORITHM,
     ...validFor(CA_DAYS),
@@ -59,24 +59,103 @@ export async function openAuthority(directory: string): Promise<Authority> {
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  write(files, certificate, keys);
-  return { certificate, key: keys.privateKey };
+  return { certificate, key: keys.privateKey, certPem: pemOf(certificate), keyPem: keyPemOf(keys) };
 }
 
-/**
- * Writes `NAME.pem` and `NAME-key.pem`: a certificate for that common name, for clients, and with
- * hosts for servers there as well.
- */
+/** Throws unless the files hold a CA that can sign today. */
+export async function readAuthority(files: CertificateFiles): Promise<Authority> {
+  const [certPem, keyPem] = [readFileSync(files.cert, 'utf8'), readFileSync(files.key, 'utf8')];
+  try {
+    const privateKey = createPrivateKey(keyPem);
+    const certificate = new X509Certificate(certPem);
+    const publicKey = createPublicKey(privateKey).export({ type: 'spki', format: 'der' });
+    if (!publicKey.equals(Buffer.from(certificate.publicKey.rawData))) {
+      throw new Error('the key belongs to another certificate');
+    }
+    if (certificate.notAfter.getTime() < Date.now()) throw new Error('the CA has expired');
+    const der = privateKey.export({ type: 'pkcs8', format: 'der' });
+    const key = await webcrypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign']);
+    return { certificate, key };
+  } catch (error) {
+    throw new Error(`${files.cert} and ${files.key} cannot sign: ${(error as Error).message}`);
+  }
+}
+
+export async function createCertificate(
+  authority: Authority,
+  subject: Subject,
+  days = DAYS,
+): Promise<KeyedCertificate> {
+  const keys = await newKeys();
+  return { certPem: await sign(authority, subject, keys.publicKey, days), keyPem: keyPemOf(keys) };
+}
+
+/** The same names and key with new dates. Throws unless this CA signed the certificate. */
+export async function renewCertificate(
+  authority: Authority,
+  file: string,
+  days = DAYS,
+): Promise<string> {
+  const certificate = readCertificate(file);
+  const { publicKey } = authority.certificate;
+  if (!(await certificate.verify({ publicKey, signatureOnly: true }))) {
+    throw new Error(`${file} was signed by another CA, so it cannot be renewed here`);
+  }
+  return sign(authority, subjectOf(certificate), certificate.publicKey, days);
+}
+
+export function readCertificate(file: string): X509Certificate {
+  const text = readFileSync(file, 'utf8');
+  try {
+    return new X509Certificate(text);
+  } catch {
+    throw new Error(`${file} contains no PEM certificate`);
+  }
+}
+
+export function subjectOf(certificate: X509Certificate): Subject {
+  const names = certificate.getExtension(SubjectAlternativeNameExtension)?.names.items ?? [];
+  const [name = ''] = certificate.subjectName.getField('CN');
+  return { name, hosts: names.map(({ value }) => value) };
+}
+
+/** The CA in `ca.pem` and `ca-key.pem` of a directory. Creates it if it is not there. */
+export async function openAuthority(directory: string): Promise<Authority> {
+  const files = filesOf(directory, 'ca');
+  if (existsSync(files.cert)) return readAuthority(files);
+  mkdirSync(directory, { recursive: true });
+  const authority = await createAuthority('Lockstep trial CA');
+  write(files, authority);
+  return authority;
+}
+
+/** Writes `NAME.pem` and `NAME-key.pem`. */
 export async function issueCertificate(
   directory: string,
   authority: Authority,
   name: string,
   hosts: readonly string[] = [],
 ): Promise<CertificateFiles> {
-  const keys = await newKeys();
+  const files = filesOf(directory, name);
+  write(files, await createCertificate(authority, { name, hosts }));
+  return files;
+}
+
+export const filesOf = (directory: string, name: string): CertificateFiles => ({
+  cert: join(directory, `${name}.pem`),
+  key: join(directory, `${name}-key.pem`),
+});
+
+async function sign(
+  authority: Authority,
+  { name, hosts }: Subject,
+  publicKey: PublicKey | webcrypto.CryptoKey,
+  days: number,
+): Promise<string> {
   const extensions: Extension[] = [
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-    await AuthorityKeyIdentifierExtension.create(authority.certificate),
+    // Strict verifiers, such as Python's, need the id of the CA's key.
+    await AuthorityKeyIdentifierExtension.create(authority.certificate.publicKey),
     new ExtendedKeyUsageExtension([
       ...(hosts.length > 0 ? [ExtendedKeyUsage.serverAuth] : []),
       ExtendedKeyUsage.clientAuth,
@@ -89,21 +168,14 @@ export async function issueCertificate(
   const certificate = await X509CertificateGenerator.create({
     subject: [{ CN: [name] }],
     issuer: authority.certificate.subjectName,
-    publicKey: keys.publicKey,
+    publicKey,
     signingKey: authority.key,
     signingAlgorithm: ALGORITHM,
-    ...validFor(DAYS),
+    ...validFor(days),
     extensions,
   });
-  const files = filesOf(directory, name);
-  write(files, certificate, keys);
-  return files;
+  return pemOf(certificate);
 }
-
-const filesOf = (directory: string, name: string): CertificateFiles => ({
-  cert: join(directory, `${name}.pem`),
-  key: join(directory, `${name}-key.pem`),
-});
 
 const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
   webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
@@ -114,12 +186,12 @@ function validFor(days: number): { notBefore: Date; notAfter: Date } {
   return { notBefore: new Date(now - DAY_MS), notAfter: new Date(now + days * DAY_MS) };
 }
 
-function write(
-  files: CertificateFiles,
-  certificate: X509Certificate,
-  keys: webcrypto.CryptoKeyPair,
-): void {
-  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' });
-  writeFileSync(files.key, key, { mode: 0o600 });
-  writeFileSync(files.cert, `${certificate.toString('pem')}\n`);
+const pemOf = (certificate: X509Certificate): string => `${certificate.toString('pem')}\n`;
+
+const keyPemOf = ({ privateKey }: webcrypto.CryptoKeyPair): string =>
+  KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
+
+function write(files: CertificateFiles, { certPem, keyPem }: KeyedCertificate): void {
+  writeFileSync(files.key, keyPem, { mode: 0o600 });
+  writeFileSync(files.cert, certPem);
 }

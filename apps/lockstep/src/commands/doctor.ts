@@ -5,7 +5,8 @@ import { printable } from '@lockstep/model';
 import colors from 'picocolors';
 import { askOne } from '../client/admin-client.ts';
 import { type AdminFailure, wrongPort } from '../client/admin-failure.ts';
-import { printJson, shellWord } from '../client/output.ts';
+import { printJson } from '../client/output.ts';
+import { suggested } from '../client/suggested-command.ts';
 import { EXIT_CODES } from '../exit-code.ts';
 import { bridgeFindings } from './bridge-findings.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
@@ -14,20 +15,13 @@ export interface DoctorOptions {
   readonly admin: readonly string[];
   /** The user named no address, so the ones that nobody listens on are no finding. */
   readonly guessed: boolean;
-  /** The user's connection flags, to be repeated in suggested commands. */
-  readonly connectionFlags: readonly (readonly [flag: string, value: string])[];
   readonly json: boolean;
 }
 
 const PARTIAL = 'There may be more findings about bridges and locks: the search reached a limit.\n';
 
 /** Prints the findings and returns the exit code. */
-export async function runDoctor({
-  admin,
-  guessed,
-  connectionFlags,
-  json,
-}: DoctorOptions): Promise<number> {
+export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promise<number> {
   const observations = await observeCluster(admin, guessed);
   const bridges = await bridgeFindings(observations);
   // The alarm about bridges sums up what the findings list one by one.
@@ -36,7 +30,7 @@ export async function runDoctor({
   );
   const findings = [...general, ...bridges.findings].map((finding) => ({
     ...finding,
-    command: withFlags(finding.command, connectionFlags),
+    command: suggested(finding.command),
   }));
   const checked = [
     ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
@@ -54,13 +48,6 @@ export async function runDoctor({
   }
   return { ok: EXIT_CODES.success, warning: EXIT_CODES.warning, error: EXIT_CODES.failure }[health]
     .code;
-}
-
-/** Makes a suggested command reach the same cluster as this one did. */
-function withFlags(command: string, flags: DoctorOptions['connectionFlags']): string {
-  if (!/^lockstep (?!serve|recover|config|certs)/.test(command)) return command;
-  const missing = flags.filter(([flag]) => !command.includes(` ${flag} `));
-  return [command, ...missing.flat().map(shellWord)].join(' ');
 }
 
 const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;

@@ -2,6 +2,7 @@ import type { Contender, LockDetail, LockEvent, LockList, ProtocolList } from '@
 import { printable } from '@lockstep/model';
 import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson, shellWord } from '../client/output.ts';
+import { suggested } from '../client/suggested-command.ts';
 import { printTable } from '../client/table.ts';
 import { formatLeft } from './locks.ts';
 
@@ -58,10 +59,9 @@ function printDetail(lock: LockDetail, index: number): void {
     printTable(['time', 'event', 'owner', 'token', 'detail'], history.map(eventRow));
   const token = holders[0]?.token;
   if (token === undefined) return;
-  const words = name.startsWith('-') ? `-- ${shellWord(name)}` : shellWord(name);
-  console.log(
-    printable(`To release it: lockstep unlock --protocol ${protocol} --token ${token} ${words}`),
-  );
+  const words = /(^| )-/.test(name) ? `-- ${shellWord(name)}` : shellWord(name);
+  const unlock = suggested(`lockstep unlock --protocol ${protocol} --token ${token} ${words}`);
+  console.log(printable(`To release it: ${unlock}`));
 }
 
 function contenderRow(

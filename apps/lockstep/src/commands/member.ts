@@ -3,6 +3,7 @@ import { LockstepError } from '@lockstep/model';
 import { askMembers, sendAny } from '../client/admin-client.ts';
 import { AdminFailure, TOO_OLD } from '../client/admin-failure.ts';
 import { forTerminal, printJson, printResult } from '../client/output.ts';
+import { suggested } from '../client/suggested-command.ts';
 import { type Cell, green, printTable } from '../client/table.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../settings/option-value.ts';
 import { PROTOCOLS } from '../settings/options.ts';
@@ -36,11 +37,12 @@ export async function printMembers(addresses: readonly string[], json: boolean):
   );
 }
 
-/** What members that know each other by certificates ask of a new one. */
-const CERTIFICATES = [
+/** How to start a member of a cluster with peer TLS, in addition to the flags of any member. */
+const secureStart = (name: string): string[] => [
   '    --peer-cert-file CERT --peer-key-file KEY --peer-trusted-ca-file CA',
   '',
-  'The members use peer TLS: CERT must be signed by CA.',
+  'The members use peer TLS: CERT must be signed by CA. If `lockstep init` set up this cluster,',
+  `start the folder from \`lockstep init member ${name}=HOST\` instead.`,
 ];
 
 /** Adds a member that is not running yet and prints how to start it. */
@@ -70,13 +72,13 @@ export async function addMember(
     `  lockstep serve --name ${name} --data-dir DIR --listen-peer ${peerAddress} \\`,
     `    --initial-cluster ${cluster} \\`,
     `    --initial-cluster-state existing${secured ? ' \\' : ''}`,
-    ...(secured ? CERTIFICATES : []),
+    ...(secured ? secureStart(name) : []),
     '',
     'Add --listen-etcd, --listen-zookeeper, --listen-redis and --listen-admin for remote clients;',
     'otherwise they are on 127.0.0.1 and the standard ports.',
     '',
     learner
-      ? `When it has caught up: lockstep member promote ${name}`
+      ? `When it has caught up: ${suggested(`lockstep member promote ${name}`)}`
       : 'It is promoted automatically when it has caught up.',
   ];
   if (flags.json) printJson({ ...table, initialCluster: cluster });

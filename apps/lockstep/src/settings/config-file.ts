@@ -1,3 +1,4 @@
+import { dirname, resolve as resolvePath } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import {
   type Document,
@@ -11,7 +12,8 @@ import {
   parseDocument,
   type Scalar,
 } from 'yaml';
-import { readTextFile } from './text-file.ts';
+import { OPTIONS, type Option } from './options.ts';
+import { expandHome, readTextFile } from './text-file.ts';
 
 /** The settings of a YAML file, by option name. */
 export interface ConfigFile {
@@ -88,7 +90,22 @@ export function readConfigFile(path: string): ConfigFile {
     places[name] = place;
   };
   for (const pair of contents.items) read(pair);
-  return { values, places, warnings };
+  return { values: withBaseDirectory(values, path), places, warnings };
+}
+
+/** With `base-dir`, relative paths start there instead of at the working directory. */
+function withBaseDirectory(
+  { 'base-dir': base, ...values }: Record<string, string>,
+  path: string,
+): Record<string, string> {
+  if (base === undefined) return values;
+  const directory = resolvePath(dirname(expandHome(path)), expandHome(base));
+  for (const { name, type } of OPTIONS as readonly Option[]) {
+    const value = values[name];
+    const isPath = type.kind === 'file' || type.kind === 'path';
+    if (isPath && value) values[name] = resolvePath(directory, expandHome(value));
+  }
+  return values;
 }
 
 const SYNTAX_HINTS: Readonly<Record<string, string>> = {

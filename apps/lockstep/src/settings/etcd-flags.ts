@@ -85,7 +85,7 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('discovery-keepalive-time discovery-keepalive-timeout', { because: FOUND }),
   ...rows('force-new-cluster', { instead: 'use `lockstep recover`' }),
   ...rows('auto-tls peer-auto-tls', {
-    instead: 'create certificates, for example with `lockstep certs`',
+    instead: 'create certificates, for example with `lockstep init NAME=HOST`',
   }),
   ...rows('listen-client-http-urls', { instead: 'gRPC and HTTP share the port of --listen-etcd' }),
 ];

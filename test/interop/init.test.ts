@@ -1,0 +1,173 @@
+// `lockstep init`, three `lockstep serve`, and a fifth command that takes a lock.
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { MAIN, Member, type MemberPorts } from '../support/cluster.ts';
+import { freePortRange } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
+import { testsWith } from '../support/tools.ts';
+import { until } from '../support/until.ts';
+import { CONSUL, clientEnvironment, testsWithFile } from './consul/servers.ts';
+import { hasKazoo, JAVA_CLIENTS, PYTHON } from './zookeeper/real-zookeeper.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'lockstep-init-'));
+const members: Member[] = [];
+/** In a path that needs quotes. */
+const ADMIN = `"Ada's copy/run"`;
+const SHOP = 'lockstep-cluster/clients/shop/run';
+let base = 0;
+
+/** What a command printed, or how it failed. */
+function shell(command: string): Promise<string> {
+  const env = { ...clientEnvironment(), PATH: `${join(root, 'bin')}:${process.env.PATH}` };
+  return promisify(execFile)('sh', ['-c', command], { cwd: root, env, timeout: 90_000 }).then(
+    ({ stdout }) => stdout.trim(),
+    ({ stdout, stderr }) => `failed: ${stdout}${stderr}`,
+  );
+}
+
+beforeAll(async () => {
+  mkdirSync(join(root, 'bin'));
+  const script = `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`;
+  writeFileSync(join(root, 'bin/lockstep'), script, { mode: 0o755 });
+  base = await freePortRange(18);
+  const printed = await shell(
+    `lockstep init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --base-port ${base}`,
+  );
+  await shell(`lockstep init client shop && mv lockstep-cluster/admin "Ada's copy"`);
+  for (const [, folder, name] of printed.matchAll(/lockstep serve --config (\S+\/(n\d))\/lock/g)) {
+    const moved = join(root, `machine of ${name}`);
+    renameSync(join(root, folder), moved);
+    members.push(new Member(name, {} as MemberPorts, ['--config', join(moved, 'lockstep.yaml')]));
+  }
+  expect(members).toHaveLength(3);
+  for (const member of members) member.start();
+  for (const member of members) {
+    await until(
+      () => member.output.includes('is ready'),
+      90_000,
+      () => member.output,
+    );
+  }
+});
+
+afterAll(async () => {
+  await Promise.all(members.map((member) => member.stop()));
+  rmSync(root, { recursive: true, force: true });
+});
+
+describe('a lock over TLS fences its former holder', () => {
+  let last = 0;
+  /** All protocols take their tokens from one counter. */
+  const rising = (printed: string): number => {
+    expect(printed).toMatch(/^\d+$/);
+    expect(Number(printed)).toBeGreaterThan(last);
+    last = Number(printed);
+    return last;
+  };
+
+  it.runIf(testsWith('redis-cli'))('Redis', async () => {
+    const stale = rising(await shell(`${ADMIN} lockstep lock job -- printenv LOCKSTEP_TOKEN`));
+    const token = rising(await shell(`${SHOP} redis-cli LOCK ACQUIRE job me PX 60000`));
+    expect(await shell(`${SHOP} redis-cli GUARD job ${token} SET k v`)).toBe('OK');
+    expect(await shell(`${SHOP} redis-cli GUARD job ${stale} SET k v`)).toMatch(/^FENCED/);
+  });
+
+  it.runIf(testsWith('etcdctl'))('etcd', async () => {
+    const write = `printf 'create("%s") = "%s"\\n\\nput k v\\n\\n\\n' $1 $2 | etcdctl txn | head -1`;
+    writeFileSync(join(root, 'write'), `${write}\n`);
+    const holder = 'echo $ETCD_LOCK_KEY $ETCD_LOCK_REV $(sh write $ETCD_LOCK_KEY $ETCD_LOCK_REV)';
+    const held = await shell(`${SHOP} etcdctl lock job -- sh -c '${holder}'`);
+    const [key, token, outcome] = held.split(' ');
+    expect(outcome, held).toBe('SUCCESS');
+    rising(token);
+    expect(await shell(`${SHOP} sh write ${key} ${token}`)).toBe('FAILURE');
+    rising(await shell(`${SHOP} lockstep elect boss -- printenv LOCKSTEP_TOKEN`));
+  });
+
+  it.runIf(hasKazoo || process.env.CI)('ZooKeeper', async () => {
+    const program = `
+from os import environ as e
+from kazoo.client import KazooClient
+zk = KazooClient(e['ZOOKEEPER_SERVERS'], use_ssl=True, ca=e['LOCKSTEP_CACERT'],
+                 certfile=e['LOCKSTEP_CERT'], keyfile=e['LOCKSTEP_KEY'])
+zk.start()
+def write(node):
+    t = zk.transaction()
+    t.check(node, 0)
+    t.set_data('/job', b'v')
+    return type(t.commit()[0]).__name__
+lock = zk.Lock('/job')
+with lock:
+    node = '/job/' + lock.node
+    print(zk.exists(node).czxid, write(node), end=' ')
+print(write(node))
+zk.stop()`;
+    writeFileSync(join(root, 'lock.py'), program);
+    const printed = await shell(`${SHOP} ${PYTHON} lock.py`);
+    expect(printed).toMatch(/^\d+ bool NoNodeError$/);
+    rising(printed.split(' ')[0]);
+  });
+
+  it.runIf(testsWithFile(CONSUL))('Consul', async () => {
+    const read = `${CONSUL} kv get -detailed job/.lock`;
+    const held = await shell(`${SHOP} ${CONSUL} lock job '${read}'`);
+    rising(/^ModifyIndex +(\d+)/m.exec(held)?.[1] ?? held);
+    const Session = /^Session +(\S+)/m.exec(held)![1];
+    const txn = JSON.stringify([{ KV: { Verb: 'check-session', Key: 'job/.lock', Session } }]);
+    const url = `https://127.0.0.1:${base + 4}/v1/txn`;
+    expect(await shell(`${SHOP} curl -s -XPUT -d '${txn}' ${url}`)).toContain('failed to check');
+  });
+});
+
+describe.runIf(testsWith('curl'))('access', () => {
+  const CA = '--cacert lockstep-cluster/clients/shop/ca.pem';
+
+  it("the peer port takes a member's certificate, but no client's and not the admin's", async () => {
+    const ask = `curl -sS https://127.0.0.1:${base}/members`;
+    const member = `--cert 'machine of n2/member.pem' --key 'machine of n2/member-key.pem'`;
+    expect(await shell(`${ask} ${CA} ${member}`)).toContain('"name":"n1"');
+    for (const run of [SHOP, ADMIN]) {
+      expect(await shell(`${run} ${ask}`)).toMatch(/^failed: curl: \((35|52|55|56)\)/);
+    }
+  });
+
+  it('every open port uses TLS and serves nothing without a certificate', async () => {
+    const open = /is ready: (.*), pid/.exec(members[0].output)![1].match(/(?<=:)\d+/g)!;
+    expect(open.map(Number).sort()).toEqual([1, 2, 3, 4, 5].map((i) => base + i));
+    for (const port of [base, ...open.map(Number)]) {
+      const secure = await shell(`curl -sS ${CA} https://127.0.0.1:${port}/status`);
+      expect(secure).toMatch(port === base + 5 ? /needs the admin token/ : /certificate required/);
+      expect(await shell(`curl -sS http://127.0.0.1:${port}/status`)).toMatch(/^failed/);
+    }
+  });
+
+  it('only the administrator and the token may administer', async () => {
+    const doctor = () => shell(`${ADMIN} lockstep doctor`);
+    await expect.poll(doctor, { timeout: 60_000 }).toBe('Checked n1, n2, n3: no problems found.');
+    expect(await shell(`${SHOP} lockstep snapshot save x`)).toContain('needs the admin token');
+    expect(existsSync(join(root, 'x'))).toBe(false);
+    const token = `-H "Authorization: Bearer $(cat Ada*/admin-token)"`;
+    const locks = await shell(`curl -sS ${CA} ${token} https://127.0.0.1:${base + 5}/locks`);
+    expect(locks).toContain('"locks"');
+  });
+});
+
+it.runIf(testsWith('redis-cli'))('a suggested command reaches the same cluster', async () => {
+  const flags = `--admin https://127.0.0.1:${base + 5} --cacert Ada*/ca.pem --admin-token-file Ada*/admin-token`;
+  for (const inspect of [`${ADMIN} lockstep inspect stuck`, `lockstep inspect stuck ${flags}`]) {
+    await shell(`${SHOP} redis-cli LOCK ACQUIRE stuck me PX 600000`);
+    const [, unlock] = /To release it: (.*)/.exec(await shell(inspect))!;
+    expect(await shell(unlock)).not.toContain('failed');
+    expect(await shell(`${SHOP} redis-cli EXISTS stuck`)).toBe('0');
+  }
+});
+
+it.runIf(isLong)("ZooKeeper's own client takes the settings of `run`", async () => {
+  const main = `java -cp '${JAVA_CLIENTS}' $CLIENT_JVMFLAGS org.apache.zookeeper.ZooKeeperMain`;
+  writeFileSync(join(root, 'bin/zkCli.sh'), `#!/bin/sh\nexec ${main} "$@"\n`, { mode: 0o755 });
+  expect(await shell(`${SHOP} zkCli.sh whoami`)).toContain('x509: CN=shop');
+});
