@@ -11,13 +11,12 @@ COPY --from=build /opt/lockstep /opt/lockstep
 RUN install -d -o 1000 -g 1000 -m 0700 /var/lib/lockstep
 ENV PATH=/opt/lockstep/bin:$PATH
 ENV LOCKSTEP_DATA_DIR=/var/lib/lockstep/data
-ENV LOCKSTEP_LISTEN_ETCD=0.0.0.0:2379
-ENV LOCKSTEP_LISTEN_ZOOKEEPER=0.0.0.0:2181
-ENV LOCKSTEP_LISTEN_REDIS=0.0.0.0:6379
-ENV LOCKSTEP_LISTEN_ADMIN=0.0.0.0:7070
+# A file and no variables: variables would reopen the plain ports that a mounted file closes.
+COPY deploy/docker.yaml /etc/lockstep/lockstep.yaml
+ENV LOCKSTEP_CONFIG=/etc/lockstep/lockstep.yaml
 # The base image's user `node`, by number so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000
 VOLUME /var/lib/lockstep
-EXPOSE 2181 2379 2380 6379 7070
+EXPOSE 2181 2281 2379 2380 6379 6380 7070 8501
 ENTRYPOINT ["lockstep"]
 CMD ["serve"]

@@ -1,4 +1,4 @@
-# A three-member cluster. See docs/install.md before you apply it.
+# A three-member cluster with TLS. It needs the Secrets from `lockstep init`: see docs/install.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,8 +22,9 @@ spec:
     app.kubernetes.io/name: lockstep
   ports:
     - { name: etcd, port: 2379 }
-    - { name: zookeeper, port: 2181 }
-    - { name: redis, port: 6379 }
+    - { name: zookeeper, port: 2281 }
+    - { name: redis, port: 6380 }
+    - { name: consul, port: 8501 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -44,6 +45,9 @@ spec:
   replicas: 3
   # The default would wait for the first pod to be ready, which needs the second.
   podManagementPolicy: Parallel
+  # With Parallel, a rolling update deletes a pod even while another is down. Evict the pods
+  # instead, which the disruption budget allows only one at a time.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels:
       app.kubernetes.io/name: lockstep
@@ -76,46 +80,39 @@ spec:
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: NAMESPACE
-              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-            - name: DOMAIN
-              value: lockstep-peers.$(NAMESPACE).svc
+            # For the probes and for `kubectl exec`.
+            - { name: LOCKSTEP_ADMIN, value: "https://127.0.0.1:7070" }
+            - { name: LOCKSTEP_CACERT, value: /etc/lockstep/$(POD)/member-ca.pem }
+            - { name: LOCKSTEP_ADMIN_TOKEN_FILE, value: /etc/lockstep/$(POD)/admin-token }
           args:
             - serve
-            - --name=$(POD)
+            - --config=/etc/lockstep/$(POD)/lockstep.yaml
             - --data-dir=/var/lib/lockstep/data
-            - --initial-cluster=lockstep-0=lockstep-0.$(DOMAIN):2380,lockstep-1=lockstep-1.$(DOMAIN):2380,lockstep-2=lockstep-2.$(DOMAIN):2380
-            - --listen-peer=0.0.0.0:2380
-            - --listen-etcd=0.0.0.0:2379
-            - --listen-zookeeper=0.0.0.0:2181
-            - --listen-redis=0.0.0.0:6379
-            - --listen-admin=0.0.0.0:7070
-            - --advertise-peer=$(POD).$(DOMAIN):2380
-            - --advertise-etcd=$(POD).$(DOMAIN):2379
-            - --advertise-zookeeper=$(POD).$(DOMAIN):2181
-            - --advertise-redis=$(POD).$(DOMAIN):6379
-            - --advertise-admin=$(POD).$(DOMAIN):7070
             - --log-format=json
           ports:
             - { name: peer, containerPort: 2380 }
             - { name: etcd, containerPort: 2379 }
-            - { name: zookeeper, containerPort: 2181 }
-            - { name: redis, containerPort: 6379 }
+            - { name: zookeeper, containerPort: 2281 }
+            - { name: redis, containerPort: 6380 }
+            - { name: consul, containerPort: 8501 }
             - { name: admin, containerPort: 7070 }
+          # The admin port requires a certificate or the token, and httpGet can read neither.
           startupProbe:
-            httpGet: { path: /livez, port: admin }
-            periodSeconds: 2
-            failureThreshold: 150
-          # /livez needs no quorum: a restart would not bring a lost quorum back.
+            exec: { command: [lockstep, probe, livez] }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 60
+          # livez needs no quorum: a restart would not bring a lost quorum back.
           livenessProbe:
-            httpGet: { path: /livez, port: admin }
+            exec: { command: [lockstep, probe, livez] }
+            periodSeconds: 20
+            timeoutSeconds: 10
+            failureThreshold: 3
+          readinessProbe:
+            exec: { command: [lockstep, probe, readyz] }
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: { path: /readyz, port: admin }
-            periodSeconds: 5
-            timeoutSeconds: 3
+            failureThreshold: 2
           # A member sizes its heap and its limit for data from this limit.
           resources:
             requests: { cpu: 500m, memory: 2Gi }
@@ -127,8 +124,16 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/lockstep }
             - { name: tmp, mountPath: /tmp }
+            # A subPath would mount only this pod's Secret, but would not follow a renewal.
+            - { name: lockstep-0, mountPath: /etc/lockstep/lockstep-0, readOnly: true }
+            - { name: lockstep-1, mountPath: /etc/lockstep/lockstep-1, readOnly: true }
+            - { name: lockstep-2, mountPath: /etc/lockstep/lockstep-2, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        # 288 is the mode 0440.
+        - { name: lockstep-0, secret: { secretName: lockstep-0, defaultMode: 288 } }
+        - { name: lockstep-1, secret: { secretName: lockstep-1, defaultMode: 288 } }
+        - { name: lockstep-2, secret: { secretName: lockstep-2, defaultMode: 288 } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -31,7 +31,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: bad }
             exp_annotations:
-              summary: No member has a quorum, so writes fail.
+              summary: No member reports a quorum, so writes probably fail.
               description: Start the members that are down. Run lockstep doctor.
   - interval: 1m
     input_series:
@@ -174,7 +174,7 @@ tests:
           - exp_labels: { severity: warning, job: bad, alarm: certificate-expiry }
             exp_annotations:
               summary: The alarm certificate-expiry is active.
-              description: Run lockstep doctor for the reason and the remedy.
+              description: For the reason and the remedy, run lockstep doctor.
   - interval: 1m
     input_series:
       - series: 'lockstep_lease_expiries_total{job="bad",instance="a",protocol="etcd"}'
@@ -210,7 +210,7 @@ tests:
           - exp_labels: { severity: warning, job: bad, protocol: etcd }
             exp_annotations:
               summary: etcd clients wait more than 10 s for locks.
-              description: Run lockstep locks to see who holds them.
+              description: To see who holds them, run lockstep locks.
   - interval: 1m
     input_series:
       - series: 'lockstep_lock_fenced_writes_total{job="bad",instance="a",protocol="etcd"}'
@@ -252,4 +252,81 @@ tests:
           - exp_labels: { severity: warning, job: bad }
             exp_annotations:
               summary: The last snapshot is more than 26 hours old.
-              description: Check the backup job. This rule is silent if there was no snapshot in 7 days.
+              description: Check the backup job. This rule is silent until the first snapshot.
+  # Series go stale when members stop answering, and `up` too when discovery drops the target.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_has_quorum{job="down",instance="a"}'
+        values: 1x2 stale
+      - series: 'up{job="down",instance="a"}'
+        values: 1x2 0x1600
+      - series: 'lockstep_has_quorum{job="gone",instance="a"}'
+        values: 1x2 stale
+      - series: 'lockstep_has_quorum{job="good",instance="a"}'
+        values: 1x2 stale
+      - series: 'lockstep_has_quorum{job="good",instance="b"}'
+        values: 1x1600
+    alert_rule_test:
+      - alertname: LockstepNoQuorum
+        eval_time: 5m
+        exp_alerts: &down
+          - exp_labels: { severity: critical, job: down }
+            exp_annotations: &no-quorum
+              summary: No member reports a quorum, so writes probably fail.
+              description: Start the members that are down. Run lockstep doctor.
+          - exp_labels: { severity: critical, job: gone }
+            exp_annotations: *no-quorum
+      - alertname: LockstepNoQuorum
+        eval_time: 25h
+        exp_alerts: *down
+  # A member that crashes again and again answers every other scrape.
+  - interval: 30s
+    input_series:
+      - series: 'lockstep_has_quorum{job="bad",instance="a"}'
+        values: 0 stale 0 stale 0 stale 0 stale 0 stale
+    alert_rule_test:
+      - alertname: LockstepNoQuorum
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: bad }
+            exp_annotations: *no-quorum
+  # Prometheus has never reached a member.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="bad",instance="a"}'
+        values: 0x10
+    alert_rule_test:
+      - alertname: LockstepNoQuorum
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: *no-quorum
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_alarms{job="bad",instance="a",alarm="member-down"}'
+        values: 1x60
+      - series: 'lockstep_alarms{job="good",instance="a",alarm="member-down"}'
+        values: 1 stale
+    alert_rule_test:
+      - alertname: LockstepAlarm
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, alarm: member-down }
+            exp_annotations:
+              summary: The alarm member-down is active.
+              description: For the reason and the remedy, run lockstep doctor.
+  # A restart resets the time of the last snapshot.
+  - interval: 1h
+    input_series:
+      - series: 'lockstep_last_snapshot_timestamp_seconds{job="bad",instance="a"}'
+        values: 60x1 0x60
+      - series: 'lockstep_last_snapshot_timestamp_seconds{job="good",instance="a"}'
+        values: 60x1 0x48 180000x10
+    alert_rule_test:
+      - alertname: LockstepNoRecentSnapshot
+        eval_time: 54h
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad }
+            exp_annotations:
+              summary: The last snapshot is more than 26 hours old.
+              description: Check the backup job. This rule is silent until the first snapshot.

@@ -10,12 +10,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
           description: Start the member, or check its admin port. Run lockstep doctor.
+      # A member that is down has no series, so this looks for the absence of a quorum.
       - alert: LockstepNoQuorum
-        expr: max by (job) (lockstep_has_quorum) == 0
+        expr: |
+          (
+            max by (job) (max_over_time(lockstep_has_quorum[7d]))
+            unless on (job) lockstep_has_quorum == 1
+          )
+          or on () absent(lockstep_has_quorum)
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: No member has a quorum, so writes fail.
+          summary: No member reports a quorum, so writes probably fail.
           description: Start the members that are down. Run lockstep doctor.
       - alert: LockstepNoLeader
         expr: lockstep_has_leader == 0
@@ -78,13 +84,13 @@ groups:
       - alert: LockstepAlarm
         expr: |
           max by (job, alarm) (
-            lockstep_alarms{alarm=~"damage|stalled|peer-certificate|certificate-.*"}
+            lockstep_alarms{alarm=~"member-down|damage|stalled|peer-certificate|certificate-.*"}
           )
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: The alarm {{ $labels.alarm }} is active.
-          description: Run lockstep doctor for the reason and the remedy.
+          description: For the reason and the remedy, run lockstep doctor.
       - alert: LockstepLeasesExpiring
         expr: max by (job, protocol) (rate(lockstep_lease_expiries_total[5m])) * 60 > 60
         for: 10m
@@ -101,7 +107,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.protocol }} clients wait more than 10 s for locks."
-          description: Run lockstep locks to see who holds them.
+          description: To see who holds them, run lockstep locks.
       - alert: LockstepFencedWrites
         expr: max by (job, protocol) (increase(lockstep_lock_fenced_writes_total[10m])) > 0
         labels: { severity: info }
@@ -115,11 +121,16 @@ groups:
         annotations:
           summary: Watches at {{ $labels.instance }} do not catch up.
           description: Their clients read too slowly, and compaction will cancel them.
+      # A restart resets the metric, so the alert sustains itself until the next snapshot.
       - alert: LockstepNoRecentSnapshot
         expr: |
-          time() - max by (job) (max_over_time(lockstep_last_snapshot_timestamp_seconds[7d]) > 0)
+          time() - max by (job) (max_over_time(lockstep_last_snapshot_timestamp_seconds[2d]))
           > 26 * 3600
+          and on (job) (
+            max_over_time(lockstep_last_snapshot_timestamp_seconds[2d]) > 0
+            or max_over_time(ALERTS{alertname="LockstepNoRecentSnapshot"}[1h])
+          )
         labels: { severity: warning }
         annotations:
           summary: The last snapshot is more than 26 hours old.
-          description: Check the backup job. This rule is silent if there was no snapshot in 7 days.
+          description: Check the backup job. This rule is silent until the first snapshot.

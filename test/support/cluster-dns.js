@@ -5,6 +5,8 @@ import { readFileSync } from 'node:fs';
 
 const { lookup } = dns;
 dns.lookup = (name, ...rest) => {
+  // Each pod has a loopback of its own.
+  if (name === 'localhost') return lookup(process.env.POD_IP ?? name, ...rest);
   if (!name.endsWith('.svc')) return lookup(name, ...rest);
   const address = JSON.parse(readFileSync(process.env.CLUSTER_DNS, 'utf8'))[name];
   if (address !== undefined) return lookup(address, ...rest);

@@ -1,14 +1,17 @@
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { readServeSettings } from '../../apps/lockstep/src/settings/sources.ts';
 import { KubeApi } from '../interop/etcd/kube-api.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { isLong } from '../support/rounds.ts';
+import { blockOf } from '../support/service.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { which } from '../support/tools.ts';
 import { until } from '../support/until.ts';
@@ -29,14 +32,47 @@ it.skipIf(which('systemd-analyze') === undefined)('systemd accepts the unit', ()
 
 /** The container's variables and arguments, expanded as the kubelet expands them. */
 function expandFor(pod: string): { env: Record<string, string>; args: string[] } {
-  const fields = { 'metadata.name': pod, 'metadata.namespace': 'shop' };
   const env: Record<string, string> = {};
   const expand = (text: string) => text.replace(/\$\((\w+)\)/g, (all, name) => env[name] ?? all);
   for (const { name, value, valueFrom } of container.env) {
-    env[name] = valueFrom ? fields[valueFrom.fieldRef.fieldPath] : expand(value);
+    env[name] = valueFrom ? { 'metadata.name': pod }[valueFrom.fieldRef.fieldPath] : expand(value);
   }
   return { env, args: container.args.map(expand) };
 }
+
+it('only evictions, which the disruption budget limits, replace the pods', () => {
+  const budget = objects.find(({ kind }) => kind === 'PodDisruptionBudget');
+  expect(statefulSet.spec.updateStrategy).toEqual({ type: 'OnDelete' });
+  expect(budget.spec).toEqual({ maxUnavailable: 1, selector: statefulSet.spec.selector });
+});
+
+it('no page or deploy file opens the admin port on all addresses without TLS', () => {
+  const listed = ['ls-files', '*.md', 'deploy'];
+  const files = execFileSync('git', listed, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
+  const everywhere = /listen[-_]admin\W+(https?:\/\/)?(0\.0\.0\.0|\[::\]):/i;
+  const isProtected = (text: string) =>
+    /listen[-_]admin\W+https:/i.test(text) && /admin[-_](token|names|ca)/i.test(text);
+  const open = files.filter((file) =>
+    readFileSync(join(ROOT, file), 'utf8')
+      .split('\n\n')
+      .some((paragraph) => everywhere.test(paragraph) && !isProtected(paragraph)),
+  );
+  expect(files).toContain('deploy/Dockerfile');
+  expect(open).toEqual([]);
+});
+
+it("the image's variables leave the ports to the settings file", () => {
+  const dockerfile = readFileSync(join(ROOT, 'deploy/Dockerfile'), 'utf8');
+  expect(dockerfile.match(/(?<=^ENV )LOCKSTEP_\w+/gm)).toEqual([
+    'LOCKSTEP_DATA_DIR',
+    'LOCKSTEP_CONFIG',
+  ]);
+  const config = join(ROOT, /^COPY (deploy\S+)/m.exec(dockerfile)![1]);
+  expect(readServeSettings({ config }, {}).settings).toMatchObject({
+    'listen-redis': '0.0.0.0:6379',
+    'listen-admin': '127.0.0.1:7070',
+  });
+});
 
 // Each pod is a loopback address of its own, which only Linux offers without setup.
 it.runIf(process.platform === 'linux')(
@@ -52,26 +88,50 @@ it.runIf(process.platform === 'linux')(
       rmSync(directory, { recursive: true, force: true });
     });
 
+    const [ns, peers, init] = blockOf('install.md', 'create secret')
+      .replace('\\\n', '')
+      .split('\n');
+    const script = `lockstep() { "${process.execPath}" "${MAIN}" "$@"; }\n${ns}\n${peers}\n${init}`;
+    execFileSync('sh', ['-c', script], { cwd: directory });
+
     const startPod = (ordinal: number) => {
       const name = `${statefulSet.metadata.name}-${ordinal}`;
+      const host = `${name}.${statefulSet.spec.serviceName}.default.svc`;
       const ip = `127.${1 + (process.pid % 250)}.${(process.pid >> 8) % 250}.${started.length + 1}`;
-      const { env, args } = expandFor(name);
-      const [command, ...flags] = args.map((arg) =>
-        arg
-          .replace('0.0.0.0', ip)
-          .replace(container.volumeMounts[0].mountPath, join(directory, name)),
-      );
+      const root = join(directory, ip);
+      for (const { name: volume, secret } of statefulSet.spec.template.spec.volumes) {
+        if (secret === undefined) continue;
+        const { mountPath } = container.volumeMounts.find((mount) => mount.name === volume);
+        const folder = join(directory, 'lockstep-cluster', secret.secretName);
+        cpSync(folder, join(root, mountPath), { recursive: true });
+      }
+      const inPod = (text: string) =>
+        text
+          .replace('/etc/', `${root}/etc/`)
+          .replace(container.volumeMounts[0].mountPath, join(directory, name))
+          .replace('127.0.0.1', 'localhost');
+      const expanded = expandFor(name);
+      const [command, ...flags] = expanded.args.map(inPod);
       expect(command).toBe('serve');
+      const config = flags[0].replace('--config=', '');
+      const settings = readFileSync(config, 'utf8');
       const ports = Object.fromEntries(container.ports.map((p) => [p.name, p.containerPort]));
-      const member = new Member(name, ports, flags, { ...env, ...resolving });
+      expect(settings.match(/(?<=0\.0\.0\.0:)\d+/g)!.map(Number)).toEqual(Object.values(ports));
+      writeFileSync(config, settings.replaceAll('0.0.0.0', ip));
+      const variables = Object.entries(expanded.env).map(([key, value]) => [key, inPod(value)]);
+      const env = { ...Object.fromEntries(variables), ...resolving, POD_IP: ip };
+      const member = new Member(name, ports, flags, env);
       member.main = join(ROOT, 'apps/lockstep/bin/lockstep.js');
       started.push(member);
       member.start();
-      const probe = async ({ httpGet }) => {
-        const url = `http://${ip}:${ports[httpGet.port]}${httpGet.path}`;
-        return (await fetch(url).catch(() => undefined))?.status;
-      };
-      return { member, ip, probe, host: `${name}.${statefulSet.spec.serviceName}.shop.svc` };
+      const exec = ([, ...words]: string[]) =>
+        promisify(execFile)(process.execPath, [MAIN, ...words], { env });
+      const probe = (which) =>
+        exec(which.exec.command).then(
+          () => 200,
+          ({ stderr }) => Number(/returned (\d+)/.exec(stderr)?.[1]),
+        );
+      return { member, ip, probe, exec, host };
     };
     type Pod = ReturnType<typeof startPod>;
     const publish = (pods: Pod[]) => {
@@ -90,16 +150,15 @@ it.runIf(process.platform === 'linux')(
     const pods = Array.from({ length: statefulSet.spec.replicas }, (_, i) => startPod(i));
     await Promise.all(
       pods.map(async (pod) => {
-        await passes(pod, container.startupProbe);
         await until(
           () => pod.member.output.includes('started'),
           90_000,
           () => pod.member.output,
         );
-        expect(await pod.probe(container.readinessProbe)).toBe(503);
-        expect(await pod.probe(container.livenessProbe)).toBe(200);
       }),
     );
+    const probes = [container.startupProbe, container.livenessProbe, container.readinessProbe];
+    expect(await Promise.all(probes.map(pods[0].probe))).toEqual([200, 200, 503]);
     publish(pods);
     for (const pod of pods) await passes(pod, container.readinessProbe);
 
@@ -110,14 +169,7 @@ it.runIf(process.platform === 'linux')(
     for (const pod of pods) await passes(pod, container.readinessProbe);
 
     // `status` asks each member by its advertised name, which the admin port has to accept.
-    const status = spawnSync(
-      process.execPath,
-      [MAIN, 'status', '--json', '--admin', `${pods[1].host}:7070`],
-      {
-        env: resolving,
-        encoding: 'utf8',
-      },
-    );
+    const status = await pods[1].exec(['lockstep', 'status', '--json']);
     const names = JSON.parse(status.stdout).members.map((member) => member.status?.name);
     expect(names).toEqual(['lockstep-0', 'lockstep-1', 'lockstep-2']);
   },
