@@ -33,8 +33,8 @@ const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
   const count = end - start;
   if (count === 0 || count > SHORT_BYTES) return buffer.toString('latin1', start, end);
-  const place = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
-  const known = recent[place]!;
+  const slot = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
+  const known = recent[slot]!;
   let left = count;
   if (known.length === count) {
     while (left > 0 && known.charCodeAt(left - 1) === buffer[start + left - 1]) left--;
@@ -43,7 +43,7 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
   const codes = codesByLength[count]!;
   for (let i = 0; i < count; i++) codes[i] = buffer[start + i]!;
   const text = String.fromCharCode(...codes);
-  recent[place] = text;
+  recent[slot] = text;
   return text;
 }
 

@@ -2,6 +2,7 @@ export * from './binary.ts';
 export * from './bytes.ts';
 export * from './command.ts';
 export * from './crc32c.ts';
+export * from './deprecated.ts';
 export * from './entry.ts';
 export * from './errors.ts';
 export * from './ids.ts';

@@ -121,17 +121,17 @@ export interface FileSystem {
 }
 
 /** One change of the state image: `value` undefined deletes the key. */
-export interface ImageChange {
+export interface CheckpointChange {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 }
 
 /** Ordered, atomic key-value store under the state image (classic-level; memory twin). */
-export interface ImageStore {
+export interface CheckpointStore {
   /** One atomic batch, durable at `done` when `sync` is set. A sync does not cover earlier batches:
    * a power loss may drop any unsynced batch and keep later ones. One write is in flight at a time.
    * `changes` may be gone through until `done`, and more than once. */
-  write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void;
+  write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void;
   /** Values as they stand when this is called: writes that begin later change nothing in them, so
    * that a version of history once asked for is answered although compaction removes it. */
   getMany(
@@ -139,13 +139,13 @@ export interface ImageStore {
     done: (error: FileError | undefined, values: (Uint8Array | undefined)[]) => void,
   ): void;
   /** A consistent view that later writes do not change; must be closed. */
-  snapshot(): ImageSnapshot;
+  snapshot(): CheckpointSnapshot;
   /** A write waits because the device is full; it goes on by itself. */
   readonly outOfSpace?: boolean;
   close(done: Done): void;
 }
 
-export interface ImageSnapshot {
+export interface CheckpointSnapshot {
   /** The next records in key order, about `bytes` of them, none at the end. */
   next(
     bytes: number,
@@ -157,11 +157,11 @@ export interface ImageSnapshot {
 }
 
 /** Directories that hold images: opened by name, switched by the snapshot installer. */
-export interface ImageDirectory {
+export interface CheckpointDirectory {
   open(
     name: string,
     create: boolean,
-    done: (error: FileError | undefined, store: ImageStore) => void,
+    done: (error: FileError | undefined, store: CheckpointStore) => void,
   ): void;
   remove(name: string, done: Done): void;
   /** Renames a closed image; an image set aside for damage keeps its records. */

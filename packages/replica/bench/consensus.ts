@@ -19,8 +19,8 @@ import { PlainFiles } from './plain-files.ts';
 const inFlight = Number(process.argv[2] ?? 1000);
 const onWal = process.argv[3] === 'wal';
 
-const SPELLS = 6;
-const SPELL_MS = 500;
+const INTERVALS = 6;
+const INTERVAL_MS = 500;
 /** The log is cut when it is so much longer than what is kept behind. */
 const CUT_EVERY = 50_000;
 const TRAILING = 10_000;
@@ -127,7 +127,7 @@ class Member {
   }
 
   /** One turn: what came, then all that is ready. */
-  turn(): void {
+  iterate(): void {
     const { raft, inbox } = this;
     this.inbox = [];
     for (let i = 0; i < inbox.length; i++) raft.step(inbox[i]!);
@@ -162,42 +162,42 @@ const leader = members[0]!;
 leader.raft.campaign();
 for (let round = 0; leader.raft.commit === 0; round++) {
   if (round > 100) throw new Error(`member 1 is ${leader.raft.role}`);
-  turnAll();
+  iterateAll();
 }
 
 const proposal = [new Uint8Array(256).fill(7)];
 
-function turnAll(): void {
-  for (let i = 0; i < members.length; i++) members[i]!.turn();
+function iterateAll(): void {
+  for (let i = 0; i < members.length; i++) members[i]!.iterate();
   if (posted.length > 0) runPosted();
 }
 
 const applied = (): number => Math.min(...members.map((member) => member.applied));
 
 /** Keeps the window full for a spell; entries applied by all three, per second. */
-function spell(): number {
+function interval(): number {
   const began = performance.now();
   const before = applied();
   let elapsed = 0;
-  while (elapsed < SPELL_MS) {
+  while (elapsed < INTERVAL_MS) {
     for (let round = 0; round < 100; round++) {
       while (leader.raft.lastIndex - leader.applied < inFlight) leader.raft.propose(proposal);
-      turnAll();
+      iterateAll();
     }
     elapsed = performance.now() - began;
   }
   return ((applied() - before) * 1000) / elapsed;
 }
 
-spell();
+interval();
 const appliedBefore = applied();
 const cpuBefore = process.cpuUsage();
-const rates = Array.from({ length: SPELLS }, spell);
+const rates = Array.from({ length: INTERVALS }, interval);
 const { user, system } = process.cpuUsage(cpuBefore);
 const cpuUs = (user + system) / (applied() - appliedBefore);
 const log = onWal ? 'write-ahead log in memory' : 'log in memory';
 console.log(
   `consensus, ${log}, ${inFlight} in flight: ${Math.round(Math.max(...rates))} commits/s ` +
-    `(slowest spell ${Math.round(Math.min(...rates))}) on three members in one thread, ` +
+    `(slowest interval ${Math.round(Math.min(...rates))}) on three members in one thread, ` +
     `${cpuUs.toFixed(2)} µs of CPU each`,
 );

@@ -67,18 +67,18 @@ const waiter = {
   },
 };
 
-const SPELLS = 10;
+const INTERVALS = 10;
 let perSecond = 0;
 let microseconds = Number.POSITIVE_INFINITY;
-let turn = 0;
+let iteration = 0;
 while (submitted < inFlight) replica.submit(command(submitted++), waiter);
-for (let spell = 1; spell <= SPELLS; spell++) {
+for (let interval = 1; interval <= INTERVALS; interval++) {
   const before = applied;
   const startMs = performance.now();
   const startCpu = process.cpuUsage();
-  for (; applied < (total * spell) / SPELLS; turn++) {
+  for (; applied < (total * interval) / INTERVALS; iteration++) {
     world.time.step();
-    if (turn % 100 === 0) world.time.advance(1);
+    if (iteration % 100 === 0) world.time.advance(1);
   }
   const { user, system } = process.cpuUsage(startCpu);
   const count = applied - before;

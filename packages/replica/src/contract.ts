@@ -1,5 +1,5 @@
 import type {
-  ImageSnapshot,
+  CheckpointSnapshot,
   Incarnation,
   Index,
   LeaseHandle,
@@ -41,9 +41,8 @@ export interface Replica {
   /** Ends the wait of unhurried commands. */
   hurry?(): void;
 
-  /** Linearizable barrier: calls back once this member has applied all that was committed when it
-   * was called, in the order of the calls. Barriers of one turn share one read index. */
-  barrier(waiter: BarrierWaiter): void;
+  /** @deprecated Call `readIndex(replica, waiter)`. An implementation still provides this. */
+  barrier(waiter: ReadIndexWaiter): void;
 
   /** Renews a lease through the log; gathered per turn, answered after commit. */
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void;
@@ -59,7 +58,7 @@ export interface Replica {
    * entry: records in key order, as a state machine loads them. Later writes do not change it.
    * Whoever asked closes it.
    */
-  viewImage(done: (error: LockstepError | undefined, view: ImageSnapshot) => void): void;
+  viewImage(done: (error: LockstepError | undefined, view: CheckpointSnapshot) => void): void;
 
   /** Adds a subscriber to the ordered event stream; the returned function removes it. */
   subscribe(sink: EventSink): () => void;
@@ -72,7 +71,7 @@ export interface Replica {
 
   /** Sends a small message to the same door on every other member; best effort, not ordered with
    * the log. The newest per door replaces one not yet sent. */
-  gossip(door: string, payload: Uint8Array): void;
+  gossip(topic: string, payload: Uint8Array): void;
 
   status(): ReplicaStatus;
 
@@ -92,6 +91,13 @@ export interface Replica {
 }
 
 /**
+ * Begins a linearizable read. Calls back once the member has applied everything that was committed
+ * at the time of the call, in the order of the calls. Reads of one iteration share one read index.
+ */
+export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
+  replica.barrier(waiter);
+
+/**
  * A lock's contender that finds so many others ahead of it loses nothing by an unhurried command:
  * their hand-overs take longer than its wait.
  */
@@ -107,7 +113,7 @@ export interface CommandWaiter {
   failed(error: LockstepError): void;
 }
 
-export interface BarrierWaiter {
+export interface ReadIndexWaiter {
   /** Local state is at least as new as the moment of the call. `times` are the leader's present
    * cluster and wall time: for TTL, PTTL, TimeToLive and TIME only. */
   reached(times: { readonly clusterMs: number; readonly wallMs: number }): void;
@@ -126,7 +132,7 @@ export interface EventSink {
   /** A snapshot was installed: events between were skipped. */
   skipped(from: Revision, to: Revision): void;
   /** Something the same door on another member gossiped. */
-  gossip?(from: MemberId, door: string, payload: Uint8Array): void;
+  gossip?(from: MemberId, topic: string, payload: Uint8Array): void;
   /** Leader, contact, serving state or configuration changed; look at the replica. */
   changed?(): void;
   /** True while no client waits for this sink's events, which may then come some milliseconds

@@ -1,11 +1,21 @@
 export type { Adapter, ClientCounts, OpenAdapter } from './adapter.ts';
 export { BACKUP_HEAD, backupBytes, readBackup } from './backup/backup-file.ts';
-export { Founding } from './backup/founding.ts';
-export { type Refounded, type RefoundOptions, refound } from './backup/refound.ts';
-export { type Founders, type Restored, type RestoreOptions, restore } from './backup/restore.ts';
+export { BootstrapCheckpoint } from './backup/bootstrap-checkpoint.ts';
+export {
+  type ForcedCluster,
+  type ForceNewClusterOptions,
+  forceNewCluster,
+} from './backup/force-new-cluster.ts';
+export {
+  type InitialMembers,
+  type Restored,
+  type RestoreOptions,
+  restore,
+} from './backup/restore.ts';
+export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
+export { readConfiguration } from './checkpoint/configuration-format.ts';
 export * from './contract.ts';
-export { readConfiguration } from './image/configuration-format.ts';
-export { ImageChanges } from './image/image-changes.ts';
+export * from './deprecated.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
 export * from './locks/inspector.ts';
 export * from './locks/lock-queues.ts';
@@ -29,7 +39,7 @@ export {
 export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
-export { LocalImage } from './testing/local-image.ts';
+export { LocalCheckpoint } from './testing/local-checkpoint.ts';
 export {
   createLocalReplica,
   type LocalReplica,

@@ -1,8 +1,8 @@
 import type {
+  CheckpointDirectory,
   Clock,
   Done,
   FileError,
-  ImageDirectory,
   Incarnation,
   Index,
   MemberId,
@@ -54,9 +54,9 @@ export interface ReplicaOptions {
   readonly scheduler: Scheduler;
   readonly network: Network;
   readonly openLog: OpenLog;
-  readonly images: ImageDirectory;
+  readonly images: CheckpointDirectory;
   readonly directory: MemberDirectory;
-  readonly createStateMachine: (image: ImageSink) => StateMachine;
+  readonly createStateMachine: (checkpoint: ImageSink) => StateMachine;
   /** Encoded `hello` command that opens an incarnation. */
   readonly hello: (incarnation: Incarnation) => Uint8Array;
   /**

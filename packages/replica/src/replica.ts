@@ -8,16 +8,21 @@ import {
 } from '@lockstep/model';
 import type { Configuration, Raft } from '@lockstep/raft';
 import type { HistoryReference, StateMachine } from '@lockstep/state-machine';
-import type {
-  BarrierWaiter,
-  CommandWaiter,
-  EventSink,
-  RenewalWaiter,
-  Replica,
-  ReplicaStatus,
+import {
+  type CheckpointViewDone,
+  CheckpointViews,
+  NO_VIEW,
+} from './checkpoint/checkpoint-views.ts';
+import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
+import {
+  type CommandWaiter,
+  type EventSink,
+  type ReadIndexWaiter,
+  type RenewalWaiter,
+  type Replica,
+  type ReplicaStatus,
+  readIndex,
 } from './contract.ts';
-import { type HistoryDone, HistoryReader } from './image/history-reader.ts';
-import { type ImageViewDone, ImageViews, NO_VIEW } from './image/image-views.ts';
 import { Loop } from './loop/loop.ts';
 import { Meter } from './loop/meter.ts';
 import { statusOf } from './loop/status.ts';
@@ -62,10 +67,10 @@ export function openReplica(
       loop?.raft.logAvailable();
       loop?.wake();
     },
-    space: (outOfSpace) => loop?.fitness.space(outOfSpace),
+    space: (outOfSpace) => loop?.leaderHealth.space(outOfSpace),
     damaged: (damage) => loop?.scrubber.logDamaged(damage),
-    imageSyncing: () => loop && options.observer?.imageCut(loop.machine),
-    imageWritten(durable) {
+    checkpointSyncing: () => loop && options.observer?.imageCut(loop.machine),
+    checkpointWritten(durable) {
       if (loop === undefined) return;
       if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
       // Any record written before the log is repaired gives up what is good behind the damage.
@@ -94,11 +99,11 @@ class Member implements MemberReplica {
   readonly #recovered: Recovered;
   readonly #incarnations: IncarnationKeeper;
   readonly #history: HistoryReader;
-  readonly #views: ImageViews;
+  readonly #views: CheckpointViews;
   readonly #servingFrom: number;
   #inContact = false;
   #serving = false;
-  #servingTold = false;
+  #servingReported = false;
   #joined = false;
   #leader: MemberId = 0;
   #configuration: Configuration | undefined;
@@ -116,11 +121,11 @@ class Member implements MemberReplica {
       post: (callback) => loop.options.scheduler.post(callback),
       failed: (error) => loop.fatal(new Error(error.message)),
     });
-    this.#views = new ImageViews(loop);
+    this.#views = new CheckpointViews(loop);
     loop.snapshots = new SnapshotTransfer(loop, handlers);
     const { observer } = loop.options;
     loop.meter = observer && new Meter(loop, this, observer);
-    loop.afterTurn = () => this.#afterTurn();
+    loop.afterIteration = () => this.#afterIteration();
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
     // Alone, every local entry will commit, and may have been answered before.
     const { logState } = recovered;
@@ -184,7 +189,7 @@ class Member implements MemberReplica {
     this.#loop.wake();
   }
 
-  barrier(waiter: BarrierWaiter): void {
+  barrier(waiter: ReadIndexWaiter): void {
     const loop = this.#loop;
     const refusal = this.#refusal();
     if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
@@ -205,7 +210,7 @@ class Member implements MemberReplica {
     else this.#history.read(references, done);
   }
 
-  viewImage(done: ImageViewDone): void {
+  viewImage(done: CheckpointViewDone): void {
     if (this.#stopping) this.#later(() => done(new LockstepError('STOPPING'), NO_VIEW));
     else this.#views.open(done);
   }
@@ -218,8 +223,8 @@ class Member implements MemberReplica {
     this.#loop.attention.attend();
   }
 
-  gossip(door: string, payload: Uint8Array): void {
-    this.#loop.gossip(door, payload);
+  gossip(topic: string, payload: Uint8Array): void {
+    this.#loop.gossip(topic, payload);
   }
 
   status(): ReplicaStatus {
@@ -320,17 +325,17 @@ class Member implements MemberReplica {
     this.#loop.options.scheduler.post(callback);
   }
 
-  #afterTurn(): void {
+  #afterIteration(): void {
     const loop = this.#loop;
-    this.#incarnations.afterTurn();
+    this.#incarnations.afterIteration();
     this.#views.look();
-    loop.meter?.afterTurn();
+    loop.meter?.afterIteration();
     const { featureLevel } = loop.machine;
     if (featureLevel !== this.#featureLevel) {
       if (this.#featureLevel !== 0) loop.options.log?.(`feature level raised to ${featureLevel}`);
       this.#featureLevel = featureLevel;
     }
-    if (!this.#serving && !loop.imageLost) {
+    if (!this.#serving && !loop.checkpointLost) {
       this.#serving = loop.machine.appliedIndex >= this.#servingFrom;
     }
     const { inContact } = this;
@@ -338,12 +343,12 @@ class Member implements MemberReplica {
     const { serving } = this;
     const { configuration } = loop;
     const same = inContact === this.#inContact && leader === this.#leader;
-    const told = serving === this.#servingTold && configuration === this.#configuration;
-    if (same && told) return;
+    const reported = serving === this.#servingReported && configuration === this.#configuration;
+    if (same && reported) return;
     this.#configuration = configuration;
     this.#inContact = inContact;
     this.#leader = leader;
-    this.#servingTold = serving;
+    this.#servingReported = serving;
     loop.subscribers.changed();
   }
 
@@ -353,7 +358,7 @@ class Member implements MemberReplica {
    * still count it.
    */
   #regainTrust(): void {
-    this.barrier({
+    readIndex(this, {
       reached: () => {
         const { machine, forwarder } = this.#loop;
         if (machine.lastSequence(this.member, forwarder.incarnation) === 0) {

@@ -1,13 +1,13 @@
 import { LeaseKind } from '@lockstep/model';
 import { createStateMachine, encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { createLocalReplica, LocalImage } from '../src/index.ts';
+import { createLocalReplica, LocalCheckpoint } from '../src/index.ts';
 import { journalCommand, journalExtension } from './journal-extension.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 function openLocal(manual = false) {
   const world = new VirtualTime();
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const machine = createStateMachine({
     extensions: [journalExtension],
     image,

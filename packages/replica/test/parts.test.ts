@@ -1,8 +1,8 @@
 import {
+  type CheckpointChange,
+  type CheckpointStore,
   decodeEntry,
   type FileError,
-  type ImageChange,
-  type ImageStore,
   type LinkInfo,
   type LogEntry,
   NO_MEMBER,
@@ -12,7 +12,11 @@ import {
 import type { DeferringRaft, ProposeResult, Raft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { decodePosition, ImageWriter, POSITION_KEY } from '../src/image/image-writer.ts';
+import {
+  CheckpointWriter,
+  decodePosition,
+  POSITION_KEY,
+} from '../src/checkpoint/checkpoint-writer.ts';
 import { ClusterClock } from '../src/leader/cluster-clock.ts';
 import { tickDue } from '../src/leader/leadership.ts';
 import { Contact } from '../src/membership/contact.ts';
@@ -428,14 +432,14 @@ describe('the image writer', () => {
     const batches: { sync: boolean; index: number; keys: string[] }[] = [];
     const pending: ((error: FileError | undefined) => void)[] = [];
     const durable: number[] = [];
-    const write = (batch: Iterable<ImageChange>, sync: boolean, finish: () => void) => {
+    const write = (batch: Iterable<CheckpointChange>, sync: boolean, finish: () => void) => {
       const changes = [...batch];
       const position = changes.find(({ key }) => key.length === POSITION_KEY.length)!;
       const keys = changes.filter(({ key }) => key.length > 1).map(({ key }) => toByteString(key));
       batches.push({ sync, index: decodePosition(position.value!).index, keys });
       pending.push(finish);
     };
-    const writer = new ImageWriter({ write } as unknown as ImageStore, {
+    const writer = new CheckpointWriter({ write } as unknown as CheckpointStore, {
       clock: time,
       flushMs: 100,
       flushBytes: 10_000,

@@ -7,7 +7,12 @@ import {
   encodeHello,
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
-import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
+import {
+  DataDirectory,
+  LevelCheckpointDirectory,
+  NodeFileSystem,
+  openWal,
+} from '@lockstep/storage';
 import { type Mesh, openMesh } from '@lockstep/transport';
 import { type MemberReplica, openReplica, type Tuning } from '../src/index.ts';
 import { memberDirectoryOf } from '../src/node/member-directory.ts';
@@ -70,7 +75,7 @@ export function open(
         scheduler: nodeScheduler,
         network: mesh,
         openLog: openWal(new NodeFileSystem(path), { scheduler: nodeScheduler, clock: nodeClock }),
-        images: new LevelImageDirectory(join(path, 'images')),
+        images: new LevelCheckpointDirectory(join(path, 'images')),
         directory: memberDirectoryOf(directory),
         createStateMachine: (image) =>
           createStateMachine({

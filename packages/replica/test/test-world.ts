@@ -19,8 +19,8 @@ import {
 } from '@lockstep/state-machine';
 import {
   DataDirectory,
+  MemoryCheckpointDisk,
   MemoryDisk,
-  MemoryImageDisk,
   MemoryLogContents,
   openMemoryLog,
   openWal,
@@ -63,7 +63,7 @@ export interface Answer {
 export class TestMember {
   readonly id: MemberId;
   readonly log = new MemoryLogContents();
-  readonly images: MemoryImageDisk;
+  readonly images: MemoryCheckpointDisk;
   readonly disk: { image: string | undefined; incarnation: number };
   /** Medium of the write-ahead log and the data directory, where the world uses them. */
   readonly files: MemoryDisk;
@@ -94,7 +94,7 @@ export class TestMember {
     const scheduler: Scheduler = {
       post: (callback) => world.time.post(() => world.runAs(this, callback)),
     };
-    this.images = new MemoryImageDisk({ random: world.random, scheduler });
+    this.images = new MemoryCheckpointDisk({ random: world.random, scheduler });
     this.disk = { image: undefined, incarnation: 0 };
     this.files = new MemoryDisk({ random: world.random, scheduler, clock: world.time });
     this.files.delayMs = () => this.diskDelayMs;

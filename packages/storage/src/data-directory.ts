@@ -153,7 +153,7 @@ export class DataDirectory {
    * The directory becomes that of another cluster, with another image and log, which must be
    * durable before. Member, name, uuid and incarnation stay.
    */
-  refound(
+  forceNewCluster(
     to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex'> & {
       log: string;
       image: string;
@@ -161,6 +161,11 @@ export class DataDirectory {
     done: Done,
   ): void {
     this.#change((contents) => ({ ...contents, ...to }), done);
+  }
+
+  /** @deprecated Use `forceNewCluster`. */
+  refound(...args: Parameters<DataDirectory['forceNewCluster']>): void {
+    this.forceNewCluster(...args);
   }
 
   /** Changes run one after another, each on what the one before left. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Done, FileError } from '@lockstep/model';
-import { openLevel } from './level-image-directory.ts';
+import { openLevel } from './level-checkpoint-directory.ts';
 
 /**
  * Keeps a second process out of a data directory. The lock is that of an empty classic-level

@@ -1,19 +1,23 @@
 export * from './contract.ts';
 export { DataDirectory, type DataIdentity } from './data-directory.ts';
+export * from './deprecated.ts';
 export { lockDirectory } from './directory-lock.ts';
-export { LevelImageDirectory, type LevelOptions } from './level-image-directory.ts';
-export { LevelImageStore } from './level-image-store.ts';
+export { LevelCheckpointDirectory, type LevelOptions } from './level-checkpoint-directory.ts';
+export { LevelCheckpointStore } from './level-checkpoint-store.ts';
 export { NodeFileSystem } from './node-file-system.ts';
-export { IMAGE_DAMAGED } from './promise-edge.ts';
-export { type ImageFixture, runImageStoreSuite } from './testing/image-store-suite.ts';
+export { CHECKPOINT_DAMAGED } from './promise-edge.ts';
+export {
+  type CheckpointFixture,
+  runCheckpointStoreSuite,
+} from './testing/checkpoint-store-suite.ts';
 export { openLevelLog } from './testing/level-log.ts';
 export type { LogFixture, TestFramework } from './testing/log-driver.ts';
 export { runLogStoreSuite } from './testing/log-store-suite.ts';
-export { type FileOperation, MemoryDisk, MemoryFileSystem } from './testing/memory-file-system.ts';
 export {
-  MemoryImageDirectory,
-  MemoryImageDisk,
-  MemoryImageStore,
-} from './testing/memory-image-store.ts';
+  MemoryCheckpointDirectory,
+  MemoryCheckpointDisk,
+  MemoryCheckpointStore,
+} from './testing/memory-checkpoint-store.ts';
+export { type FileOperation, MemoryDisk, MemoryFileSystem } from './testing/memory-file-system.ts';
 export { MemoryLogContents, openMemoryLog } from './testing/memory-log-store.ts';
 export { openWal, type WalOptions } from './wal/open-wal.ts';

@@ -2,7 +2,7 @@ import type { FileError } from '@lockstep/model';
 import { toFileError } from './node-file-system.ts';
 
 /** The files of a database are damaged; other errors are the device's or the system's. */
-export const IMAGE_DAMAGED = 'EBADF';
+export const CHECKPOINT_DAMAGED = 'EBADF';
 
 /**
  * Turns a promise of classic-level into a callback. The callback runs outside of the promise, so
@@ -29,7 +29,7 @@ function levelError(error: unknown): FileError {
   // A file that is gone, or shorter than another file says, is met as an error of the system.
   const isWrongFile = code === 'LEVEL_IO_ERROR' && /No such file|Invalid argument/.test(message);
   if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND' || isWrongFile) {
-    return { code: IMAGE_DAMAGED, message: `checkpoint files are damaged: ${message}` };
+    return { code: CHECKPOINT_DAMAGED, message: `checkpoint files are damaged: ${message}` };
   }
   return { code, message };
 }

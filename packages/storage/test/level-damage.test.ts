@@ -1,21 +1,22 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { FileError, ImageStore } from '@lockstep/model';
+import type { CheckpointStore, FileError } from '@lockstep/model';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { LevelImageDirectory } from '../src/level-image-directory.ts';
+import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { liveTables } from '../src/level-manifest.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'lockstep-level-'));
-const images = new LevelImageDirectory(root, { writeBufferBytes: 64 * 1024 });
+const images = new LevelCheckpointDirectory(root, { writeBufferBytes: 64 * 1024 });
 const bytes = (text: string) => Buffer.from(text);
 
 const open = (name: string, create = false) =>
-  new Promise<{ error: FileError | undefined; store: ImageStore }>((resolve) =>
+  new Promise<{ error: FileError | undefined; store: CheckpointStore }>((resolve) =>
     images.open(name, create, (error, store) => resolve({ error, store })),
   );
-const close = (store: ImageStore) => new Promise<void>((resolve) => store.close(() => resolve()));
+const close = (store: CheckpointStore) =>
+  new Promise<void>((resolve) => store.close(() => resolve()));
 
 /** Several tables of several blocks each, some of them merged. */
 beforeAll(async () => {

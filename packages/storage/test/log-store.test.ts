@@ -1,12 +1,12 @@
-import type { ImageDirectory, Scheduler } from '@lockstep/model';
+import type { CheckpointDirectory, Scheduler } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
 import type { OpenLog } from '../src/contract.ts';
-import { LevelImageDirectory } from '../src/level-image-directory.ts';
+import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { NodeFileSystem } from '../src/node-file-system.ts';
 import { openLevelLog } from '../src/testing/level-log.ts';
 import type { LogFixture } from '../src/testing/log-driver.ts';
 import { runLogStoreSuite } from '../src/testing/log-store-suite.ts';
-import { MemoryImageDisk } from '../src/testing/memory-image-store.ts';
+import { MemoryCheckpointDisk } from '../src/testing/memory-checkpoint-store.ts';
 import { openWal } from '../src/wal/open-wal.ts';
 import { realClock, realScheduler, temporaryDirectory } from './disk-fixtures.ts';
 import { seededRandom, Turns } from './turns.ts';
@@ -25,7 +25,7 @@ async function diskWalFixture(): Promise<LogFixture> {
 }
 
 /** A level log over a directory of images; each open of the log opens the image. */
-function levelLogOn(directory: ImageDirectory, scheduler: Scheduler): OpenLog {
+function levelLogOn(directory: CheckpointDirectory, scheduler: Scheduler): OpenLog {
   return (identity, bootstrap, handlers, done) => {
     const open = (create: boolean): void =>
       directory.open('log', create, (error, store) => {
@@ -39,14 +39,14 @@ function levelLogOn(directory: ImageDirectory, scheduler: Scheduler): OpenLog {
 
 async function memoryLevelLogFixture(): Promise<LogFixture> {
   const turns = new Turns();
-  const disk = new MemoryImageDisk({ random: seededRandom(1), scheduler: turns });
+  const disk = new MemoryCheckpointDisk({ random: seededRandom(1), scheduler: turns });
   const open = levelLogOn(disk.mount(), turns);
   return { open, drive: () => void turns.drain(), dispose: async () => {} };
 }
 
 async function levelLogFixture(): Promise<LogFixture> {
   const { path, dispose } = await temporaryDirectory();
-  const open = levelLogOn(new LevelImageDirectory(path), realScheduler);
+  const open = levelLogOn(new LevelCheckpointDirectory(path), realScheduler);
   return { open, drive: () => {}, dispose };
 }
 

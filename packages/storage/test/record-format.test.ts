@@ -11,9 +11,9 @@ import {
   RecordEncoder,
 } from '../src/wal/record-format.ts';
 import {
+  insertMarks,
   isUnsynced,
   markCount,
-  placeMarks,
   recordLength,
   recordStart,
   removeMarks,
@@ -112,7 +112,7 @@ describe('record format', () => {
         const slots = 16 + markCount(start, length);
         bytes.fill(0, 16, slots);
         const before = bytes.slice(slots);
-        placeMarks(bytes, start);
+        insertMarks(bytes, start);
         removeMarks(bytes, start);
         expect(Buffer.compare(bytes.subarray(slots), before)).toBe(0);
       }),

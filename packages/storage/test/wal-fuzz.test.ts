@@ -9,7 +9,7 @@ import {
   TEST_CONFIGURATION,
   testEntries,
 } from '../src/testing/log-driver.ts';
-import { MemoryImageDisk } from '../src/testing/memory-image-store.ts';
+import { MemoryCheckpointDisk } from '../src/testing/memory-checkpoint-store.ts';
 import { CrashWorld, TINY } from './crash-world.ts';
 import { seededRandom, Turns } from './turns.ts';
 import { memoryLogFixture, walFixture } from './virtual-fixtures.ts';
@@ -128,7 +128,7 @@ describe('write-ahead log under bit rot', () => {
 
 async function levelFixture(): Promise<LogFixture> {
   const turns = new Turns();
-  const disk = new MemoryImageDisk({ random: seededRandom(1), scheduler: turns });
+  const disk = new MemoryCheckpointDisk({ random: seededRandom(1), scheduler: turns });
   const open: LogFixture['open'] = (identity, bootstrap, handlers, done) => {
     disk.mount().open('log', !disk.images.has('log'), (_error, store) => {
       openLevelLog(store, { scheduler: turns })(identity, bootstrap, handlers, done);

@@ -10,8 +10,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
-    'contract.ts options.ts key-store.ts locks adapter.ts image log requests membership leader ' +
-    'recovery snapshot backup loop replica.ts node testing',
+    'contract.ts options.ts key-store.ts locks adapter.ts checkpoint log requests membership ' +
+    'leader recovery snapshot backup loop replica.ts node testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
 };
@@ -23,9 +23,9 @@ export const LOOP = 'packages/replica/src/loop/loop.ts';
  * list may only shrink. A new part declares what it needs, as `PeerInput` does.
  */
 export const LOOP_IMPORTERS: readonly string[] = [
-  'image/image-views',
-  'leader/fitness',
+  'checkpoint/checkpoint-views',
   'leader/gatherer',
+  'leader/leader-health',
   'membership/catch-up',
   'membership/incarnation',
   'membership/membership',

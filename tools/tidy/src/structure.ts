@@ -49,7 +49,9 @@ function checkLayers(path: string, targets: readonly string[]): Finding[] {
   if (mayImportLoop && !targets.includes(LOOP)) whys.push('take it off the list LOOP_IMPORTERS');
   for (const target of targets) {
     const theirs = placeOf(target).entry;
-    if (theirs === 'testing' && entry !== 'testing' && entry !== 'index.ts') {
+    // Entry points re-export the former names, which include those of test helpers.
+    if (theirs === 'deprecated.ts' && path.endsWith('/index.ts')) continue;
+    if (theirs === 'testing' && !['testing', 'index.ts', 'deprecated.ts'].includes(entry)) {
       whys.push(`imports ${target}, which is for tests`);
     } else if (rankOf(theirs) > rankOf(entry) && !(mayImportLoop && target === LOOP)) {
       whys.push(`imports ${target}, of a higher layer`);

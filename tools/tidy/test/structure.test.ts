@@ -37,8 +37,8 @@ it('keeps test code out of production code', () => {
 
 it('lets only the listed parts import the loop, for as long as they do', () => {
   const text = "import type { Loop } from '../loop/loop.ts';";
-  expect(whys({ 'packages/replica/src/leader/fitness.ts': text })).toEqual([]);
-  expect(whys({ 'packages/replica/src/leader/fitness.ts': '' })).toHaveLength(1);
+  expect(whys({ 'packages/replica/src/leader/leader-health.ts': text })).toEqual([]);
+  expect(whys({ 'packages/replica/src/leader/leader-health.ts': '' })).toHaveLength(1);
   expect(whys({ 'packages/replica/src/leader/new.ts': text })).toHaveLength(1);
 });
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type FileError, type ImageSnapshot, utf8Bytes } from '@lockstep/model';
+import { type CheckpointSnapshot, type FileError, utf8Bytes } from '@lockstep/model';
 import { decodeChunk, encodeChunk } from '../snapshot/snapshot-chunk.ts';
 
 /** How a backup of all doors begins; then chunks, each behind its length, an empty one, a hash. */
@@ -10,7 +10,7 @@ const CHUNK_BYTES = 64 * 1024;
 type Records = readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
 
 /** The bytes of a backup: a view of the image, read while they are taken. */
-export async function* backupBytes(view: ImageSnapshot): AsyncGenerator<Uint8Array, void> {
+export async function* backupBytes(view: CheckpointSnapshot): AsyncGenerator<Uint8Array, void> {
   const hash = createHash('sha256');
   const hashed = (bytes: Uint8Array): Uint8Array => {
     hash.update(bytes);
@@ -37,7 +37,7 @@ export async function* backupBytes(view: ImageSnapshot): AsyncGenerator<Uint8Arr
  * The records of a backup, as a view of an image. `read` gives bytes of the file, fewer at its end.
  * Throws when the file is no backup, is cut, or does not fit its hash.
  */
-export function readBackup(read: (offset: number, length: number) => Buffer): ImageSnapshot {
+export function readBackup(read: (offset: number, length: number) => Buffer): CheckpointSnapshot {
   verify(read);
   const first = BACKUP_HEAD.length;
   let at = first;

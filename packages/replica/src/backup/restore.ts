@@ -2,10 +2,14 @@ import type { Index, MemberId, Revision } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { beginLog } from '../log/opened-log.ts';
-import { Founding, type FoundingOptions, onlyVoters } from './founding.ts';
+import {
+  BootstrapCheckpoint,
+  type BootstrapCheckpointOptions,
+  onlyVoters,
+} from './bootstrap-checkpoint.ts';
 
 /** Who is to form the cluster, once it is known what the backup holds. */
-export interface Founders {
+export interface InitialMembers {
   readonly member: MemberId;
   readonly voters: readonly MemberId[];
   readonly learners?: readonly MemberId[];
@@ -13,13 +17,13 @@ export interface Founders {
   readonly command: Uint8Array;
 }
 
-export interface RestoreOptions extends FoundingOptions {
+export interface RestoreOptions extends BootstrapCheckpointOptions {
   /** Cluster id as 16 hex digits. */
   readonly cluster: string;
   readonly openLog: OpenLog;
   /** Brings the contents of the backup: an image copied, or commands applied. */
-  fill(founding: Founding): Promise<void>;
-  founders(state: StateMachine): Founders;
+  fill(checkpoint: BootstrapCheckpoint): Promise<void>;
+  founders(state: StateMachine): InitialMembers;
 }
 
 export interface Restored {
@@ -40,15 +44,15 @@ const TERMS_AHEAD = 1;
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { openLog, cluster } = options;
-  const founding = await Founding.begin(options);
-  const { machine } = founding;
-  await options.fill(founding);
+  const checkpoint = await BootstrapCheckpoint.begin(options);
+  const { machine } = checkpoint;
+  await options.fill(checkpoint);
   const revisionBefore = machine.revision;
   const { member, voters, learners = [], command } = options.founders(machine);
   const configuration = { ...onlyVoters(voters), learners };
   const term = machine.appliedTerm + TERMS_AHEAD;
-  founding.command(command, term, configuration);
-  const index = await founding.end();
+  checkpoint.command(command, term, configuration);
+  const index = await checkpoint.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
   return { member, index, revisionBefore, revision: machine.revision, wall: machine.wall };
 }

@@ -17,16 +17,16 @@ export class Gatherer {
   readonly #loop: Loop;
   readonly #proposer: Proposer;
   /** Leadership began or ended here. */
-  readonly #turned: () => void;
+  readonly #roleChanged: () => void;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
   #holdTimer: Timer | undefined;
   #wasLeader = false;
 
-  constructor(loop: Loop, proposer: Proposer, turned: () => void) {
+  constructor(loop: Loop, proposer: Proposer, roleChanged: () => void) {
     this.#loop = loop;
     this.#proposer = proposer;
-    this.#turned = turned;
+    this.#roleChanged = roleChanged;
   }
 
   /** Own commands and renewals go to the leadership now in force. */
@@ -37,7 +37,7 @@ export class Gatherer {
     if (leads !== this.#wasLeader) {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();
-      this.#turned();
+      this.#roleChanged();
       this.#loop.renewals.resend();
       if (leads) mark('became leader');
       else mark('lost leadership');

@@ -12,8 +12,8 @@ export function priorityOf(machine: StateMachine, id: MemberId): number {
   if (listed === '') return 0;
   const names = listed.split(',').map((name) => name.trim());
   const member = machine.members().find((record) => record.id === id);
-  const place = member === undefined ? -1 : names.indexOf(member.name);
-  return place < 0 ? 0 : names.length - place;
+  const position = member === undefined ? -1 : names.indexOf(member.name);
+  return position < 0 ? 0 : names.length - position;
 }
 
 /** For so many election timeouts a member must have kept up before leadership moves to it. */
@@ -49,18 +49,18 @@ export class PreferredSuccessor {
       return undefined;
     }
     const status = raft.status();
-    const heir = this.#steadiest(status, priorityOf(machine, status.id));
+    const successor = this.#steadiest(status, priorityOf(machine, status.id));
     const pause = this.#patience * STEADY_ROUNDS;
-    if (heir === NO_MEMBER || this.#sinceAttempt < pause) return undefined;
+    if (successor === NO_MEMBER || this.#sinceAttempt < pause) return undefined;
     this.#patience =
       this.#sinceAttempt < 4 * pause ? Math.min(2 * this.#patience, PATIENCE_MAX) : 1;
     this.#sinceAttempt = 0;
-    return heir;
+    return successor;
   }
 
   /** Of the voters that have kept up for long the one most preferred, if it is more than `own`. */
   #steadiest({ peers, configuration, commit, transferTarget }: RaftStatus, own: number): MemberId {
-    let heir = NO_MEMBER;
+    let successor = NO_MEMBER;
     let highest = own;
     for (const { id, priority, recentlyActive, state, match } of peers) {
       // What was committed a round ago: under load nobody has what is committed now.
@@ -69,10 +69,10 @@ export class PreferredSuccessor {
       this.#steady.set(id, rounds);
       if (rounds <= STEADY_ROUNDS || priority <= highest) continue;
       if (!configuration.voters.includes(id)) continue;
-      heir = id;
+      successor = id;
       highest = priority;
     }
     this.#commit = commit;
-    return transferTarget === NO_MEMBER ? heir : NO_MEMBER;
+    return transferTarget === NO_MEMBER ? successor : NO_MEMBER;
   }
 }

@@ -15,7 +15,7 @@ export interface TermStartOptions {
   readonly wallMs: () => number;
   readonly member: MemberId;
   /** Commands of the very first entry of a cluster. */
-  readonly formation: readonly Uint8Array[];
+  readonly bootstrapCommands: readonly Uint8Array[];
   readonly restored?: RestoredStart | undefined;
   /** Commands that set the feature level of a new or restored cluster. */
   readonly initialLevel?: () => readonly Uint8Array[];
@@ -42,10 +42,10 @@ export function termStartEntry(
 
 /** Every log of a cluster begins with an entry made here, so no client command precedes these. */
 function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
-  const { formation, restored } = options;
+  const { bootstrapCommands, restored } = options;
   const machine = options.machine();
   const level = options.initialLevel?.() ?? [];
-  if (machine.appliedIndex === 0) return [...formation, ...level];
+  if (machine.appliedIndex === 0) return [...bootstrapCommands, ...level];
   if (machine.appliedIndex !== restored?.index) return [];
   return [...restored.commands(machine, options.wallMs()), ...level];
 }

@@ -32,7 +32,7 @@ export class StallMeter {
   }
 
   /** Asked once per tick. */
-  isUnfit(nowMs: number): boolean {
+  isUnhealthy(nowMs: number): boolean {
     const since = nowMs - WINDOW_TIMEOUTS * this.#electionMs;
     while (this.#stalledMs.length > 0 && this.#stalledMs[0]! < since) this.#stalledMs.shift();
     return this.#stalledMs.length >= STALLS_MAX;

@@ -1,7 +1,7 @@
 import type { Index } from '@lockstep/model';
 import type { Configuration, Raft } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
-import type { ImagePosition } from '../image/image-writer.ts';
+import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
 import type { Settings } from '../options.ts';
 
 /**
@@ -13,12 +13,12 @@ export class LogCompaction {
   readonly #log: LogStore;
   readonly #raft: Raft;
   readonly #settings: Settings;
-  #durable: ImagePosition | undefined;
+  #durable: CheckpointPosition | undefined;
   #damagedTo: Index = 0;
   /** Configurations by the index from which they are in force, oldest first. */
   #configurations: { readonly from: Index; readonly configuration: Configuration }[];
 
-  constructor(log: LogStore, raft: Raft, settings: Settings, start: ImagePosition) {
+  constructor(log: LogStore, raft: Raft, settings: Settings, start: CheckpointPosition) {
     this.#log = log;
     this.#raft = raft;
     this.#settings = settings;
@@ -31,7 +31,7 @@ export class LogCompaction {
   }
 
   /** The state of a snapshot is in force. */
-  restart(start: ImagePosition): void {
+  restart(start: CheckpointPosition): void {
     this.#durable = undefined;
     this.#configurations = [{ from: start.index, configuration: start.configuration }];
   }
@@ -43,7 +43,7 @@ export class LogCompaction {
   }
 
   /** The image is durable up to `position`; `keepFrom`: first entry that a snapshot needs. */
-  advance(position: ImagePosition, keepFrom: Index): void {
+  advance(position: CheckpointPosition, keepFrom: Index): void {
     const { logBytesMax, logEntriesMax, logEntriesTrailing } = this.#settings;
     const log = this.#log;
     const count = log.lastIndex() - log.firstIndex() + 1;

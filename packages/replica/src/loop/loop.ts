@@ -9,11 +9,11 @@ import {
 import { type Configuration, createRaft, type DeferringRaft, type Ready } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
-import type { ImageWriter } from '../image/image-writer.ts';
+import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import { ClusterClock } from '../leader/cluster-clock.ts';
 import { initialLevelCommands } from '../leader/feature-level.ts';
-import { Fitness } from '../leader/fitness.ts';
 import { Gatherer } from '../leader/gatherer.ts';
+import { LeaderHealth } from '../leader/leader-health.ts';
 import { LeaderTransfers } from '../leader/leader-transfer.ts';
 import { LeaderDuties, termStartEntry } from '../leader/leadership.ts';
 import { StallMeter } from '../leader/stall-meter.ts';
@@ -29,7 +29,7 @@ import { PositionChecks } from '../recovery/position-checks.ts';
 import type { Recovered, Trust } from '../recovery/recovery.ts';
 import { Scrubber } from '../recovery/scrubber.ts';
 import { Applier } from '../requests/applier.ts';
-import { doorSinkOf } from '../requests/apply-sink.ts';
+import { adapterSinkOf } from '../requests/apply-sink.ts';
 import { Attention } from '../requests/attention.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { type EntryTimes, Proposer } from '../requests/proposer.ts';
@@ -72,14 +72,14 @@ export class Loop implements NetworkHandler {
   snapshots: SnapshotTransfer | undefined;
   meter: Meter | undefined;
   /** Called at the end of each turn: serving, contact or leader may have changed. */
-  afterTurn: () => void = () => {};
+  afterIteration: () => void = () => {};
   /** This incarnation is void. */
   expired: (incarnation: number) => void = () => {};
   stopped = false;
   readonly trust: Trust;
   readonly repair: LogRepair;
   readonly scrubber: Scrubber;
-  readonly fitness: Fitness;
+  readonly leaderHealth: LeaderHealth;
   readonly positions: PositionChecks;
   readonly progress: ProgressWatch;
 
@@ -93,8 +93,8 @@ export class Loop implements NetworkHandler {
   readonly #links = new Map<MemberId, LinkInfo>();
   readonly #stalls: StallMeter;
   #machine: StateMachine;
-  #writer: ImageWriter;
-  #imageLost: boolean;
+  #writer: CheckpointWriter;
+  #checkpointLost: boolean;
   #posted = false;
   #applyDueMs = 0;
   #tickDue = false;
@@ -107,7 +107,7 @@ export class Loop implements NetworkHandler {
     this.log = recovered.log;
     this.#machine = recovered.machine;
     this.#writer = recovered.writer;
-    this.#imageLost = recovered.imageLost;
+    this.#checkpointLost = recovered.checkpointLost;
     this.trust = recovered.trust;
     this.contact = new Contact(member, electionMs, settings.tickMs);
     this.clusterClock = new ClusterClock(heartbeatMs);
@@ -129,7 +129,7 @@ export class Loop implements NetworkHandler {
           monotonicMs: () => this.nowMs,
           wallMs: () => this.#wallMs(this.nowMs),
           member,
-          formation: options.formation ?? [],
+          bootstrapCommands: options.formation ?? [],
           restored: options.restored,
           initialLevel: () => initialLevelCommands(options.featureLevel, this.#links.values()),
         }),
@@ -147,7 +147,7 @@ export class Loop implements NetworkHandler {
     this.compaction = new LogCompaction(this.log, this.raft, settings, start);
     this.applier = new Applier(this.machine, start.configuration, {
       clock: options.clock,
-      sink: doorSinkOf(this),
+      sink: adapterSinkOf(this),
       writer: () => this.writer,
       backlogBytesMax: settings.imageBacklogBytesMax,
       configured: (change) => {
@@ -160,7 +160,7 @@ export class Loop implements NetworkHandler {
     this.repair = new LogRepair(this, recovered);
     this.scrubber = new Scrubber(this);
     this.#appender = new LogAppender(this.log, () => this.wake());
-    this.fitness = new Fitness(this, this.#stalls, this.#appender);
+    this.leaderHealth = new LeaderHealth(this, this.#stalls, this.#appender);
     this.#input = new PeerInput({
       leaderLostTicks: Math.ceil(LEADER_LOST_MS / this.settings.tickMs),
       raft: this.raft,
@@ -176,10 +176,10 @@ export class Loop implements NetworkHandler {
       reset: (link, reason) => this.options.network.reset(link, reason),
       snapshot: (from, message) => this.snapshots?.received(from, message),
       stateHash: (from, sample) => this.#hashChecks.received(from, sample),
-      gossip: (from, door, payload) =>
-        this.attention.received(from, door, payload) ||
-        this.positions.gossip(from, door, payload) ||
-        this.membership.gossip(from, door, payload),
+      gossip: (from, topic, payload) =>
+        this.attention.received(from, topic, payload) ||
+        this.positions.gossip(from, topic, payload) ||
+        this.membership.gossip(from, topic, payload),
       knows: (command) => this.machine.knows(command),
     });
   }
@@ -188,25 +188,25 @@ export class Loop implements NetworkHandler {
     return this.#machine;
   }
 
-  get writer(): ImageWriter {
+  get writer(): CheckpointWriter {
     return this.#writer;
   }
 
   /** The checkpoint was set aside; nothing applies until a peer's snapshot is installed. */
-  get imageLost(): boolean {
-    return this.#imageLost;
+  get checkpointLost(): boolean {
+    return this.#checkpointLost;
   }
 
   /** Replaces the state by one loaded from a snapshot. */
-  installState(machine: StateMachine, writer: ImageWriter): void {
+  installState(machine: StateMachine, writer: CheckpointWriter): void {
     this.#machine = machine;
     this.#writer = writer;
-    this.#imageLost = false;
+    this.#checkpointLost = false;
   }
 
   /** The checkpoint is damaged: the state may not be used until `installState`. */
-  discardImage(): void {
-    this.#imageLost = true;
+  discardCheckpoint(): void {
+    this.#checkpointLost = true;
   }
 
   get nowMs(): number {
@@ -222,7 +222,7 @@ export class Loop implements NetworkHandler {
    * who the members are. It was elected for its log alone, and hands over (`Fitness`).
    */
   get leads(): boolean {
-    return this.raft.role === 'leader' && !this.imageLost;
+    return this.raft.role === 'leader' && !this.checkpointLost;
   }
 
   /** Present times of the leader: exact here when it leads, else as last heard. */
@@ -249,7 +249,7 @@ export class Loop implements NetworkHandler {
   }
 
   start(): void {
-    if (this.imageLost) this.applier.hold(true);
+    if (this.checkpointLost) this.applier.hold(true);
     this.repair.start();
     this.membership.updatePeers(this.configuration);
     this.options.network.start(this);
@@ -282,8 +282,8 @@ export class Loop implements NetworkHandler {
     this.transfers.abandon();
   }
 
-  gossip(door: string, payload: Uint8Array): void {
-    this.outbox.gossip(door, payload);
+  gossip(topic: string, payload: Uint8Array): void {
+    this.outbox.gossip(topic, payload);
     this.wake();
   }
 
@@ -342,13 +342,13 @@ export class Loop implements NetworkHandler {
     this.#posted = false;
     if (this.stopped) return;
     try {
-      this.#turn();
+      this.#iterate();
     } catch (error) {
       this.fatal(error as Error);
     }
   }
 
-  #turn(): void {
+  #iterate(): void {
     const { raft, nowMs } = this;
     this.#stepAppended();
     this.#input.step(nowMs);
@@ -357,7 +357,7 @@ export class Loop implements NetworkHandler {
       if (this.#tickDue) this.repair.tick(nowMs);
       this.#tickDue = false;
       this.#flush(nowMs);
-      this.afterTurn();
+      this.afterIteration();
       return;
     }
     this.positions.compareHistories();
@@ -381,7 +381,7 @@ export class Loop implements NetworkHandler {
     }
     this.reader.applied(appliedIndex);
     this.transfers.settle(nowMs);
-    this.afterTurn();
+    this.afterIteration();
     if (this.settings.deferralMs) this.attention.update(this.subscribers.listening, nowMs);
     if (more) this.#applyDueMs = 0;
     if (more || raft.hasReady()) this.wake();
@@ -417,7 +417,7 @@ export class Loop implements NetworkHandler {
     const { raft, settings } = this;
     raft.tick();
     this.#appender.tick();
-    this.fitness.tick();
+    this.leaderHealth.tick();
     this.forwarder.tick(nowMs, settings.electionMs);
     this.renewals.tick(nowMs, settings.electionMs);
     this.reader.tick(nowMs);
@@ -436,10 +436,10 @@ export class Loop implements NetworkHandler {
 
   #work(ready: Ready, nowMs: number): void {
     this.meter?.work(ready, nowMs);
-    let timesTold: MemberId = NO_MEMBER;
+    let timesSentTo: MemberId = NO_MEMBER;
     for (const message of ready.messages) {
-      if (message.kind === 'read-index-response' && message.to !== timesTold) {
-        timesTold = message.to;
+      if (message.kind === 'read-index-response' && message.to !== timesSentTo) {
+        timesSentTo = message.to;
         const { clusterMs, wallMs } = this.leaderTimes;
         this.outbox.add(message.to, { kind: 'times', clusterMs, wallMs });
       }

@@ -1,6 +1,6 @@
 import { entryStamps, type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
 import type { AppendTask, Ready } from '@lockstep/raft';
-import type { Replica, ReplicaObserver } from '../contract.ts';
+import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
 import type { Loop } from './loop.ts';
 
 /** Followers are looked at so often, and a turn so much behind its tick was held up by a pause. */
@@ -25,7 +25,7 @@ export class Meter {
   readonly #fed = new Map<MemberId, number>();
   #term = 0;
   #following: { readonly link: number; readonly sinceMs: number; asked: boolean } | undefined;
-  #turnMs = Number.POSITIVE_INFINITY;
+  #iterationMs = Number.POSITIVE_INFINITY;
   #lookMs = 0;
 
   constructor(loop: Loop, replica: Replica, observer: ReplicaObserver) {
@@ -34,25 +34,25 @@ export class Meter {
     this.#observer = observer;
   }
 
-  /** Raft's work, of the turn that began at `turnMs`. */
-  work({ append, committed }: Ready, turnMs: number): void {
+  /** Raft's work, of the turn that began at `iterationMs`. */
+  work({ append, committed }: Ready, iterationMs: number): void {
     this.#enterTerm();
-    if (append !== undefined && append.entries.length > 0) this.#appending(append, turnMs);
+    if (append !== undefined && append.entries.length > 0) this.#appending(append, iterationMs);
     // What is replayed from the own log tells nothing of replication.
     if (committed.length === 0 || !this.#replica.serving) return;
     const wallMs = entryStamps(committed[0]!.data).wall;
     const entries = committed.length;
-    this.#applying.push({ end: committed.at(-1)!.index, entries, atMs: turnMs, wallMs });
+    this.#applying.push({ end: committed.at(-1)!.index, entries, atMs: iterationMs, wallMs });
     this.#observer.committed(entries, this.#loop.leads);
   }
 
-  #appending({ entries: all, sequence }: AppendTask, turnMs: number): void {
+  #appending({ entries: all, sequence }: AppendTask, iterationMs: number): void {
     const { nowMs: atMs, leads } = this.#loop;
     const entries = all.length;
     this.#logging.push({ end: sequence, entries, atMs });
     if (leads) {
       this.#proposed.push({ end: all.at(-1)!.index, entries, atMs });
-      this.#observer.proposed(entries, atMs - turnMs);
+      this.#observer.proposed(entries, atMs - iterationMs);
     } else this.#observer.received(entries, this.#ageOf(entryStamps(all[0]!.data).wall));
   }
 
@@ -70,7 +70,7 @@ export class Meter {
     this.#observer.fed('state');
   }
 
-  afterTurn(): void {
+  afterIteration(): void {
     const { raft, machine, nowMs, settings } = this.#loop;
     this.#enterTerm();
     while (isDue(this.#proposed, raft.commit)) {
@@ -81,9 +81,9 @@ export class Meter {
       const { atMs, wallMs } = this.#applying.shift()!;
       this.#observer.applied(nowMs - atMs, this.#ageOf(wallMs));
     }
-    const lateMs = nowMs - this.#turnMs - settings.tickMs;
+    const lateMs = nowMs - this.#iterationMs - settings.tickMs;
     if (lateMs >= LOOK_MS) this.#observer.paused(lateMs);
-    this.#turnMs = nowMs;
+    this.#iterationMs = nowMs;
     this.#follow(nowMs);
     if (nowMs < this.#lookMs) return;
     this.#lookMs = nowMs + LOOK_MS;
@@ -122,7 +122,7 @@ export class Meter {
     const following = this.#following;
     if (following === undefined || following.asked) return;
     following.asked = true;
-    this.#replica.barrier({
+    readIndex(this.#replica, {
       reached: () => {
         if (this.#following !== following) return;
         const { nowMs, configuration, settings } = this.#loop;

@@ -45,7 +45,7 @@ export interface PeerInputOptions {
   snapshot(from: MemberId, message: SnapshotMessage): void;
   stateHash(from: MemberId, sample: StateHash): void;
   /** Gossip of members among themselves; false when it is for the doors. */
-  gossip(from: MemberId, door: string, payload: Uint8Array): boolean;
+  gossip(from: MemberId, topic: string, payload: Uint8Array): boolean;
   /** False for a command that would stop every member that applies it. */
   knows(command: Uint8Array): boolean;
 }

@@ -25,14 +25,15 @@ export class PeerOutbox {
   }
 
   /** The newest payload per door replaces one not yet sent; goes to every linked member. */
-  gossip(door: string, payload: Uint8Array): void {
-    this.#gossip.set(door, payload);
+  gossip(topic: string, payload: Uint8Array): void {
+    this.#gossip.set(topic, payload);
   }
 
   addGossip(linked: Iterable<MemberId>): void {
     if (this.#gossip.size === 0) return;
     for (const to of linked) {
-      for (const [door, payload] of this.#gossip) this.add(to, { kind: 'gossip', door, payload });
+      for (const [topic, payload] of this.#gossip)
+        this.add(to, { kind: 'gossip', door: topic, payload });
     }
     this.#gossip.clear();
   }

@@ -1,7 +1,7 @@
 import { mark } from '@lockstep/model';
 import type { Contradiction, Entry, RaftConfig } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
-import type { Fitness } from '../leader/fitness.ts';
+import type { LeaderHealth } from '../leader/leader-health.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import type { Recovered } from '../recovery/recovery.ts';
@@ -13,8 +13,8 @@ export function raftConfigOf(
   settings: Settings,
   recovered: Recovered,
   state: {
-    readonly imageLost: boolean;
-    readonly fitness: Pick<Fitness, 'longWithoutLeader'>;
+    readonly checkpointLost: boolean;
+    readonly leaderHealth: Pick<LeaderHealth, 'longWithoutLeader'>;
     readonly machine: StateMachine;
     readonly attention: Pick<Attention, 'isIdle'>;
     readonly positions: { contradicted(contradiction: Contradiction): void };
@@ -26,7 +26,7 @@ export function raftConfigOf(
    * to give, nor a stamp for cluster time to go on from. */
   const isLastResort = (): boolean => {
     const { log } = recovered;
-    if (!state.fitness.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;
+    if (!state.leaderHealth.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;
     mark('campaign without an image');
     return true;
   };
@@ -44,7 +44,7 @@ export function raftConfigOf(
     random: () => options.random.u32(),
     log: recovered.log,
     termStart,
-    mayCampaign: () => !recovered.trust.outOfSpace && (!state.imageLost || isLastResort()),
+    mayCampaign: () => !recovered.trust.outOfSpace && (!state.checkpointLost || isLastResort()),
     priorityOf: (id) => priorityOf(state.machine, id),
     applyLagMax: 10_000,
     isIdle: settings.deferralMs ? (id) => state.attention.isIdle(id) : undefined,

@@ -41,12 +41,13 @@ export function statusOf(loop: Loop): ReplicaStatus {
 }
 
 function healthOf(loop: Loop): string {
-  const { trust, imageLost } = loop;
+  const { trust, checkpointLost } = loop;
   if (loop.stopped) return 'stopped';
   if (loop.repair.pending) return `log is being repaired: ${loop.repair.missing}`;
   if (!trust.mayVote) return 'damaged log';
-  if (imageLost) return 'image is being replaced';
-  if (loop.scrubber.imageDamage !== '') return `damaged image: ${loop.scrubber.imageDamage}`;
+  if (checkpointLost) return 'image is being replaced';
+  if (loop.scrubber.checkpointDamage !== '')
+    return `damaged image: ${loop.scrubber.checkpointDamage}`;
   if (trust.outOfSpace) return 'out of space';
   const stalledMs = loop.progress.stalledMs(loop.machine);
   if (stalledMs === 0) return 'ok';

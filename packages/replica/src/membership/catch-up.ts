@@ -14,7 +14,7 @@ const LAG_ENTRIES_MAX = 5000;
 const STATELESS_ELECTIONS = 2;
 
 /** What the leader said so often per election timeout counts for one election timeout. */
-const TELLS_PER_ELECTION = 4;
+const REPORTS_PER_ELECTION = 4;
 
 /**
  * Which learners hold enough of the log to vote without holding up the cluster, and a state without
@@ -23,21 +23,21 @@ const TELLS_PER_ELECTION = 4;
  */
 export class CatchUp {
   readonly #loop: Loop;
-  #told: { readonly by: MemberId; readonly ids: readonly MemberId[]; readonly atMs: number };
-  #tellMs = Number.NEGATIVE_INFINITY;
+  #reported: { readonly by: MemberId; readonly ids: readonly MemberId[]; readonly atMs: number };
+  #reportMs = Number.NEGATIVE_INFINITY;
   /** Members that wait for a state, and when they last said so. */
   readonly #stateless = new Map<MemberId, number>();
 
   constructor(loop: Loop) {
     this.#loop = loop;
-    this.#told = { by: 0, ids: [], atMs: Number.NEGATIVE_INFINITY };
+    this.#reported = { by: 0, ids: [], atMs: Number.NEGATIVE_INFINITY };
   }
 
   /** As this member sees it, or as the leader has said lately. */
   has(id: MemberId): boolean {
     const { leads, raft, nowMs, settings } = this.#loop;
     if (leads) return this.#caughtUp().includes(id);
-    const { by, ids, atMs } = this.#told;
+    const { by, ids, atMs } = this.#reported;
     return by === raft.leader && nowMs - atMs < settings.electionMs && ids.includes(id);
   }
 
@@ -45,8 +45,8 @@ export class CatchUp {
   tick(nowMs: number): void {
     const { settings, configuration } = this.#loop;
     if (configuration.learners.length === 0) return;
-    if (nowMs - this.#tellMs < settings.electionMs / TELLS_PER_ELECTION) return;
-    this.#tellMs = nowMs;
+    if (nowMs - this.#reportMs < settings.electionMs / REPORTS_PER_ELECTION) return;
+    this.#reportMs = nowMs;
     const ids = this.#caughtUp();
     const writer = new BinaryWriter(32).varint(ids.length);
     for (const id of ids) writer.varint(id);
@@ -54,10 +54,10 @@ export class CatchUp {
   }
 
   /** Throws BinaryFormatError when malformed. */
-  told(by: MemberId, reader: BinaryReader): void {
+  reported(by: MemberId, reader: BinaryReader): void {
     const ids: MemberId[] = [];
     for (let left = reader.varint(); left > 0; left--) ids.push(reader.varint());
-    this.#told = { by, ids, atMs: this.#loop.nowMs };
+    this.#reported = { by, ids, atMs: this.#loop.nowMs };
   }
 
   /** That member has the log at most: it knows neither what was applied nor who the members are. */

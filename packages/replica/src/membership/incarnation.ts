@@ -39,7 +39,7 @@ export class IncarnationKeeper {
   }
 
   /** End of a turn: a removed member stops once the cluster does without it. */
-  afterTurn(): void {
+  afterIteration(): void {
     const { configuration, membership } = this.#loop;
     // The tombstone is looked for with another configuration only: it comes before it.
     const tombstone = configuration !== this.#seen && membership.isRemoved;

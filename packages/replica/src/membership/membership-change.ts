@@ -11,7 +11,7 @@ import {
   removeRefusal,
   updateRefusal,
 } from '@lockstep/state-machine';
-import type { Replica, ReplicaStatus } from '../contract.ts';
+import { type Replica, type ReplicaStatus, readIndex } from '../contract.ts';
 import { isMember, isVoter } from './next-configuration.ts';
 
 /** An id for the etcd door to show: random, never 0, which clients take for "none". */
@@ -70,7 +70,7 @@ export function changeMembership(
   done: (result: MembershipResult) => void,
 ): void {
   const failed = (error: LockstepError): void => done({ kind: 'failed', error });
-  replica.barrier({
+  readIndex(replica, {
     reached: () => {
       const change = atLevel(asked, replica.state.featureLevel);
       const reason = refusalOf(replica, change);

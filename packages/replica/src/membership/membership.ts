@@ -13,7 +13,7 @@ import {
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import { hasStarted, MEMBERSHIP_LEVEL } from '@lockstep/state-machine';
-import { readConfiguration, writeConfiguration } from '../image/configuration-format.ts';
+import { readConfiguration, writeConfiguration } from '../checkpoint/configuration-format.ts';
 import type { Loop } from '../loop/loop.ts';
 import { CAUGHT_UP, CatchUp } from './catch-up.ts';
 import { isMember, isVoter, nextConfiguration } from './next-configuration.ts';
@@ -31,7 +31,7 @@ const STATELESS = ':stateless';
 const FAREWELL_ELECTIONS = 10;
 
 /** A leader that goes tries so often to hand over before it changes the configuration. */
-const HAND_OVERS_MAX = 3;
+const TRANSFERS_MAX = 3;
 
 /**
  * Membership follows the replicated member records: adding, promoting or removing a
@@ -51,8 +51,8 @@ export class MembershipKeeper {
   readonly #leaving = new Map<MemberId, number>();
   #peers: ReadonlySet<MemberId> = new Set();
   #dismissed = false;
-  #handOvers = 0;
-  #handingOver = false;
+  #transferAttempts = 0;
+  #isTransferring = false;
   #waits = '';
 
   constructor(loop: Loop) {
@@ -77,7 +77,7 @@ export class MembershipKeeper {
     if (nowMs - this.#followedMs < this.#loop.settings.electionMs) return;
     this.#followedMs = nowMs;
     this.#introduce();
-    if (this.#loop.imageLost) this.#loop.gossip(STATELESS, new Uint8Array());
+    if (this.#loop.checkpointLost) this.#loop.gossip(STATELESS, new Uint8Array());
     this.#sayFarewell(nowMs);
     this.updatePeers(this.#loop.configuration);
   }
@@ -85,7 +85,7 @@ export class MembershipKeeper {
   /** Said before anything that the other could take for having caught up. */
   linkUp(id: MemberId): void {
     const payload = new Uint8Array();
-    if (this.#loop.imageLost) {
+    if (this.#loop.checkpointLost) {
       this.#loop.outbox.add(id, { kind: 'gossip', door: STATELESS, payload });
     }
   }
@@ -114,23 +114,23 @@ export class MembershipKeeper {
   }
 
   /** Gossip of another member; false when it is meant for the doors. */
-  gossip(from: MemberId, door: string, payload: Uint8Array): boolean {
-    if (!door.startsWith(OWN_GOSSIP)) return false;
+  gossip(from: MemberId, topic: string, payload: Uint8Array): boolean {
+    if (!topic.startsWith(OWN_GOSSIP)) return false;
     try {
-      this.#told(from, door, new BinaryReader(payload));
+      this.#reported(from, topic, new BinaryReader(payload));
     } catch (error) {
       if (!(error instanceof BinaryFormatError)) throw error;
-      this.#loop.options.log?.(`gossip ${door} of member ${from} is malformed: ${error.message}`);
+      this.#loop.options.log?.(`gossip ${topic} of member ${from} is malformed: ${error.message}`);
     }
     return true;
   }
 
-  #told(from: MemberId, door: string, reader: BinaryReader): void {
+  #reported(from: MemberId, topic: string, reader: BinaryReader): void {
     const { member } = this.#loop.settings;
-    if (door === CAUGHT_UP) this.catchUp.told(from, reader);
-    else if (door === STATELESS) this.catchUp.lacksState(from);
-    else if (door === FAREWELL) this.#dismissed ||= reader.varint() === member;
-    else if (door === INTRODUCTIONS) {
+    if (topic === CAUGHT_UP) this.catchUp.reported(from, reader);
+    else if (topic === STATELESS) this.catchUp.lacksState(from);
+    else if (topic === FAREWELL) this.#dismissed ||= reader.varint() === member;
+    else if (topic === INTRODUCTIONS) {
       const [id, address] = [reader.varint(), utf8Text(reader.bytes())];
       if (id !== member) this.#introduced = { id, address };
     }
@@ -151,8 +151,8 @@ export class MembershipKeeper {
     if (next === undefined || !this.#isSound(next, nowMs)) return;
     const leaves =
       !next.voters.includes(settings.member) && isVoter(configuration, settings.member);
-    if (!leaves) this.#handOvers = 0;
-    else if (this.#handsOver(next, nowMs)) return;
+    if (!leaves) this.#transferAttempts = 0;
+    else if (this.#transfersFirst(next, nowMs)) return;
     this.#propose(next);
   }
 
@@ -183,8 +183,8 @@ export class MembershipKeeper {
   }
 
   /** A leader that goes hands over first to one that stays; true while that is under way. */
-  #handsOver(next: Configuration, nowMs: number): boolean {
-    if (this.#handingOver) return true;
+  #transfersFirst(next: Configuration, nowMs: number): boolean {
+    if (this.#isTransferring) return true;
     const { raft, transfers, options, settings } = this.#loop;
     const candidates = raft
       .status()
@@ -192,14 +192,14 @@ export class MembershipKeeper {
       .sort((a, b) => b.match - a.match);
     const [target] = candidates;
     // Raft lets a leader that is no voter any more hand over by itself, only later.
-    if (target === undefined || this.#handOvers >= HAND_OVERS_MAX) return false;
+    if (target === undefined || this.#transferAttempts >= TRANSFERS_MAX) return false;
     mark('a leader to be removed hands over');
-    const heir = this.#loop.nameOf(target.id);
-    options.log?.(`leaving the cluster: transferring leadership to ${heir}`, 'leader');
-    this.#handOvers += 1;
-    this.#handingOver = true;
+    const successor = this.#loop.nameOf(target.id);
+    options.log?.(`leaving the cluster: transferring leadership to ${successor}`, 'leader');
+    this.#transferAttempts += 1;
+    this.#isTransferring = true;
     transfers.begin(target.id, nowMs + settings.electionMs, () => {
-      this.#handingOver = false;
+      this.#isTransferring = false;
     });
     return true;
   }

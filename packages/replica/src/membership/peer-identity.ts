@@ -61,11 +61,11 @@ export function levelRefusal(
   name = `member ${member}`,
 ): string | undefined {
   const { oldest, newest } = levels;
-  const place = `the cluster is at ${featureLevel}`;
+  const clusterLevel = `the cluster is at ${featureLevel}`;
   if (newest < featureLevel) {
     mark('older software refused');
-    return `${name} supports feature level ${newest}, ${place}: upgrade it`;
+    return `${name} supports feature level ${newest}, ${clusterLevel}: upgrade it`;
   }
   if (oldest <= featureLevel) return undefined;
-  return `${name} needs feature level ${oldest}, ${place}: upgrade the others first`;
+  return `${name} needs feature level ${oldest}, ${clusterLevel}: upgrade the others first`;
 }

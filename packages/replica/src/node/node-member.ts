@@ -13,7 +13,7 @@ import {
 import {
   DataDirectory,
   type DataIdentity,
-  LevelImageDirectory,
+  LevelCheckpointDirectory,
   lockDirectory,
   NodeFileSystem,
   openWal,
@@ -128,7 +128,7 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
           scheduler: nodeScheduler,
           network: mesh,
           openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock }),
-          images: new LevelImageDirectory(join(path, 'images')),
+          images: new LevelCheckpointDirectory(join(path, 'images')),
           directory: memberDirectoryOf(directory),
           createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),
           hello: (next) =>

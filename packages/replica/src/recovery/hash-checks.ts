@@ -16,7 +16,7 @@ export class HashChecks {
   readonly #samples = new Map<MemberId, StateHash[]>();
   #own: StateHash | undefined;
   /** Leader and link that were told the own sample. */
-  #told = '';
+  #reported = '';
   #checkedIndex = 0;
   #disputedIndex = 0;
 
@@ -43,7 +43,7 @@ export class HashChecks {
     const { raft, options, leads } = this.#loop;
     if (options.hashCheck === undefined || this.#own === undefined) return undefined;
     if (!leads) {
-      this.#tell(raft.leader, this.#own);
+      this.#report(raft.leader, this.#own);
       return undefined;
     }
     const agreed = this.#agreed();
@@ -52,11 +52,11 @@ export class HashChecks {
     return options.hashCheck(agreed.index, agreed.hash);
   }
 
-  #tell(leader: MemberId, own: StateHash): void {
+  #report(leader: MemberId, own: StateHash): void {
     if (leader === NO_MEMBER || !this.#loop.isLinked(leader)) return;
-    const told = `${leader} ${this.#loop.linkOf(leader)} ${own.index} ${own.hash}`;
-    if (told === this.#told) return;
-    this.#told = told;
+    const reported = `${leader} ${this.#loop.linkOf(leader)} ${own.index} ${own.hash}`;
+    if (reported === this.#reported) return;
+    this.#reported = reported;
     this.#loop.outbox.add(leader, own);
   }
 

@@ -12,7 +12,6 @@ import type { Entry, Message } from '@lockstep/raft';
 import type { Salvage } from '@lockstep/storage';
 import type { SnapshotMessage } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
-import { LogLender } from './log-lender.ts';
 import {
   decodeRepair,
   encodeRepair,
@@ -21,6 +20,7 @@ import {
   type TermRun,
 } from './log-repair-message.ts';
 import type { Recovered } from './recovery.ts';
+import { RepairResponder } from './repair-responder.ts';
 
 /** Term runs told with a request; more would hardly help to find a common entry. */
 const RUNS_MAX = 64;
@@ -53,7 +53,7 @@ export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined 
 export class LogRepair {
   readonly #loop: Loop;
   readonly #recovered: Recovered;
-  readonly #lender: LogLender;
+  readonly #responder: RepairResponder;
   /** Grows by what others give; undefined when there is nothing to repair, or no more. */
   #salvage: Salvage | undefined;
   readonly #entries: Map<Index, Entry>;
@@ -68,14 +68,14 @@ export class LogRepair {
     this.#loop = loop;
     this.#recovered = recovered;
     const { salvage } = recovered.logState;
-    const image = (recovered.installed ?? recovered.position).index;
-    this.#start = Math.max(salvage?.from ?? 0, image + 1);
+    const checkpoint = (recovered.installed ?? recovered.position).index;
+    this.#start = Math.max(salvage?.from ?? 0, checkpoint + 1);
     this.#entries = new Map(salvage?.entries);
     // What the image holds needs no entries.
-    const isNeeded = salvage !== undefined && salvage.last > image;
+    const isNeeded = salvage !== undefined && salvage.last > checkpoint;
     this.#salvage = isNeeded ? { ...salvage, entries: this.#entries } : undefined;
     this.#movedMs = loop.nowMs;
-    this.#lender = new LogLender(recovered.log, () => this.#salvage);
+    this.#responder = new RepairResponder(recovered.log, () => this.#salvage);
   }
 
   /** Raft stands still meanwhile. */
@@ -148,7 +148,7 @@ export class LogRepair {
       this.#answered(from, message);
       return;
     }
-    const answer = this.#lender.answer(message, !this.pending && this.#recovered.trust.mayVote);
+    const answer = this.#responder.answer(message, !this.pending && this.#recovered.trust.mayVote);
     if (answer === undefined) return;
     if (answer.entries.length > 0) mark('log entries lent');
     this.#send(from, encodeRepair(answer));
@@ -184,8 +184,8 @@ export class LogRepair {
   #termAt(index: Index): Term | undefined {
     if (index >= this.#start) return this.#entries.get(index)?.term;
     const { installed, position, log } = this.#recovered;
-    const image = installed ?? position;
-    return index === image.index ? image.term : log.term(index);
+    const checkpoint = installed ?? position;
+    return index === checkpoint.index ? checkpoint.term : log.term(index);
   }
 
   /** The term of all lost entries, when those around them have the same; else 0. */

@@ -264,9 +264,9 @@ function isBefore(one: Position, other: Position): boolean {
   return one.applied.index < other.applied.index || (one.vote === 0 && other.vote !== 0);
 }
 
-const gossip = (door: string, payload: Uint8Array): PeerMessage => ({
+const gossip = (topic: string, payload: Uint8Array): PeerMessage => ({
   kind: 'gossip',
-  door,
+  door: topic,
   payload,
 });
 

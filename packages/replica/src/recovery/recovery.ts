@@ -1,6 +1,6 @@
 import {
+  type CheckpointStore,
   type FileError,
-  type ImageStore,
   type Index,
   InvariantError,
   LockstepError,
@@ -9,13 +9,13 @@ import {
 import type { Configuration, SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import {
-  IMAGE_DAMAGED,
+  CHECKPOINT_DAMAGED,
   type LogState,
   type LogStore,
   type LogStoreHandlers,
 } from '@lockstep/storage';
-import { type LoadOutcome, loadImage } from '../image/image-load.ts';
-import { type ImagePosition, ImageWriter } from '../image/image-writer.ts';
+import { type LoadOutcome, loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
+import { type CheckpointPosition, CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import { holdsWholeHistory } from '../log/opened-log.ts';
 import { isOnlyVoter } from '../membership/next-configuration.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
@@ -30,8 +30,8 @@ export interface Trust {
 
 /** Late-bound: the loop exists only after recovery. */
 export interface RecoveryHandlers extends LogStoreHandlers {
-  imageSyncing?(): void;
-  imageWritten(durable: ImagePosition | undefined): void;
+  checkpointSyncing?(): void;
+  checkpointWritten(durable: CheckpointPosition | undefined): void;
 }
 
 /** Everything a member starts from. */
@@ -39,11 +39,11 @@ export interface Recovered {
   readonly log: LogStore;
   readonly logState: LogState;
   readonly machine: StateMachine;
-  readonly writer: ImageWriter;
-  readonly position: ImagePosition;
+  readonly writer: CheckpointWriter;
+  readonly position: CheckpointPosition;
   readonly trust: Trust;
   /** The image was set aside: state must come from the leader before anything else. */
-  readonly imageLost: boolean;
+  readonly checkpointLost: boolean;
   /** A crash came between the pointer to an installed image and the log's restart behind it. */
   readonly installed: SnapshotMeta | undefined;
 }
@@ -97,15 +97,15 @@ class Recovery {
       }
       this.#log = log;
       this.#state = state;
-      this.#openImage();
+      this.#openCheckpoint();
     });
   }
 
-  #openImage(): void {
+  #openCheckpoint(): void {
     const { directory, images } = this.#options;
     const name = directory.image;
     if (name === undefined) {
-      createImage(this.#options, 'image-1', (error, store) => {
+      createCheckpoint(this.#options, 'image-1', (error, store) => {
         if (error !== undefined) this.#fail(error);
         else this.#start(store, undefined, this.#options.joins === true);
       });
@@ -117,7 +117,7 @@ class Recovery {
         this.#startAfresh(name, 'it is missing');
         return;
       }
-      if (error?.code === IMAGE_DAMAGED) {
+      if (error?.code === CHECKPOINT_DAMAGED) {
         this.#setAside(name, undefined, error.message);
         return;
       }
@@ -145,16 +145,16 @@ class Recovery {
             this.#loaded(name, store, writer, machine, outcome.position);
         }
       };
-      loadImage(store, machine, loaded, progress);
+      loadCheckpoint(store, machine, loaded, progress);
     });
   }
 
   #loaded(
     name: string,
-    store: ImageStore,
-    writer: ImageWriter,
+    store: CheckpointStore,
+    writer: CheckpointWriter,
     machine: StateMachine,
-    position: ImagePosition,
+    position: CheckpointPosition,
   ): void {
     const { index, term } = position;
     const { firstIndex } = this.#state;
@@ -172,7 +172,7 @@ class Recovery {
   }
 
   /** Keeps the records for inspection and starts from nothing. */
-  #setAside(name: string, store: ImageStore | undefined, reason: string): void {
+  #setAside(name: string, store: CheckpointStore | undefined, reason: string): void {
     const { images, log } = this.#options;
     mark('image set aside');
     log?.(`checkpoint ${name} is set aside: ${reason}`);
@@ -213,28 +213,32 @@ class Recovery {
       mark('state rebuilt from the log');
       this.#options.log?.(`Rebuilding the state from log entries 1 to ${this.#state.lastIndex}.`);
     }
-    createImage(this.#options, nextImageName(name), (error, store) => {
+    createCheckpoint(this.#options, nextCheckpointName(name), (error, store) => {
       if (error !== undefined) this.#fail(error);
       else this.#start(store, undefined, !this.#canReplay);
     });
   }
 
-  #start(store: ImageStore, position: ImagePosition | undefined, imageLost: boolean): void {
+  #start(
+    store: CheckpointStore,
+    position: CheckpointPosition | undefined,
+    checkpointLost: boolean,
+  ): void {
     const writer = this.#writer(store);
     const machine = this.#options.createStateMachine(writer);
-    this.#finish(machine, writer, position ?? this.#logStart, imageLost);
+    this.#finish(machine, writer, position ?? this.#logStart, checkpointLost);
   }
 
-  get #logStart(): ImagePosition {
+  get #logStart(): CheckpointPosition {
     const { snapshotIndex, snapshotTerm, configuration } = this.#state;
     return { index: snapshotIndex, term: snapshotTerm, configuration };
   }
 
   #finish(
     machine: StateMachine,
-    writer: ImageWriter,
-    position: ImagePosition,
-    imageLost: boolean,
+    writer: CheckpointWriter,
+    position: CheckpointPosition,
+    checkpointLost: boolean,
     installed?: SnapshotMeta,
   ): void {
     const log = this.#log;
@@ -244,24 +248,24 @@ class Recovery {
     if (damaged) this.#options.log?.(`the log is damaged: ${this.#state.damage?.reason ?? '?'}`);
     const trust = { mayVote: !damaged, outOfSpace: false };
     const logState = this.#state;
-    const parts = { log, logState, machine, writer, position, trust, imageLost, installed };
+    const parts = { log, logState, machine, writer, position, trust, checkpointLost, installed };
     this.#done(undefined, parts);
   }
 
   /** Damage that neither the image nor anybody else can make good. */
-  #isLost(imageIndex: Index): boolean {
+  #isLost(checkpointIndex: Index): boolean {
     const { health, configuration, salvage, damage } = this.#state;
     if (health !== 'damaged' || !this.#isAlone(configuration)) return false;
     const isWhole =
       salvage?.isComplete === true &&
-      gapIn(salvage, Math.max(salvage.from, imageIndex + 1)) === undefined;
+      gapIn(salvage, Math.max(salvage.from, checkpointIndex + 1)) === undefined;
     if (isWhole) return false;
     const { file = '?', offset = 0, reason = '?' } = damage ?? {};
     this.#fail(new LockstepError('LOG_DAMAGED', file, offset, reason));
     return true;
   }
 
-  #writer(store: ImageStore): ImageWriter {
+  #writer(store: CheckpointStore): CheckpointWriter {
     return openWriter(store, this.#options, this.#settings, this.#handlers);
   }
 
@@ -271,26 +275,26 @@ class Recovery {
 }
 
 export function openWriter(
-  store: ImageStore,
+  store: CheckpointStore,
   options: ReplicaOptions,
   settings: Settings,
   handlers: RecoveryHandlers,
-): ImageWriter {
-  return new ImageWriter(store, {
+): CheckpointWriter {
+  return new CheckpointWriter(store, {
     clock: options.clock,
     flushMs: settings.imageFlushMs,
     intervalsMax: settings.imageFlushIntervalsMax,
     flushBytes: settings.imageFlushBytes,
     syncMs: settings.imageSyncMs,
     syncBytes: settings.imageSyncBytes,
-    syncing: () => handlers.imageSyncing?.(),
-    written: (durable) => handlers.imageWritten(durable),
+    syncing: () => handlers.checkpointSyncing?.(),
+    written: (durable) => handlers.checkpointWritten(durable),
     failed: (error) => handlers.failed(error),
   });
 }
 
 /** `image-7` after `image-6`. */
-export function nextImageName(name: string): string {
+export function nextCheckpointName(name: string): string {
   return `image-${Number(name.slice(name.lastIndexOf('-') + 1)) + 1}`;
 }
 
@@ -298,10 +302,10 @@ export function nextImageName(name: string): string {
  * Makes an empty image and puts it in force. A leftover of that name, made just before a crash and
  * never put in force, is removed first.
  */
-function createImage(
+function createCheckpoint(
   options: ReplicaOptions,
   name: string,
-  done: (error: FileError | undefined, store: ImageStore) => void,
+  done: (error: FileError | undefined, store: CheckpointStore) => void,
 ): void {
   const { images, directory } = options;
   images.remove(name, () => {

@@ -1,13 +1,13 @@
 import {
   BinaryFormatError,
-  type ImageSnapshot,
-  type ImageStore,
+  type CheckpointSnapshot,
+  type CheckpointStore,
   InvariantError,
   mark,
 } from '@lockstep/model';
 import type { LogStoreHandlers } from '@lockstep/storage';
-import { IMAGE_DAMAGED } from '@lockstep/storage';
-import { POSITION_KEY } from '../image/image-writer.ts';
+import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
+import { POSITION_KEY } from '../checkpoint/checkpoint-writer.ts';
 import type { Loop } from '../loop/loop.ts';
 
 /** Read in one go; the pause behind it keeps the rate. */
@@ -30,13 +30,13 @@ type LogDamage = Parameters<NonNullable<LogStoreHandlers['damaged']>>[0];
  */
 export class Scrubber {
   readonly #loop: Loop;
-  #part: 'none' | 'log' | 'image' = 'none';
+  #part: 'none' | 'log' | 'checkpoint' = 'none';
   #isReading = false;
   #nextMs: number;
   #roundBeganMs = 0;
-  #store: ImageStore | undefined;
-  #snapshot: ImageSnapshot | undefined;
-  #imageDamage = '';
+  #store: CheckpointStore | undefined;
+  #snapshot: CheckpointSnapshot | undefined;
+  #checkpointDamage = '';
   #rounds = 0;
   #bytes = 0;
   #damages = 0;
@@ -51,16 +51,16 @@ export class Scrubber {
   }
 
   /** Why the image in force is not to be trusted; empty when it is. */
-  get imageDamage(): string {
-    return this.#imageDamage;
+  get checkpointDamage(): string {
+    return this.#checkpointDamage;
   }
 
   /** Once per tick. */
   tick(nowMs: number): void {
-    const { settings, imageLost, repair, trust } = this.#loop;
-    if (this.#imageDamage !== '') this.#replaceImage(nowMs);
+    const { settings, checkpointLost, repair, trust } = this.#loop;
+    if (this.#checkpointDamage !== '') this.#replaceCheckpoint(nowMs);
     if (settings.scrubBytesPerSecond === 0 || this.#isReading || nowMs < this.#nextMs) return;
-    if (imageLost || repair.pending || trust.outOfSpace) return;
+    if (checkpointLost || repair.pending || trust.outOfSpace) return;
     switch (this.#part) {
       case 'none':
         this.#part = 'log';
@@ -68,16 +68,16 @@ export class Scrubber {
         return;
       case 'log':
         this.#isReading = true;
-        this.#loop.log.scrub(STEP_BYTES, (bytes) => this.#stepped(bytes, 'image'));
+        this.#loop.log.scrub(STEP_BYTES, (bytes) => this.#stepped(bytes, 'checkpoint'));
         return;
-      case 'image':
+      case 'checkpoint':
         this.#isReading = true;
-        this.#stepImage();
+        this.#stepCheckpoint();
     }
   }
 
   close(): void {
-    this.#endImage();
+    this.#endCheckpoint();
   }
 
   /** The log found damage in what it read again. */
@@ -89,7 +89,7 @@ export class Scrubber {
     compaction.giveUp(last, snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
   }
 
-  #stepped(bytes: number, next: 'image' | 'none'): void {
+  #stepped(bytes: number, next: 'checkpoint' | 'none'): void {
     this.#isReading = false;
     if (this.#loop.stopped) return;
     const { nowMs, settings } = this.#loop;
@@ -102,9 +102,9 @@ export class Scrubber {
     this.#nextMs = Math.max(this.#nextMs, this.#roundBeganMs + settings.scrubIntervalMs);
   }
 
-  #stepImage(): void {
+  #stepCheckpoint(): void {
     const { store } = this.#loop.writer;
-    if (this.#store !== store) this.#endImage();
+    if (this.#store !== store) this.#endCheckpoint();
     this.#store = store;
     this.#snapshot ??= store.snapshot();
     this.#snapshot.next(STEP_BYTES, (error, records) => {
@@ -122,36 +122,36 @@ export class Scrubber {
       } catch (thrown) {
         if (!(thrown instanceof InvariantError || thrown instanceof BinaryFormatError))
           throw thrown;
-        this.#foundImageDamage(thrown.message);
+        this.#foundCheckpointDamage(thrown.message);
         return;
       }
-      if (error?.code === IMAGE_DAMAGED) this.#foundImageDamage(error.message);
+      if (error?.code === CHECKPOINT_DAMAGED) this.#foundCheckpointDamage(error.message);
       else if (error !== undefined || records.length === 0) this.#endRound();
       else this.#stepped(bytes, 'none');
     });
   }
 
   #endRound(): void {
-    this.#endImage();
+    this.#endCheckpoint();
     this.#stepped(0, 'none');
   }
 
-  #endImage(): void {
+  #endCheckpoint(): void {
     this.#snapshot?.close();
     this.#snapshot = undefined;
     this.#store = undefined;
   }
 
-  #foundImageDamage(reason: string): void {
+  #foundCheckpointDamage(reason: string): void {
     mark('scrubbing found damage in the image');
     this.#damages += 1;
-    this.#imageDamage = reason;
+    this.#checkpointDamage = reason;
     this.#loop.options.log?.(`the checkpoint is damaged: ${reason}`);
     this.#endRound();
   }
 
   /** Memory holds the live state but not the versions of history: the whole image comes anew. */
-  #replaceImage(nowMs: number): void {
+  #replaceCheckpoint(nowMs: number): void {
     const loop = this.#loop;
     const { voters } = loop.configuration;
     // Alone it can only be told; the next start would refuse it.
@@ -160,8 +160,8 @@ export class Scrubber {
       loop.transfers.volunteer(nowMs, loop.settings.electionMs);
       return;
     }
-    this.#imageDamage = '';
-    loop.discardImage();
+    this.#checkpointDamage = '';
+    loop.discardCheckpoint();
     loop.applier.hold(true);
   }
 }

@@ -1,7 +1,7 @@
 import { type Clock, decodeEntry, type Index, invariant, LIMITS } from '@lockstep/model';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
-import type { ImageWriter } from '../image/image-writer.ts';
+import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 
 /** Under steady load the queue never empties: its used part is cut off now and then. */
 const QUEUE_TRIM = 1024;
@@ -9,7 +9,7 @@ const QUEUE_TRIM = 1024;
 export interface ApplierOptions {
   readonly clock: Clock;
   readonly sink: ApplySink;
-  readonly writer: () => ImageWriter;
+  readonly writer: () => CheckpointWriter;
   readonly backlogBytesMax: number;
   /** A Configuration entry was applied; returns the configuration now in force. */
   configured(change: Uint8Array): Configuration;

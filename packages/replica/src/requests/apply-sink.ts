@@ -21,9 +21,9 @@ export interface ApplySinkOptions {
   expired(incarnation: Incarnation): void;
 }
 
-export function doorSinkOf(loop: Loop): DoorSink {
+export function adapterSinkOf(loop: Loop): AdapterSink {
   const { forwarder, renewals, subscribers } = loop;
-  return new DoorSink({
+  return new AdapterSink({
     member: loop.settings.member,
     forwarder,
     renewals,
@@ -34,7 +34,7 @@ export function doorSinkOf(loop: Loop): DoorSink {
 }
 
 /** Sorts what apply reports: events to the doors, outcomes to whoever waits here. */
-class DoorSink implements ApplySink {
+class AdapterSink implements ApplySink {
   readonly #options: ApplySinkOptions;
   readonly #member: MemberId;
   readonly #forwarder: Forwarder;

@@ -6,10 +6,10 @@ import {
   type MemberId,
 } from '@lockstep/model';
 import type { Raft, ReadContext, ReadState } from '@lockstep/raft';
-import type { BarrierWaiter } from '../contract.ts';
+import type { ReadIndexWaiter } from '../contract.ts';
 
-interface Barrier {
-  readonly waiter: BarrierWaiter;
+interface Read {
+  readonly waiter: ReadIndexWaiter;
   readonly deadlineMs: number;
 }
 
@@ -22,7 +22,7 @@ interface Times {
 interface Reached {
   readonly index: Index;
   readonly times: Times;
-  readonly barriers: readonly Barrier[];
+  readonly reads: readonly Read[];
 }
 
 const CONTEXTS_IN_FLIGHT_MAX = 8;
@@ -36,9 +36,9 @@ const CONTEXTS_IN_FLIGHT_MAX = 8;
 export class Reader {
   readonly #member: MemberId;
   readonly #incarnation: Incarnation;
-  #gathered: Barrier[] = [];
+  #gathered: Read[] = [];
   /** Questions in flight by their counters, the oldest first. */
-  readonly #asked = new Map<number, readonly Barrier[]>();
+  readonly #asked = new Map<number, readonly Read[]>();
   /** In the order of their indexes. */
   #reached: Reached[] = [];
   /** The newest question was dropped: the next one waits for a tick or a leader. */
@@ -55,13 +55,13 @@ export class Reader {
 
   get count(): number {
     let count = this.#gathered.length;
-    for (const barriers of this.#asked.values()) count += barriers.length;
-    for (const { barriers } of this.#reached) count += barriers.length;
+    for (const reads of this.#asked.values()) count += reads.length;
+    for (const { reads } of this.#reached) count += reads.length;
     return count;
   }
 
   /** False when too many wait. */
-  add(waiter: BarrierWaiter, deadlineMs: number): boolean {
+  add(waiter: ReadIndexWaiter, deadlineMs: number): boolean {
     if (this.#gathered.length >= LIMITS.memberCommandsPendingMax) return false;
     this.#gathered.push({ waiter, deadlineMs });
     return true;
@@ -71,10 +71,10 @@ export class Reader {
   ask(raft: Raft): void {
     if (this.#paused || this.#gathered.length === 0) return;
     if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
-    const barriers = this.#gathered;
+    const reads = this.#gathered;
     this.#gathered = [];
     const counter = ++this.#counter;
-    this.#asked.set(counter, barriers);
+    this.#asked.set(counter, reads);
     raft.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
   }
 
@@ -83,23 +83,23 @@ export class Reader {
     if (!this.#isOpen(context)) return;
     const last = this.#reached.at(-1)?.index ?? 0;
     // What was asked before it is served as well: its index is no older than they want.
-    for (const [counter, barriers] of this.#asked) {
+    for (const [counter, reads] of this.#asked) {
       if (counter > context.counter) return;
       this.#asked.delete(counter);
-      this.#reached.push({ index: Math.max(index, last), times, barriers });
+      this.#reached.push({ index: Math.max(index, last), times, reads });
     }
   }
 
   /** The leader was lost. */
   drop(context: ReadContext): void {
     if (!this.#isOpen(context)) return;
-    const barriers = this.#asked.get(context.counter)!;
+    const reads = this.#asked.get(context.counter)!;
     this.#asked.delete(context.counter);
     const next = [...this.#asked].find(([counter]) => counter > context.counter);
     // Not spread into one call: there may be more of them than a call takes arguments.
-    if (next !== undefined) this.#asked.set(next[0], barriers.concat(next[1]));
+    if (next !== undefined) this.#asked.set(next[0], reads.concat(next[1]));
     else {
-      this.#gathered = barriers.concat(this.#gathered);
+      this.#gathered = reads.concat(this.#gathered);
       this.#paused = true;
     }
   }
@@ -114,7 +114,7 @@ export class Reader {
       if (next.index > index) return;
       this.#reached.shift();
       this.hasServed = true;
-      for (const { waiter } of next.barriers) waiter.reached(next.times);
+      for (const { waiter } of next.reads) waiter.reached(next.times);
     }
   }
 
@@ -125,39 +125,39 @@ export class Reader {
 
   tick(nowMs: number): void {
     this.#gathered = this.#expire(this.#gathered, nowMs);
-    for (const [counter, barriers] of this.#asked) {
-      const left = this.#expire(barriers, nowMs);
-      if (left.length === barriers.length) continue;
+    for (const [counter, reads] of this.#asked) {
+      const left = this.#expire(reads, nowMs);
+      if (left.length === reads.length) continue;
       if (left.length === 0) this.#asked.delete(counter);
       else this.#asked.set(counter, left);
     }
     this.#reached = this.#reached.map((reached) => ({
       ...reached,
-      barriers: this.#expire(reached.barriers, nowMs),
+      reads: this.#expire(reached.reads, nowMs),
     }));
     this.retry();
   }
 
-  #expire<T extends readonly Barrier[]>(barriers: T, nowMs: number): T | Barrier[] {
+  #expire<T extends readonly Read[]>(reads: T, nowMs: number): T | Read[] {
     // Deadlines are given in order: the first tells whether any is over.
-    if (barriers.every((barrier) => barrier.deadlineMs > nowMs)) return barriers;
+    if (reads.every((read) => read.deadlineMs > nowMs)) return reads;
     // One error for all: each takes a stack trace to make, and there may be very many.
     const error = new LockstepError('NO_LEADER');
-    const left: Barrier[] = [];
-    for (const barrier of barriers) {
-      if (barrier.deadlineMs > nowMs) left.push(barrier);
-      else barrier.waiter.failed(error);
+    const left: Read[] = [];
+    for (const read of reads) {
+      if (read.deadlineMs > nowMs) left.push(read);
+      else read.waiter.failed(error);
     }
     return left;
   }
 
   abandon(): void {
-    const reached = this.#reached.map(({ barriers }) => barriers);
+    const reached = this.#reached.map(({ reads }) => reads);
     const all = [...reached, ...this.#asked.values(), this.#gathered];
     this.#gathered = [];
     this.#asked.clear();
     this.#reached = [];
     const error = new LockstepError('STOPPING');
-    for (const barriers of all) for (const { waiter } of barriers) waiter.failed(error);
+    for (const reads of all) for (const { waiter } of reads) waiter.failed(error);
   }
 }

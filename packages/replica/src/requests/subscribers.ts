@@ -31,8 +31,8 @@ export class Subscribers {
     for (const sink of this.#sinks) sink.skipped(from, to);
   }
 
-  gossip(from: MemberId, door: string, payload: Uint8Array): void {
-    for (const sink of this.#sinks) sink.gossip?.(from, door, payload);
+  gossip(from: MemberId, topic: string, payload: Uint8Array): void {
+    for (const sink of this.#sinks) sink.gossip?.(from, topic, payload);
   }
 
   changed(): void {

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { BinaryReader, BinaryWriter, type ImageChange } from '@lockstep/model';
+import { BinaryReader, BinaryWriter, type CheckpointChange } from '@lockstep/model';
 
 /** Records of one chunk: key and value, each with its length, one after another. */
 export function encodeChunk(
@@ -13,9 +13,9 @@ export function encodeChunk(
 }
 
 /** Twin of the above; views on `bytes`. Throws BinaryFormatError when malformed. */
-export function decodeChunk(bytes: Uint8Array): ImageChange[] {
+export function decodeChunk(bytes: Uint8Array): CheckpointChange[] {
   const reader = new BinaryReader(bytes);
-  const changes: ImageChange[] = [];
+  const changes: CheckpointChange[] = [];
   while (reader.remaining > 0) changes.push({ key: reader.bytes(), value: reader.bytes() });
   return changes;
 }

@@ -1,9 +1,9 @@
-import type { ImageStore, Index } from '@lockstep/model';
+import type { CheckpointStore, Index } from '@lockstep/model';
 import { mark } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
-import { loadImage } from '../image/image-load.ts';
-import type { ImageWriter } from '../image/image-writer.ts';
+import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
+import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import type { Loop } from '../loop/loop.ts';
 import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 
@@ -36,11 +36,11 @@ export class SnapshotInstall {
     this.#done = done;
   }
 
-  begin(store: ImageStore): void {
+  begin(store: CheckpointStore): void {
     const loop = this.#loop;
     const writer = openWriter(store, loop.options, loop.settings, this.#handlers);
     const machine = loop.options.createStateMachine(writer);
-    loadImage(store, machine, (outcome) => {
+    loadCheckpoint(store, machine, (outcome) => {
       if (loop.stopped) return;
       if (outcome.kind !== 'loaded') {
         this.#done(outcome.kind === 'damaged' ? outcome.reason : outcome.kind);
@@ -56,7 +56,7 @@ export class SnapshotInstall {
     });
   }
 
-  #switch(machine: StateMachine, writer: ImageWriter): void {
+  #switch(machine: StateMachine, writer: CheckpointWriter): void {
     const loop = this.#loop;
     loop.applier.hold(true);
     if (loop.applier.midEntry) {
@@ -67,7 +67,7 @@ export class SnapshotInstall {
       return;
     }
     if (this.#meta.index < this.#appliedByRaft || this.#overtaken(machine)) {
-      loop.applier.hold(loop.imageLost);
+      loop.applier.hold(loop.checkpointLost);
       loop.wake();
       mark('snapshot overtaken by the log');
       this.#done('overtaken by the log');
@@ -85,10 +85,10 @@ export class SnapshotInstall {
   }
 
   #overtaken(machine: StateMachine): boolean {
-    return !this.#loop.imageLost && machine.appliedIndex <= this.#loop.machine.appliedIndex;
+    return !this.#loop.checkpointLost && machine.appliedIndex <= this.#loop.machine.appliedIndex;
   }
 
-  #inForce(machine: StateMachine, writer: ImageWriter): void {
+  #inForce(machine: StateMachine, writer: CheckpointWriter): void {
     const loop = this.#loop;
     const former = { machine: loop.machine, writer: loop.writer };
     const { configuration } = this.#meta;

@@ -1,8 +1,8 @@
 import {
   BinaryFormatError,
+  type CheckpointChange,
+  type CheckpointStore,
   type FileError,
-  type ImageChange,
-  type ImageStore,
   type MemberId,
   mark,
 } from '@lockstep/model';
@@ -20,15 +20,15 @@ export interface SnapshotReceiverOptions {
   nowMs(): number;
   reply(message: SnapshotMessage): void;
   /** All records are in the store and synced: verify and install. */
-  complete(store: ImageStore): void;
-  failed(reason: string, store: ImageStore | undefined): void;
+  complete(store: CheckpointStore): void;
+  failed(reason: string, store: CheckpointStore | undefined): void;
 }
 
 /** Writes one stream of image records into a new image, chunk by chunk, checking each. */
 export class SnapshotReceiver {
   receivedBytes = 0;
   readonly #options: SnapshotReceiverOptions;
-  #store: ImageStore | undefined;
+  #store: CheckpointStore | undefined;
   #chunks: SnapshotChunk[] = [];
   #end: SnapshotEnd | undefined;
   #received = 0;
@@ -56,7 +56,7 @@ export class SnapshotReceiver {
   }
 
   /** The new image is open. */
-  opened(store: ImageStore): void {
+  opened(store: CheckpointStore): void {
     this.#store = store;
     if (this.#over) this.#options.failed('given up', store);
     else this.#next();
@@ -121,7 +121,7 @@ export class SnapshotReceiver {
       if (this.#end !== undefined) this.#finish(store);
       return;
     }
-    let changes: ImageChange[];
+    let changes: CheckpointChange[];
     try {
       changes = decodeChunk(chunk.bytes);
     } catch (error) {
@@ -138,7 +138,7 @@ export class SnapshotReceiver {
   }
 
   /** Syncs each chunk: a sync at the end would not cover the earlier ones. */
-  #write(changes: readonly ImageChange[], store: ImageStore, done: () => void): void {
+  #write(changes: readonly CheckpointChange[], store: CheckpointStore, done: () => void): void {
     this.#busy = true;
     store.write(changes, true, (error: FileError | undefined) => {
       this.#busy = false;
@@ -148,7 +148,7 @@ export class SnapshotReceiver {
     });
   }
 
-  #finish(store: ImageStore): void {
+  #finish(store: CheckpointStore): void {
     this.#over = true;
     this.#options.complete(store);
   }

@@ -1,6 +1,6 @@
 import {
-  type ImageSnapshot,
-  type ImageStore,
+  type CheckpointSnapshot,
+  type CheckpointStore,
   type Index,
   type MemberId,
   mark,
@@ -13,7 +13,7 @@ export interface SnapshotSenderOptions {
   readonly to: MemberId;
   readonly stream: number;
   readonly meta: SnapshotMeta;
-  readonly store: ImageStore;
+  readonly store: CheckpointStore;
   readonly chunkBytes: number;
   readonly chunksInFlight: number;
   readonly timeoutMs: number;
@@ -32,7 +32,7 @@ export interface SnapshotSenderOptions {
  */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
-  readonly #snapshot: ImageSnapshot;
+  readonly #snapshot: CheckpointSnapshot;
   /** Messages that the receiver has not acknowledged, oldest first. */
   #window: PeerMessage[] = [];
   /** Of these, how many have left. */

@@ -1,8 +1,8 @@
-import type { ImageStore, Index, LinkInfo, MemberId } from '@lockstep/model';
+import type { CheckpointStore, Index, LinkInfo, MemberId } from '@lockstep/model';
 import { mark } from '@lockstep/model';
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
-import { nextImageName, type RecoveryHandlers } from '../recovery/recovery.ts';
+import { nextCheckpointName, type RecoveryHandlers } from '../recovery/recovery.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -24,7 +24,7 @@ export class SnapshotTransfer {
   readonly #settling = new Map<MemberId, { readonly index: Index; readonly untilMs: number }>();
   #streams = 0;
   #receiver: SnapshotReceiver | undefined;
-  #imageName = '';
+  #checkpointName = '';
   #installing = false;
   /** The stream being installed, or installed last. */
   #last: { readonly from: MemberId; readonly stream: number; readonly index: Index } | undefined;
@@ -174,8 +174,8 @@ export class SnapshotTransfer {
 
   /** A leader asks when it was elected for its log alone; anybody when nobody can be elected. */
   #givesTo(member: MemberId): boolean {
-    const { leads, raft, imageLost, fitness } = this.#loop;
-    return leads || raft.leader === member || (!imageLost && fitness.longWithoutLeader);
+    const { leads, raft, checkpointLost, leaderHealth } = this.#loop;
+    return leads || raft.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);
   }
 
   /**
@@ -183,8 +183,9 @@ export class SnapshotTransfer {
    * waiting for: with a change of members in its log it cannot campaign until it has a state.
    */
   get #giver(): MemberId | undefined {
-    const { raft, settings, configuration, imageLost, fitness, log } = this.#loop;
-    const isAwaited = imageLost && fitness.lastResortFailed && log.lastIndex() >= log.firstIndex();
+    const { raft, settings, configuration, checkpointLost, leaderHealth, log } = this.#loop;
+    const isAwaited =
+      checkpointLost && leaderHealth.lastResortFailed && log.lastIndex() >= log.firstIndex();
     if (raft.leader !== settings.member && !isAwaited) {
       return this.#loop.isLinked(raft.leader) ? raft.leader : undefined;
     }
@@ -198,8 +199,8 @@ export class SnapshotTransfer {
    * not send them again, and nothing but a state behind them helps.
    */
   #wanted(nowMs: number): boolean {
-    const { imageLost, trust, machine, settings } = this.#loop;
-    if (imageLost) return true;
+    const { checkpointLost, trust, machine, settings } = this.#loop;
+    if (checkpointLost) return true;
     if (trust.mayVote) return false;
     if (machine.appliedIndex !== this.#appliedIndex) {
       this.#appliedIndex = machine.appliedIndex;
@@ -264,7 +265,7 @@ export class SnapshotTransfer {
       refuse('another stream is being received');
       return;
     }
-    if (!loop.imageLost && meta.index <= loop.machine.appliedIndex) {
+    if (!loop.checkpointLost && meta.index <= loop.machine.appliedIndex) {
       refuse(`already applied index ${loop.machine.appliedIndex}`);
       return;
     }
@@ -272,8 +273,8 @@ export class SnapshotTransfer {
     this.#log(`receiving snapshot at index ${meta.index} from ${loop.nameOf(from)}`);
     this.#reportedMs = loop.nowMs;
     const { directory, images } = loop.options;
-    const name = nextImageName(directory.image ?? 'image-0');
-    this.#imageName = name;
+    const name = nextCheckpointName(directory.image ?? 'image-0');
+    this.#checkpointName = name;
     const receiver = new SnapshotReceiver({
       from,
       stream,
@@ -298,7 +299,7 @@ export class SnapshotTransfer {
     });
   }
 
-  #install(receiver: SnapshotReceiver, store: ImageStore): void {
+  #install(receiver: SnapshotReceiver, store: CheckpointStore): void {
     const loop = this.#loop;
     if (loop.stopped) return;
     const { from, stream, meta } = receiver;
@@ -306,28 +307,34 @@ export class SnapshotTransfer {
     this.#receiver = undefined;
     this.#installing = true;
     this.#last = { from, stream, index: meta.index };
-    const install = new SnapshotInstall(loop, this.#handlers, this.#imageName, meta, (failure) => {
-      this.#installing = false;
-      if (failure !== undefined) {
-        this.#last = undefined;
-        this.#failed(receiver, failure, store);
-        return;
-      }
-      loop.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
-      if (former !== undefined) loop.options.images.remove(former, () => {});
-      loop.wake();
-    });
+    const install = new SnapshotInstall(
+      loop,
+      this.#handlers,
+      this.#checkpointName,
+      meta,
+      (failure) => {
+        this.#installing = false;
+        if (failure !== undefined) {
+          this.#last = undefined;
+          this.#failed(receiver, failure, store);
+          return;
+        }
+        loop.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
+        if (former !== undefined) loop.options.images.remove(former, () => {});
+        loop.wake();
+      },
+    );
     install.begin(store);
   }
 
-  #failed(receiver: SnapshotReceiver, reason: string, store: ImageStore | undefined): void {
+  #failed(receiver: SnapshotReceiver, reason: string, store: CheckpointStore | undefined): void {
     const loop = this.#loop;
     if (loop.stopped) return;
     const { from, stream } = receiver;
     this.#log(`snapshot from ${loop.nameOf(from)} not installed: ${reason}`);
     loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
     loop.wake();
-    const name = this.#imageName;
+    const name = this.#checkpointName;
     const over = () => {
       if (this.#receiver === receiver) this.#receiver = undefined;
     };

@@ -1,4 +1,5 @@
-export { LocalImage } from './local-image.ts';
+export { LocalImage } from '../deprecated.ts';
+export { LocalCheckpoint } from './local-checkpoint.ts';
 export {
   createLocalReplica,
   type LocalReplica,

@@ -23,28 +23,28 @@ import {
   type HistoryReference,
   type StateMachine,
 } from '@lockstep/state-machine';
+import type { CheckpointViewDone } from '../checkpoint/checkpoint-views.ts';
+import type { HistoryDone } from '../checkpoint/history-reader.ts';
 import type {
-  BarrierWaiter,
   CommandWaiter,
   EventSink,
+  ReadIndexWaiter,
   RenewalWaiter,
   Replica,
   ReplicaStatus,
 } from '../contract.ts';
-import type { HistoryDone } from '../image/history-reader.ts';
-import type { ImageViewDone } from '../image/image-views.ts';
 import { NO_TICKET } from '../membership/member-lease.ts';
 import { wantedConfiguration } from '../membership/next-configuration.ts';
 import { PendingCommands } from '../requests/pending-commands.ts';
 import { Subscribers } from '../requests/subscribers.ts';
-import { LocalImage, readLocalHistory } from './local-image.ts';
+import { LocalCheckpoint, readLocalHistory } from './local-checkpoint.ts';
 
 export interface LocalReplicaOptions {
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The machine's image sink, from which history values are read. */
-  readonly image?: LocalImage;
+  readonly image?: LocalCheckpoint;
   readonly member?: MemberId;
   readonly incarnation?: Incarnation;
   /** Encoded `hello` that opens the incarnation; left out: one without addresses is made. */
@@ -66,7 +66,7 @@ export interface LocalReplica extends Replica {
   /** Answers all that waits with an error, as after a request timeout; held commands are void. */
   failPending(code: 'UNKNOWN_OUTCOME' | 'NO_LEADER' | 'STOPPING'): void;
   /** Delivers gossip as if another member had sent it. */
-  receiveGossip(from: MemberId, door: string, payload: Uint8Array): void;
+  receiveGossip(from: MemberId, topic: string, payload: Uint8Array): void;
   /** Gossip this member sent, newest per door. */
   readonly gossiped: ReadonlyMap<string, Uint8Array>;
   /** Tells the doors that events were skipped, as a snapshot install does. */
@@ -104,7 +104,7 @@ class LocalMember implements LocalReplica, ApplySink {
   readonly #startMs: number;
   readonly #startTime: number;
   #handed: Sequence = 0;
-  #barriers: BarrierWaiter[] = [];
+  #reads: ReadIndexWaiter[] = [];
   #renewals: HeldRenewal[] = [];
   #renewing: HeldRenewal[] = [];
   #ticket = 0;
@@ -135,12 +135,12 @@ class LocalMember implements LocalReplica, ApplySink {
     return sequence;
   }
 
-  barrier(waiter: BarrierWaiter): void {
+  barrier(waiter: ReadIndexWaiter): void {
     if (this.#closed) {
       this.#options.scheduler.post(() => waiter.failed(new LockstepError('STOPPING')));
       return;
     }
-    this.#barriers.push(waiter);
+    this.#reads.push(waiter);
     this.#wake();
   }
 
@@ -154,13 +154,13 @@ class LocalMember implements LocalReplica, ApplySink {
   }
 
   readHistory(references: readonly HistoryReference[], done: HistoryDone): void {
-    const { image = new LocalImage(), scheduler } = this.#options;
+    const { image = new LocalCheckpoint(), scheduler } = this.#options;
     const answer = readLocalHistory(image, this.state, references);
     scheduler.post(() => answer(done));
   }
 
-  viewImage(done: ImageViewDone): void {
-    const { image = new LocalImage(), scheduler } = this.#options;
+  viewImage(done: CheckpointViewDone): void {
+    const { image = new LocalCheckpoint(), scheduler } = this.#options;
     const view = image.view(scheduler);
     scheduler.post(() => done(undefined, view));
   }
@@ -169,8 +169,8 @@ class LocalMember implements LocalReplica, ApplySink {
     return this.#subscribers.add(sink);
   }
 
-  gossip(door: string, payload: Uint8Array): void {
-    this.gossiped.set(door, payload);
+  gossip(topic: string, payload: Uint8Array): void {
+    this.gossiped.set(topic, payload);
   }
 
   status(): ReplicaStatus {
@@ -208,14 +208,14 @@ class LocalMember implements LocalReplica, ApplySink {
   step(): void {
     if (!this.inContact || this.#closed || this.#stepping) return;
     this.#stepping = true;
-    const barriers = this.#barriers;
-    this.#barriers = [];
+    const reads = this.#reads;
+    this.#reads = [];
     try {
       while (this.#handed + 1 < this.#pending.next || this.#renewals.length > 0) this.#apply();
     } finally {
       this.#stepping = false;
     }
-    for (const waiter of barriers) waiter.reached(this.#times());
+    for (const waiter of reads) waiter.reached(this.#times());
     this.#armDeadline();
   }
 
@@ -245,16 +245,16 @@ class LocalMember implements LocalReplica, ApplySink {
       if (pending !== undefined) this.#pending.empty(pending);
       waiter?.failed(error);
     }
-    const barriers = this.#barriers;
+    const reads = this.#reads;
     const renewals = this.#renewals;
-    this.#barriers = [];
+    this.#reads = [];
     this.#renewals = [];
-    for (const waiter of barriers) waiter.failed(error);
+    for (const waiter of reads) waiter.failed(error);
     for (const { waiter } of renewals) waiter.failed(error);
   }
 
-  receiveGossip(from: MemberId, door: string, payload: Uint8Array): void {
-    this.#subscribers.gossip(from, door, payload);
+  receiveGossip(from: MemberId, topic: string, payload: Uint8Array): void {
+    this.#subscribers.gossip(from, topic, payload);
   }
 
   skip(from: number, to: number): void {

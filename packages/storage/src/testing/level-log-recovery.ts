@@ -1,4 +1,4 @@
-import type { FileError, ImageStore, Index } from '@lockstep/model';
+import type { CheckpointStore, FileError, Index } from '@lockstep/model';
 import { BinaryReader, copyBytes, LockstepError } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogIdentity } from '../contract.ts';
@@ -31,7 +31,7 @@ export interface LevelLogRecovered {
 }
 
 export interface LevelLogInput {
-  readonly store: ImageStore;
+  readonly store: CheckpointStore;
   readonly name: string;
   readonly identity: LogIdentity;
   readonly bootstrap: Configuration;
@@ -47,7 +47,7 @@ export function recoverLevelLog(input: LevelLogInput, done: RecoveryDone): void 
 class LevelLogRecovery {
   readonly #input: LevelLogInput;
   readonly #done: RecoveryDone;
-  readonly #snapshot: ReturnType<ImageStore['snapshot']>;
+  readonly #snapshot: ReturnType<CheckpointStore['snapshot']>;
   #replay: Replay;
   #damage: Damage | undefined;
   #deadKeys: Uint8Array[] = [];

@@ -1,8 +1,8 @@
 import type {
+  CheckpointChange,
+  CheckpointStore,
   Done,
   FileError,
-  ImageChange,
-  ImageStore,
   Index,
   Scheduler,
   Term,
@@ -29,13 +29,13 @@ function chunkKey(sequence: number): Uint8Array {
 }
 
 /**
- * LogStore on the ImageStore port: one key per group commit, the value being the record of the
+ * LogStore on the CheckpointStore port: one key per group commit, the value being the record of the
  * write-ahead log with its checksum chain. The differential partner of that log, and a fallback.
  * It keeps the whole log behind the compacted part in memory, so it never answers `pending`.
  * Closing the log closes the store.
  */
 export function openLevelLog(
-  store: ImageStore,
+  store: CheckpointStore,
   options: { readonly scheduler: Scheduler; readonly name?: string },
 ): OpenLog {
   return (identity, bootstrap, handlers, done) => {
@@ -74,7 +74,7 @@ interface LevelLogStart {
 }
 
 class LevelLog extends ViewedLog implements LogStore {
-  readonly #store: ImageStore;
+  readonly #store: CheckpointStore;
   readonly #scheduler: Scheduler;
   readonly #identity: LogIdentity;
   readonly #handlers: LogStoreHandlers;
@@ -95,7 +95,7 @@ class LevelLog extends ViewedLog implements LogStore {
   #isClosed = false;
 
   constructor(
-    store: ImageStore,
+    store: CheckpointStore,
     scheduler: Scheduler,
     identity: LogIdentity,
     handlers: LogStoreHandlers,
@@ -168,9 +168,9 @@ class LevelLog extends ViewedLog implements LogStore {
     };
     this.#heldHardState = undefined;
     this.#isRepaired = false;
-    const place = { segment: LEVEL_LOG_SEGMENT, offset: 0, previousCrc: this.#crc };
-    const encoded = this.#encoder.encode(record, place);
-    const changes: ImageChange[] = this.#deadKeys.map((key) => ({ key, value: undefined }));
+    const position = { segment: LEVEL_LOG_SEGMENT, offset: 0, previousCrc: this.#crc };
+    const encoded = this.#encoder.encode(record, position);
+    const changes: CheckpointChange[] = this.#deadKeys.map((key) => ({ key, value: undefined }));
     this.#deadKeys = [];
     if (this.#needsCheckpoint) changes.push(...this.#checkpoint());
     changes.push({ key: chunkKey(record.sequence), value: encoded.bytes });
@@ -187,7 +187,7 @@ class LevelLog extends ViewedLog implements LogStore {
   }
 
   /** The state before the oldest chunk that is kept; older chunks go in the same batch. */
-  #checkpoint(): ImageChange[] {
+  #checkpoint(): CheckpointChange[] {
     this.#needsCheckpoint = false;
     const { base, hardState } = this.view;
     const live = this.#chunks.findIndex(({ last }) => last > base.index);

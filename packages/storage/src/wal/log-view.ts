@@ -6,7 +6,7 @@ import { TailCache } from './tail-cache.ts';
 import { TermRuns } from './term-runs.ts';
 
 /** Place of the record that carries a change. */
-export interface ChangePlace {
+export interface ChangePosition {
   readonly segment: number;
   readonly offset: number;
   readonly length: number;
@@ -49,7 +49,7 @@ export class LogView {
     return this.#terms.at(index);
   }
 
-  apply(change: LogChange, place: ChangePlace): void {
+  apply(change: LogChange, position: ChangePosition): void {
     checkChange(change, this.base.index, this.lastIndex);
     if (change.snapshot !== undefined) {
       const { index, term, configuration } = change.snapshot;
@@ -59,7 +59,7 @@ export class LogView {
     if (first !== undefined) {
       if (first.index <= this.lastIndex) this.#cut(first.index);
       const last = first.index + change.entries.length - 1;
-      const { segment, offset, length, previousCrc } = place;
+      const { segment, offset, length, previousCrc } = position;
       this.records.push({ segment, offset, length, previousCrc, first: first.index, last });
       for (const entry of change.entries) {
         this.#terms.push(entry.index, entry.term);

@@ -4,8 +4,8 @@ import type { Entry, EntryType, HardState } from '@lockstep/raft';
 import type { LogBase } from '../log-change.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 import {
+  insertMarks,
   markCount,
-  placeMarks,
   RECORD_HEAD_BYTES,
   RECORD_TRAILER_BYTES,
   recordLength,
@@ -40,7 +40,7 @@ export interface LogRecord {
 }
 
 /** Where a record stands and what its checksum hangs on. */
-export interface RecordPlace {
+export interface RecordPosition {
   readonly segment: number;
   /** Offset in the segment file. */
   readonly offset: number;
@@ -63,7 +63,7 @@ export class RecordEncoder {
   static readonly #retainedBytesMax = 4 * 1024 * 1024;
   #buffer = Buffer.alloc(64 * 1024);
 
-  encode(record: LogRecord, place: RecordPlace): { bytes: Uint8Array; crc: number } {
+  encode(record: LogRecord, position: RecordPosition): { bytes: Uint8Array; crc: number } {
     const prelude = encodePrelude(record);
     let bodyBytes = prelude.length;
     let term = record.entries[0]?.term ?? 0;
@@ -72,17 +72,17 @@ export class RecordEncoder {
       bodyBytes += entry.data.length;
       term = entry.term;
     }
-    const length = recordLength(place.offset, bodyBytes);
+    const length = recordLength(position.offset, bodyBytes);
     const bytes = this.#take(length);
-    this.#fill(bytes, record, prelude, RECORD_HEAD_BYTES + markCount(place.offset, length));
+    this.#fill(bytes, record, prelude, RECORD_HEAD_BYTES + markCount(position.offset, length));
     bytes.writeUInt32LE(TRAILER_LOW, length - 8);
     bytes.writeUInt32LE(TRAILER_HIGH, length - 4);
-    placeMarks(bytes, place.offset);
-    const crc = recordCrc(bytes, place.segment, place.previousCrc);
+    insertMarks(bytes, position.offset);
+    const crc = recordCrc(bytes, position.segment, position.previousCrc);
     bytes.writeUInt32LE(length, 0);
     bytes.writeUInt32LE(lengthCheck(length), 4);
     bytes.writeUInt32LE(crc, 8);
-    bytes.writeUInt32LE(place.previousCrc, 12);
+    bytes.writeUInt32LE(position.previousCrc, 12);
     return { bytes, crc };
   }
 

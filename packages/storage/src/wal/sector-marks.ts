@@ -46,7 +46,7 @@ function markOffset(start: number, i: number): number {
  * Replaces bytes by marks. Slot i always lies before mark i, so working from the last one down
  * keeps the bytes right even where the slots themselves cross the end of a sector.
  */
-export function placeMarks(record: Uint8Array, start: number): void {
+export function insertMarks(record: Uint8Array, start: number): void {
   for (let i = markCount(start, record.length) - 1; i >= 0; i--) {
     const at = markOffset(start, i);
     record[RECORD_HEAD_BYTES + i] = record[at]!;
@@ -54,7 +54,7 @@ export function placeMarks(record: Uint8Array, start: number): void {
   }
 }
 
-/** Twin of `placeMarks`; works from the first one up. */
+/** Twin of `insertMarks`; works from the first one up. */
 export function removeMarks(record: Uint8Array, start: number): void {
   const count = markCount(start, record.length);
   for (let i = 0; i < count; i++) {

@@ -31,7 +31,7 @@ export interface SegmentScrubberOptions {
  */
 export class SegmentScrubber {
   readonly #options: SegmentScrubberOptions;
-  readonly #told = new Set<number>();
+  readonly #reported = new Set<number>();
   #segment = 0;
   #offset = 0;
   #crc = 0;
@@ -71,7 +71,7 @@ export class SegmentScrubber {
       const { read, wanted } = this.#checkRecords(segment, found);
       if (wanted === 0) done(Math.max(1, read));
       else if (wanted > found.length && found.length < length) {
-        this.#tell(segment, 'file is cut short');
+        this.#report(segment, 'file is cut short');
         done(length);
       } else this.#stepRecords(segment, wanted, done);
     });
@@ -79,7 +79,7 @@ export class SegmentScrubber {
 
   /** The segment being read, or the next one. */
   #current(): SealedSegment | undefined {
-    const sealed = this.#options.sealed().filter(({ segment }) => !this.#told.has(segment));
+    const sealed = this.#options.sealed().filter(({ segment }) => !this.#reported.has(segment));
     const present = sealed.find(({ segment }) => segment === this.#segment);
     if (present !== undefined) return present;
     const next = sealed.find(({ segment }) => segment > this.#segment);
@@ -98,7 +98,7 @@ export class SegmentScrubber {
   #checkHeader(segment: SealedSegment, bytes: Uint8Array): void {
     const decoded = decodeHeader(bytes);
     if (typeof decoded === 'string') {
-      this.#tell(segment, decoded);
+      this.#report(segment, decoded);
       return;
     }
     this.#offset = HEADER_BYTES;
@@ -112,7 +112,7 @@ export class SegmentScrubber {
       const at = recordStart(this.#offset) - start;
       const isHeadThere = at + RECORD_BYTES_MIN <= bytes.length;
       const length = peekLength(bytes, at);
-      if (length === 0 && isHeadThere) return this.#tell(segment, 'head of a record is bad');
+      if (length === 0 && isHeadThere) return this.#report(segment, 'head of a record is bad');
       if (!isHeadThere || at + length > bytes.length) {
         const wanted = at + Math.max(length, RECORD_BYTES_MIN);
         return { read: this.#offset - start, wanted: this.#offset > start ? 0 : wanted };
@@ -120,7 +120,7 @@ export class SegmentScrubber {
       const record = bytes.subarray(at, at + length);
       const { crc, previousCrc } = peekChain(record);
       if (previousCrc !== this.#crc || !isIntact(record, segment.segment)) {
-        return this.#tell(segment, 'record fails its checksum');
+        return this.#report(segment, 'record fails its checksum');
       }
       this.#crc = crc;
       this.#offset = start + at + length;
@@ -129,8 +129,8 @@ export class SegmentScrubber {
     return { read: bytes.length, wanted: 0 };
   }
 
-  #tell(segment: SealedSegment, reason: string): { read: number; wanted: number } {
-    this.#told.add(segment.segment);
+  #report(segment: SealedSegment, reason: string): { read: number; wanted: number } {
+    this.#reported.add(segment.segment);
     const file = this.#options.files.path(segmentName(segment.segment));
     const offset = this.#offset;
     this.#skip();

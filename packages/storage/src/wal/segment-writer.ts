@@ -1,7 +1,7 @@
 import type { Done, FileError, FileHandle } from '@lockstep/model';
 import { invariant, mark } from '@lockstep/model';
 import { runSteps } from '../steps.ts';
-import type { ChangePlace } from './log-view.ts';
+import type { ChangePosition } from './log-view.ts';
 import { type LogRecord, RecordEncoder } from './record-format.ts';
 import { recordStart } from './sector-marks.ts';
 import type { SegmentFiles } from './segment-files.ts';
@@ -50,25 +50,25 @@ export class SegmentWriter {
     const open = this.#open;
     invariant(open !== undefined, 'a record is written before the log has a segment');
     const offset = recordStart(open.offset);
-    const place = { segment: open.segment, offset, previousCrc: open.crc };
-    this.#encoded = this.#encoder.encode(record, place);
+    const position = { segment: open.segment, offset, previousCrc: open.crc };
+    this.#encoded = this.#encoder.encode(record, position);
     const { length } = this.#encoded.bytes;
     return offset + length <= open.sizeBytes ? 0 : length;
   }
 
   /** Writes what `prepare` encoded and makes it durable. */
-  commit(done: (error: FileError | undefined, place: ChangePlace) => void): void {
+  commit(done: (error: FileError | undefined, position: ChangePosition) => void): void {
     const open = this.#open!;
     const { bytes, crc } = this.#encoded!;
     const offset = recordStart(open.offset);
     const { length } = bytes;
-    const place = { segment: open.segment, offset, length, previousCrc: open.crc };
+    const position = { segment: open.segment, offset, length, previousCrc: open.crc };
     const written = (error: FileError | undefined): void => {
       if (error === undefined) {
         open.offset = offset + length;
         open.crc = crc;
       }
-      done(error, place);
+      done(error, position);
     };
     this.#files.fileSystem.writeDurably(open.file, [bytes], offset, (error) => {
       const segment = this.#unnamed;

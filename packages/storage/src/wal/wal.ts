@@ -5,7 +5,7 @@ import type { LogIdentity, LogStore, LogStoreHandlers } from '../contract.ts';
 import { type LogBase, type LogChange, mergeTasks } from '../log-change.ts';
 import type { Anchor } from './anchor.ts';
 import { AppendQueue, needsSync, type WaitingTask } from './append-queue.ts';
-import type { ChangePlace, LogView } from './log-view.ts';
+import type { ChangePosition, LogView } from './log-view.ts';
 import { OldEntries } from './old-entries.ts';
 import type { LogRecord } from './record-format.ts';
 import { recordBytesMax } from './record-format.ts';
@@ -195,16 +195,16 @@ export class Wal extends ViewedLog implements LogStore {
     this.#heldHardState = undefined;
     this.#baseToWrite = undefined;
     this.#isRepaired = false;
-    this.#place(record, () => {
-      this.#writer.commit((error, place) => {
+    this.#position(record, () => {
+      this.#writer.commit((error, position) => {
         if (error !== undefined) return this.#fail(error);
-        if (this.#latched === undefined) this.#wrote(record, place, group);
+        if (this.#latched === undefined) this.#wrote(record, position, group);
       });
     });
   }
 
   /** Makes room: the record goes whole into one segment. */
-  #place(record: LogRecord, ready: () => void): void {
+  #position(record: LogRecord, ready: () => void): void {
     if (this.#restartBehind !== undefined) {
       this.#restart(record, ready);
       return;
@@ -262,11 +262,11 @@ export class Wal extends ViewedLog implements LogStore {
     });
   }
 
-  #wrote(record: LogRecord, place: ChangePlace, group: readonly WaitingTask[]): void {
+  #wrote(record: LogRecord, position: ChangePosition, group: readonly WaitingTask[]): void {
     this.#nextSequence = record.sequence + 1;
-    this.#segments.at(-1)!.endOffset = place.offset + place.length;
+    this.#segments.at(-1)!.endOffset = position.offset + position.length;
     const change: LogChange = record;
-    this.view.apply(change, place);
+    this.view.apply(change, position);
     if (record.base !== undefined) this.#durableBase = record.base;
     if (record.snapshot !== undefined) {
       this.#durableBase = this.view.base;

@@ -20,7 +20,7 @@ export const DOORS: readonly Mutant[] = [
     title: 'a former value is read past the batch that is not written yet',
     edits: [
       {
-        file: 'packages/replica/src/image/image-writer.ts',
+        file: 'packages/replica/src/checkpoint/checkpoint-writer.ts',
         find: 'const newest = this.#gathered.get(key);',
         replace: 'const newest = null;',
       },

@@ -59,7 +59,7 @@ export const READS: readonly Mutant[] = [
     edits: [
       {
         file: READER,
-        find: 'this.#gathered = barriers.concat(this.#gathered);',
+        find: 'this.#gathered = reads.concat(this.#gathered);',
         replace: 'this.#gathered = this.#gathered.slice();',
       },
     ],

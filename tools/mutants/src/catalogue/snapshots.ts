@@ -1,7 +1,7 @@
 import type { Mutant } from '../mutant.ts';
 
 const LOAD = 'packages/state-machine/src/image-load.ts';
-const WRITER = 'packages/replica/src/image/image-writer.ts';
+const WRITER = 'packages/replica/src/checkpoint/checkpoint-writer.ts';
 
 /** Snapshots, images and the border of the log. */
 export const SNAPSHOTS: readonly Mutant[] = [
@@ -65,7 +65,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
       {
         file: WRITER,
         find: 'const POSITION_FORMAT = 1;',
-        replace: 'let lastPosition: ImagePosition | undefined; const POSITION_FORMAT = 1;',
+        replace: 'let lastPosition: CheckpointPosition | undefined; const POSITION_FORMAT = 1;',
       },
     ],
   },

@@ -21,10 +21,10 @@ export const STORAGE: readonly Mutant[] = [
           open.offset = offset + length;
           open.crc = crc;
         }
-        done(error, place);`,
+        done(error, position);`,
         replace: `open.offset = offset + length;
         open.crc = crc;
-        done(error && undefined, place);`,
+        done(error && undefined, position);`,
       },
     ],
   },

@@ -4,9 +4,9 @@ import {
   BinaryReader,
   BinaryWriter,
   type ByteString,
+  type CheckpointStore,
   type Clock,
   type FileError,
-  type ImageStore,
   type Index,
   invariant,
   mark,
@@ -17,11 +17,11 @@ import {
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { ImageSink } from '@lockstep/state-machine';
+import { CheckpointChanges } from './checkpoint-changes.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
-import { ImageChanges } from './image-changes.ts';
 
 /** Where the image stands; in every batch, so that state and position move together. */
-export interface ImagePosition {
+export interface CheckpointPosition {
   readonly index: Index;
   readonly term: Term;
   readonly configuration: Configuration;
@@ -34,7 +34,7 @@ export interface ImagePosition {
 export const POSITION_KEY: Uint8Array = Uint8Array.of(0);
 const POSITION_FORMAT = 1;
 
-export function encodePosition({ index, term, configuration }: ImagePosition): Uint8Array {
+export function encodePosition({ index, term, configuration }: CheckpointPosition): Uint8Array {
   const writer = new BinaryWriter();
   writer.u8(POSITION_FORMAT).varint(index).varint(term);
   writeConfiguration(writer, configuration);
@@ -48,7 +48,7 @@ export function encodePosition({ index, term, configuration }: ImagePosition): U
  * Throws BinaryFormatError when malformed, UnknownFormatError for a later format. Each of those
  * must end with the checksum, too: nothing else tells it from a first byte that has rotted.
  */
-export function decodePosition(bytes: Uint8Array): ImagePosition {
+export function decodePosition(bytes: Uint8Array): CheckpointPosition {
   const reader = new BinaryReader(bytes);
   const format = reader.u8();
   if (format !== POSITION_FORMAT) {
@@ -70,7 +70,7 @@ function verifyChecksum(bytes: Uint8Array): void {
   }
 }
 
-export interface ImageWriterOptions {
+export interface CheckpointWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
   /** Under load a batch waits up to so many times `flushMs`. Left out: 5. */
@@ -82,7 +82,7 @@ export interface ImageWriterOptions {
   /** A batch that will be reported as durable is cut: it ends with the state as it is now. */
   syncing?(): void;
   /** A batch ended: there is room again, and perhaps a durable position. */
-  written(durable: ImagePosition | undefined): void;
+  written(durable: CheckpointPosition | undefined): void;
   failed(error: FileError): void;
 }
 
@@ -101,15 +101,15 @@ const WAITING_BYTES_MAX = 512 * 1024;
  * before the next is written, because a power loss may drop an unsynced batch and keep later ones.
  * Every few seconds a position is reported as durable; then log entries up to it may go.
  */
-export class ImageWriter implements ImageSink {
-  readonly #options: ImageWriterOptions;
-  #store: ImageStore;
-  #gathered = new ImageChanges();
-  #writing = new ImageChanges();
+export class CheckpointWriter implements ImageSink {
+  readonly #options: CheckpointWriterOptions;
+  #store: CheckpointStore;
+  #gathered = new CheckpointChanges();
+  #writing = new CheckpointChanges();
   #busy = false;
   #midEntry = false;
-  #position: ImagePosition | undefined;
-  #positionWritten: ImagePosition | undefined;
+  #position: CheckpointPosition | undefined;
+  #positionWritten: CheckpointPosition | undefined;
   #reportDueMs: number;
   #bytesUnreported = 0;
   #timer: Timer | undefined;
@@ -118,15 +118,15 @@ export class ImageWriter implements ImageSink {
   #idle: (() => void) | undefined;
   #reportWanted = false;
   #closed = false;
-  #retired: ((store: ImageStore) => void) | undefined;
+  #retired: ((store: CheckpointStore) => void) | undefined;
 
-  constructor(store: ImageStore, options: ImageWriterOptions) {
+  constructor(store: CheckpointStore, options: CheckpointWriterOptions) {
     this.#store = store;
     this.#options = options;
     this.#reportDueMs = options.clock.monotonicMs() + options.syncMs;
   }
 
-  get store(): ImageStore {
+  get store(): CheckpointStore {
     return this.#store;
   }
 
@@ -150,7 +150,7 @@ export class ImageWriter implements ImageSink {
   }
 
   /** The entry is applied: everything set so far may be cut here. */
-  entryDone(position: ImagePosition): void {
+  entryDone(position: CheckpointPosition): void {
     this.#midEntry = false;
     this.#position = position;
     if (this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
@@ -158,12 +158,12 @@ export class ImageWriter implements ImageSink {
   }
 
   /** Where the image on disk stands; undefined before the first batch. */
-  get positionWritten(): ImagePosition | undefined {
+  get positionWritten(): CheckpointPosition | undefined {
     return this.#positionWritten;
   }
 
   /** The store was filled by others (loaded, or a snapshot) and stands at `position`. */
-  restart(position: ImagePosition): void {
+  restart(position: CheckpointPosition): void {
     this.#position = position;
     this.#positionWritten = position;
   }
@@ -172,11 +172,11 @@ export class ImageWriter implements ImageSink {
    * Another image took over: nothing more is written; the store is given up when it is idle. Who
    * waits for a drain goes on as well: what it wanted on disk is in the other image.
    */
-  retire(done: (store: ImageStore) => void): void {
+  retire(done: (store: CheckpointStore) => void): void {
     const idle = this.#idle;
     this.#idle = undefined;
     this.close();
-    const retired = (store: ImageStore) => {
+    const retired = (store: CheckpointStore) => {
       done(store);
       idle?.();
     };
@@ -186,7 +186,7 @@ export class ImageWriter implements ImageSink {
 
   /** Writes and syncs everything, then calls back; for snapshots and the orderly stop. */
   drain(done: () => void): void {
-    invariant(this.#idle === undefined, 'the image writer drains once at a time');
+    invariant(this.#idle === undefined, 'the checkpoint writer drains once at a time');
     this.#idle = done;
     this.#reportWanted = true;
     this.#flush();
@@ -235,7 +235,7 @@ export class ImageWriter implements ImageSink {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#writing = this.#gathered;
-    this.#gathered = new ImageChanges();
+    this.#gathered = new CheckpointChanges();
     this.#intervals = 0;
     this.#busy = true;
     this.#reportWanted = false;
@@ -246,7 +246,7 @@ export class ImageWriter implements ImageSink {
     });
   }
 
-  #written(error: FileError | undefined, position: ImagePosition, report: boolean): void {
+  #written(error: FileError | undefined, position: CheckpointPosition, report: boolean): void {
     if (this.#closed) {
       this.#retired?.(this.#store);
       return;
@@ -258,7 +258,7 @@ export class ImageWriter implements ImageSink {
     this.#busy = false;
     this.#bytesUnreported = report ? 0 : this.#bytesUnreported + this.#writing.bytes + 1;
     if (report) this.#reportDueMs = this.#options.clock.monotonicMs() + this.#options.syncMs;
-    this.#writing = new ImageChanges();
+    this.#writing = new CheckpointChanges();
     this.#positionWritten = position;
     this.#options.written(report ? position : undefined);
     if (this.#idle !== undefined || this.#gathered.bytes >= this.#options.flushBytes) this.#flush();

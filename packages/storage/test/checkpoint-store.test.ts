@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
-import { LevelImageDirectory } from '../src/level-image-directory.ts';
-import { runImageStoreSuite } from '../src/testing/image-store-suite.ts';
-import { MemoryImageDisk } from '../src/testing/memory-image-store.ts';
+import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
+import { runCheckpointStoreSuite } from '../src/testing/checkpoint-store-suite.ts';
+import { MemoryCheckpointDisk } from '../src/testing/memory-checkpoint-store.ts';
 import { temporaryDirectory } from './disk-fixtures.ts';
 import { seededRandom, Turns } from './turns.ts';
 
 const framework = { describe, it, expect };
 
-runImageStoreSuite(framework, 'the memory image', async () => {
+runCheckpointStoreSuite(framework, 'the memory image', async () => {
   const turns = new Turns();
-  const disk = new MemoryImageDisk({ random: seededRandom(1), scheduler: turns });
+  const disk = new MemoryCheckpointDisk({ random: seededRandom(1), scheduler: turns });
   return { directory: disk.mount(), drive: () => void turns.drain(), dispose: async () => {} };
 });
 
-runImageStoreSuite(framework, 'classic-level', async () => {
+runCheckpointStoreSuite(framework, 'classic-level', async () => {
   const { path, dispose } = await temporaryDirectory();
-  return { directory: new LevelImageDirectory(path), drive: () => {}, dispose };
+  return { directory: new LevelCheckpointDirectory(path), drive: () => {}, dispose };
 });
 
 describe('memory image under a power loss', () => {
@@ -23,7 +23,7 @@ describe('memory image under a power loss', () => {
     const kept = new Set<number>();
     for (let seed = 1; seed < 60; seed++) {
       const turns = new Turns();
-      const disk = new MemoryImageDisk({ random: seededRandom(seed), scheduler: turns });
+      const disk = new MemoryCheckpointDisk({ random: seededRandom(seed), scheduler: turns });
       const directory = disk.mount();
       directory.open('a', true, (_error, store) => {
         const write = (number: number): void => {
@@ -54,7 +54,7 @@ describe('memory image that begins another log file', () => {
     const kept = new Set<string>();
     for (let seed = 1; seed < 30; seed++) {
       const turns = new Turns();
-      const disk = new MemoryImageDisk({ random: seededRandom(seed), scheduler: turns });
+      const disk = new MemoryCheckpointDisk({ random: seededRandom(seed), scheduler: turns });
       disk.logBytesMax = 5;
       disk.mount().open('a', true, (_error, store) => {
         const write = (number: number): void => {

@@ -1,9 +1,9 @@
 import {
+  type CheckpointDirectory,
+  type CheckpointSnapshot,
+  type CheckpointStore,
   EntryKind,
   type FileError,
-  type ImageDirectory,
-  type ImageSnapshot,
-  type ImageStore,
   type Index,
   type LogEntry,
   type MemberId,
@@ -11,16 +11,20 @@ import {
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { ApplySink, CommandOutcome, ImageSink, StateMachine } from '@lockstep/state-machine';
-import { loadImage } from '../image/image-load.ts';
-import { type ImagePosition, ImageWriter, type ImageWriterOptions } from '../image/image-writer.ts';
+import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
+import {
+  type CheckpointPosition,
+  CheckpointWriter,
+  type CheckpointWriterOptions,
+} from '../checkpoint/checkpoint-writer.ts';
 import { result, settled } from '../log/opened-log.ts';
 
-export interface FoundingOptions {
-  readonly images: ImageDirectory;
+export interface BootstrapCheckpointOptions {
+  readonly images: CheckpointDirectory;
   /** What is left of an earlier attempt under this name is removed. */
   readonly image: string;
   readonly createStateMachine: (image: ImageSink) => StateMachine;
-  readonly clock: ImageWriterOptions['clock'];
+  readonly clock: CheckpointWriterOptions['clock'];
 }
 
 /** Applied beyond this without writing, the image writer is waited for. */
@@ -36,21 +40,21 @@ export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
 });
 
 /** The records of an image do not add up to its state hash. */
-export class DamagedImageError extends Error {}
+export class DamagedCheckpointError extends Error {}
 
 /** The first image of a cluster that is made out of something older, outside of any log. */
-export class Founding {
+export class BootstrapCheckpoint {
   readonly machine: StateMachine;
-  readonly #store: ImageStore;
-  readonly #writer: ImageWriter;
+  readonly #store: CheckpointStore;
+  readonly #writer: CheckpointWriter;
   readonly #broken: () => FileError | undefined;
   #outcome: CommandOutcome | undefined;
 
-  private constructor(store: ImageStore, options: FoundingOptions) {
+  private constructor(store: CheckpointStore, options: BootstrapCheckpointOptions) {
     let broken: FileError | undefined;
     this.#store = store;
     this.#broken = () => broken;
-    this.#writer = new ImageWriter(store, {
+    this.#writer = new CheckpointWriter(store, {
       clock: options.clock,
       flushMs: 100,
       flushBytes: 4 * PAGE_BYTES,
@@ -66,15 +70,15 @@ export class Founding {
     this.machine = options.createStateMachine(this.#writer);
   }
 
-  static async begin(options: FoundingOptions): Promise<Founding> {
+  static async begin(options: BootstrapCheckpointOptions): Promise<BootstrapCheckpoint> {
     const { images, image } = options;
     await settled((done) => images.remove(image, () => done(undefined)));
-    const store = await result<ImageStore>((done) => images.open(image, true, done));
-    return new Founding(store, options);
+    const store = await result<CheckpointStore>((done) => images.open(image, true, done));
+    return new BootstrapCheckpoint(store, options);
   }
 
   /** Begins with the records of another image, `name` in errors, and closes it. */
-  async copy(source: ImageSnapshot, name: string): Promise<ImagePosition | undefined> {
+  async copy(source: CheckpointSnapshot, name: string): Promise<CheckpointPosition | undefined> {
     const store = this.#store;
     for (;;) {
       const records = await result<readonly { key: Uint8Array; value: Uint8Array }[]>((done) =>
@@ -85,20 +89,20 @@ export class Founding {
       await settled((done) => store.write([...records], true, done));
     }
     source.close();
-    const outcome = await new Promise<Parameters<Parameters<typeof loadImage>[2]>[0]>((resolve) =>
-      loadImage(store, this.machine, resolve),
+    const outcome = await new Promise<Parameters<Parameters<typeof loadCheckpoint>[2]>[0]>(
+      (resolve) => loadCheckpoint(store, this.machine, resolve),
     );
     if (outcome.kind === 'empty') return undefined;
     if (outcome.kind === 'failed') throw new Error(outcome.error.message);
     if (outcome.kind === 'damaged') {
-      throw new DamagedImageError(`${name} is damaged: ${outcome.reason}`);
+      throw new DamagedCheckpointError(`${name} is damaged: ${outcome.reason}`);
     }
     this.#writer.restart(outcome.position);
     return outcome.position;
   }
 
   /** Applies an entry; gives the outcome of its last command. */
-  apply(position: ImagePosition, entry: LogEntry): CommandOutcome | undefined {
+  apply(position: CheckpointPosition, entry: LogEntry): CommandOutcome | undefined {
     const sink: ApplySink = {
       wanted: () => false,
       transaction: () => {},

@@ -1,12 +1,12 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import type { Done, FileError, ImageDirectory, ImageStore } from '@lockstep/model';
+import type { CheckpointDirectory, CheckpointStore, Done, FileError } from '@lockstep/model';
 import { ClassicLevel } from 'classic-level';
+import { LevelCheckpointStore, type LevelDatabase } from './level-checkpoint-store.ts';
 import { damagedTable } from './level-damage.ts';
 import { dropLogAfterHole } from './level-hole.ts';
-import { type LevelDatabase, LevelImageStore } from './level-image-store.ts';
 import { syncDirectory, toFileError } from './node-file-system.ts';
-import { IMAGE_DAMAGED, settlePromise } from './promise-edge.ts';
+import { CHECKPOINT_DAMAGED, settlePromise } from './promise-edge.ts';
 import { runSteps, tolerate } from './steps.ts';
 
 export interface LevelOptions {
@@ -18,7 +18,7 @@ export interface LevelOptions {
  * Images as classic-level databases, one directory each, below `root`. Other processes are kept out
  * by the lock of the data directory.
  */
-export class LevelImageDirectory implements ImageDirectory {
+export class LevelCheckpointDirectory implements CheckpointDirectory {
   readonly #root: string;
   readonly #options: LevelOptions;
   /** Names of images that are open, or being opened or closed: their files stay where they are. */
@@ -32,7 +32,7 @@ export class LevelImageDirectory implements ImageDirectory {
   open(
     name: string,
     create: boolean,
-    done: (error: FileError | undefined, store: ImageStore) => void,
+    done: (error: FileError | undefined, store: CheckpointStore) => void,
   ): void {
     const location = join(this.#root, name);
     if (this.#open.has(name)) {
@@ -59,14 +59,14 @@ export class LevelImageDirectory implements ImageDirectory {
   /** LevelDB would end the process where it meets a damaged block. */
   #openWhole(location: string, done: Opened): void {
     // What is wrong beyond a hole is reported by the next step, or by LevelDB.
-    const mended = dropLogAfterHole(location).catch(() => {});
+    const repaired = dropLogAfterHole(location).catch(() => {});
     settlePromise(
-      mended.then(() => damagedTable(location)),
+      repaired.then(() => damagedTable(location)),
       (_error, damaged) => {
         if (damaged === undefined) openLevel(location, this.#options, done);
         else {
           const message = `checkpoint files are damaged: ${join(location, damaged)}`;
-          done({ code: IMAGE_DAMAGED, message }, undefined as never);
+          done({ code: CHECKPOINT_DAMAGED, message }, undefined as never);
         }
       },
     );
@@ -91,7 +91,7 @@ export class LevelImageDirectory implements ImageDirectory {
   }
 
   /** LevelDB syncs neither its new directory nor the one above. */
-  #syncCreated(location: string, store: LevelImageStore, done: Opened): void {
+  #syncCreated(location: string, store: LevelCheckpointStore, done: Opened): void {
     const sync = (path: string) => (next: Done) => syncDirectory(path, next);
     runSteps([sync(location), sync(this.#root)], (error) => {
       if (error === undefined) done(undefined, store);
@@ -130,7 +130,7 @@ export class LevelImageDirectory implements ImageDirectory {
   }
 }
 
-type Opened = (error: FileError | undefined, store: LevelImageStore) => void;
+type Opened = (error: FileError | undefined, store: LevelCheckpointStore) => void;
 
 const isThere = (path: string): FileError => ({ code: 'EEXIST', message: `${path} exists` });
 const isOpen = (path: string): FileError => ({ code: 'EBUSY', message: `${path} is open` });
@@ -145,7 +145,7 @@ export function openLevel(location: string, options: LevelOptions, done: Opened)
       : { writeBufferSize: options.writeBufferBytes }),
     ...(options.cacheBytes === undefined ? {} : { cacheSize: options.cacheBytes }),
   });
-  settlePromise(database.open(), (error) => done(error, new LevelImageStore(database)));
+  settlePromise(database.open(), (error) => done(error, new LevelCheckpointStore(database)));
 }
 
 function removeTree(path: string, done: Done): void {

@@ -12,7 +12,7 @@ const ANSWER_BYTES_MAX = 512 * 1024;
  * index and term are those of the lost one (Raft §5.3, log matching). A log that is damaged itself
  * gives what it still holds.
  */
-export class LogLender {
+export class RepairResponder {
   readonly #log: LogStore;
   /** Of a log that is damaged itself and not repaired yet. */
   readonly #salvage: () => Salvage | undefined;

@@ -1,14 +1,14 @@
 import {
   BinaryFormatError,
+  type CheckpointStore,
   equalBytes,
   type FileError,
-  type ImageStore,
   InvariantError,
   UnknownFormatError,
 } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
-import { IMAGE_DAMAGED } from '@lockstep/storage';
-import { decodePosition, type ImagePosition, POSITION_KEY } from './image-writer.ts';
+import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
+import { type CheckpointPosition, decodePosition, POSITION_KEY } from './checkpoint-writer.ts';
 
 /** Small: pages that are long in use, a collector frees late. */
 const PAGE_BYTES = 256 * 1024;
@@ -16,7 +16,7 @@ const PAGE_BYTES = 256 * 1024;
 const RECORDS_PER_REPORT = 500_000;
 
 export type LoadOutcome =
-  | { readonly kind: 'loaded'; readonly position: ImagePosition }
+  | { readonly kind: 'loaded'; readonly position: CheckpointPosition }
   /** Nothing was ever written to it. */
   | { readonly kind: 'empty' }
   /** Its records do not fit its hash, or cannot be read as records. */
@@ -28,15 +28,15 @@ export type LoadOutcome =
  * Rebuilds a fresh state machine from an image and verifies the state hash. After
  * `damaged` the machine is of no use. `progress` hears how many records are read, now and then.
  */
-export function loadImage(
-  store: ImageStore,
+export function loadCheckpoint(
+  store: CheckpointStore,
   machine: StateMachine,
   done: (outcome: LoadOutcome) => void,
   progress?: (records: number) => void,
 ): void {
   const snapshot = store.snapshot();
   let read = 0;
-  let position: ImagePosition | undefined;
+  let position: CheckpointPosition | undefined;
   const finish = (outcome: LoadOutcome) => {
     snapshot.close();
     done(outcome);
@@ -44,7 +44,7 @@ export function loadImage(
   const page = () => {
     snapshot.next(PAGE_BYTES, (error, records) => {
       if (error !== undefined) {
-        const isDamaged = error.code === IMAGE_DAMAGED;
+        const isDamaged = error.code === CHECKPOINT_DAMAGED;
         const reason = error.message;
         finish(isDamaged ? { kind: 'damaged', reason } : { kind: 'failed', error });
         return;
@@ -69,7 +69,7 @@ export function loadImage(
   page();
 }
 
-function verify(machine: StateMachine, position: ImagePosition | undefined): LoadOutcome {
+function verify(machine: StateMachine, position: CheckpointPosition | undefined): LoadOutcome {
   if (position === undefined) return { kind: 'empty' };
   machine.loaded();
   if (machine.appliedIndex !== position.index) {

@@ -1,7 +1,16 @@
 import { crc32 } from 'node:zlib';
-import { BinaryFormatError, type Done, type ImageStore, UnknownFormatError } from '@lockstep/model';
+import {
+  BinaryFormatError,
+  type CheckpointStore,
+  type Done,
+  UnknownFormatError,
+} from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { decodePosition, encodePosition, ImageWriter } from '../src/image/image-writer.ts';
+import {
+  CheckpointWriter,
+  decodePosition,
+  encodePosition,
+} from '../src/checkpoint/checkpoint-writer.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 /** A store whose writes end when the test says so. */
@@ -9,7 +18,7 @@ function slowStore() {
   const writes: Done[] = [];
   const store = {
     write: (_changes: unknown, _sync: boolean, done: Done) => void writes.push(done),
-  } as unknown as ImageStore;
+  } as unknown as CheckpointStore;
   return { store, writes };
 }
 
@@ -21,8 +30,8 @@ const configuration = {
   autoLeave: false,
 };
 
-function writerOf(store: ImageStore, said: string[]): ImageWriter {
-  return new ImageWriter(store, {
+function writerOf(store: CheckpointStore, said: string[]): CheckpointWriter {
+  return new CheckpointWriter(store, {
     clock: new VirtualTime(),
     flushMs: 100,
     flushBytes: 1000,
@@ -61,7 +70,7 @@ describe('the image writer', () => {
     const { store, writes } = slowStore();
     const clock = new VirtualTime();
     const limits = { flushMs: 100, flushBytes: 1 << 20, syncMs: 10_000, syncBytes: 1 << 20 };
-    const writer = new ImageWriter(store, { clock, ...limits, written() {}, failed() {} });
+    const writer = new CheckpointWriter(store, { clock, ...limits, written() {}, failed() {} });
     const writtenAt: number[] = [];
     for (let ms = 0; ms < 2000; ms += 10) {
       if (ms < 1100) {

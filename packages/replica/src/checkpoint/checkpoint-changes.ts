@@ -1,4 +1,4 @@
-import { type ByteString, type ImageChange, NameMap, writeByteString } from '@lockstep/model';
+import { type ByteString, type CheckpointChange, NameMap, writeByteString } from '@lockstep/model';
 
 type Rows = NameMap<Uint8Array | undefined>;
 
@@ -6,7 +6,7 @@ type Rows = NameMap<Uint8Array | undefined>;
 const CHANGE_BYTES = 64;
 
 /** Changes of the image that are not written yet: the last one of each row. */
-export class ImageChanges implements Iterable<ImageChange> {
+export class CheckpointChanges implements Iterable<CheckpointChange> {
   /** Of all changes that were given, also those that a later one replaced. */
   bytes = 0;
   readonly #byPrefix = new Map<ByteString, Rows>();
@@ -32,7 +32,7 @@ export class ImageChanges implements Iterable<ImageChange> {
     return rows?.has(key) === true ? rows.get(key) : null;
   }
 
-  *[Symbol.iterator](): Iterator<ImageChange> {
+  *[Symbol.iterator](): Iterator<CheckpointChange> {
     for (const [prefix, rows] of this.#byPrefix) {
       for (const [rest, value] of rows) {
         const key = Buffer.allocUnsafe(prefix.length + rest.length);

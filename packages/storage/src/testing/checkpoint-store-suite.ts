@@ -1,17 +1,22 @@
-import type { FileError, ImageChange, ImageDirectory, ImageStore } from '@lockstep/model';
+import type {
+  CheckpointChange,
+  CheckpointDirectory,
+  CheckpointStore,
+  FileError,
+} from '@lockstep/model';
 import type { TestFramework } from './log-driver.ts';
 
-export interface ImageFixture {
-  readonly directory: ImageDirectory;
+export interface CheckpointFixture {
+  readonly directory: CheckpointDirectory;
   drive(): void;
   dispose(): Promise<void>;
 }
 
 /** Calls one callback operation of a fixture and waits for it. */
-class ImageDriver {
-  readonly fixture: ImageFixture;
+class CheckpointDriver {
+  readonly fixture: CheckpointFixture;
 
-  constructor(fixture: ImageFixture) {
+  constructor(fixture: CheckpointFixture) {
     this.fixture = fixture;
   }
 
@@ -28,15 +33,19 @@ class ImageDriver {
     return result;
   }
 
-  open(name: string, create: boolean): Promise<ImageStore> {
+  open(name: string, create: boolean): Promise<CheckpointStore> {
     return this.call((done) => this.fixture.directory.open(name, create, done));
   }
 
-  write(store: ImageStore, changes: readonly ImageChange[], sync = false): Promise<unknown> {
+  write(
+    store: CheckpointStore,
+    changes: readonly CheckpointChange[],
+    sync = false,
+  ): Promise<unknown> {
     return this.call((done) => store.write(changes, sync, (error) => done(error, undefined)));
   }
 
-  close(store: ImageStore): Promise<unknown> {
+  close(store: CheckpointStore): Promise<unknown> {
     return this.call((done) => store.close((error) => done(error, undefined)));
   }
 
@@ -51,7 +60,7 @@ class ImageDriver {
   }
 
   /** All records of a fresh snapshot, in pages of about `bytes`. */
-  async dump(store: ImageStore, bytes = 1 << 16): Promise<[string, string][]> {
+  async dump(store: CheckpointStore, bytes = 1 << 16): Promise<[string, string][]> {
     const snapshot = store.snapshot();
     const records = await this.drain(snapshot, bytes);
     snapshot.close();
@@ -59,7 +68,7 @@ class ImageDriver {
   }
 
   async drain(
-    snapshot: ReturnType<ImageStore['snapshot']>,
+    snapshot: ReturnType<CheckpointStore['snapshot']>,
     bytes: number,
   ): Promise<[string, string][]> {
     const records: [string, string][] = [];
@@ -77,35 +86,35 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
 }
 
-const put = (key: string, value: string): ImageChange => ({
+const put = (key: string, value: string): CheckpointChange => ({
   key: Buffer.from(key, 'hex'),
   value: Buffer.from(value, 'hex'),
 });
-const del = (key: string): ImageChange => ({ key: Buffer.from(key, 'hex'), value: undefined });
+const del = (key: string): CheckpointChange => ({ key: Buffer.from(key, 'hex'), value: undefined });
 
-/** The promises of ImageStore and ImageDirectory; every implementation passes them. */
-export function runImageStoreSuite(
+/** The promises of CheckpointStore and CheckpointDirectory; every implementation passes them. */
+export function runCheckpointStoreSuite(
   framework: TestFramework,
   name: string,
-  make: () => Promise<ImageFixture>,
+  make: () => Promise<CheckpointFixture>,
 ): void {
   const { describe, it } = framework;
-  const test = (title: string, body: (driver: ImageDriver) => Promise<void>): void =>
+  const test = (title: string, body: (driver: CheckpointDriver) => Promise<void>): void =>
     it(title, async () => {
       const fixture = await make();
       try {
-        await body(new ImageDriver(fixture));
+        await body(new CheckpointDriver(fixture));
       } finally {
         await fixture.dispose();
       }
     });
-  describe(`${name} as an image store`, () => {
+  describe(`${name} as a checkpoint store`, () => {
     testRecords(framework, test);
     testDirectory(framework, test);
   });
 }
 
-type Test = (title: string, body: (driver: ImageDriver) => Promise<void>) => void;
+type Test = (title: string, body: (driver: CheckpointDriver) => Promise<void>) => void;
 
 function testRecords({ expect }: TestFramework, test: Test): void {
   test('reads values as they stood at the call, whatever is written afterwards', async (driver) => {
@@ -214,7 +223,7 @@ function testDirectory({ expect }: TestFramework, test: Test): void {
     }
   };
 
-  test('keeps an image over close and open', async (driver) => {
+  test('keeps a checkpoint over close and open', async (driver) => {
     const store = await driver.open('a', true);
     await driver.write(store, [put('01', 'aa')], true);
     await driver.close(store);
@@ -233,7 +242,7 @@ function testDirectory({ expect }: TestFramework, test: Test): void {
     await driver.close(store);
   });
 
-  test('renames a closed image and removes it', async (driver) => {
+  test('renames a closed checkpoint and removes it', async (driver) => {
     const store = await driver.open('a', true);
     await driver.write(store, [put('01', 'aa')]);
     await driver.close(store);

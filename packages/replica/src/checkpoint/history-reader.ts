@@ -6,7 +6,7 @@ import {
   LockstepError,
 } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateMachine } from '@lockstep/state-machine';
-import type { ImageWriter } from './image-writer.ts';
+import type { CheckpointWriter } from './checkpoint-writer.ts';
 
 export type HistoryDone = (
   error: LockstepError | undefined,
@@ -17,16 +17,16 @@ export type HistoryDone = (
  * Values of history versions: from batches not yet written first, then the image.
  * References must be those of the present state: their values then are in one of the two, and
  * compaction, which goes on while the image is read, takes nothing away from a read that has begun
- * (`ImageStore.getMany`). A reference kept over a compaction fails with COMPACTED.
+ * (`CheckpointStore.getMany`). A reference kept over a compaction fails with COMPACTED.
  */
 export class HistoryReader {
-  readonly #writer: () => ImageWriter;
+  readonly #writer: () => CheckpointWriter;
   readonly #machine: () => StateMachine;
   readonly #failed: (error: FileError | InvariantError) => void;
   readonly #post: (callback: () => void) => void;
 
   constructor(options: {
-    readonly writer: () => ImageWriter;
+    readonly writer: () => CheckpointWriter;
     readonly machine: () => StateMachine;
     readonly post: (callback: () => void) => void;
     /** The image cannot be read, or holds a damaged value: the member stops. */

@@ -1,6 +1,6 @@
 import { BinaryFormatError } from '@lockstep/model';
 import { expect, it } from 'vitest';
-import { decodePosition, encodePosition } from '../src/image/image-writer.ts';
+import { decodePosition, encodePosition } from '../src/checkpoint/checkpoint-writer.ts';
 
 const configuration = {
   voters: [1, 2, 3],

@@ -1,7 +1,7 @@
 import {
   type ByteString,
+  type CheckpointSnapshot,
   fromByteString,
-  type ImageSnapshot,
   LockstepError,
   type Scheduler,
   toByteString,
@@ -12,10 +12,10 @@ import type {
   LiveRecord,
   StateMachine,
 } from '@lockstep/state-machine';
-import type { HistoryDone } from '../image/history-reader.ts';
+import type { HistoryDone } from '../checkpoint/history-reader.ts';
 
 /** A state image that is a map: image sink and history source of a local replica. */
-export class LocalImage implements ImageSink {
+export class LocalCheckpoint implements ImageSink {
   readonly #records = new Map<ByteString, Uint8Array>();
 
   set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
@@ -35,7 +35,7 @@ export class LocalImage implements ImageSink {
   }
 
   /** The records as they are now, in pages. */
-  view(scheduler: Scheduler): ImageSnapshot {
+  view(scheduler: Scheduler): CheckpointSnapshot {
     const records = this.records();
     let at = 0;
     return {
@@ -60,11 +60,11 @@ export class LocalImage implements ImageSink {
 
 /** Takes the values at once: as in a member, what compaction removes later is still answered. */
 export function readLocalHistory(
-  image: LocalImage,
+  checkpoint: LocalCheckpoint,
   state: StateMachine,
   references: readonly HistoryReference[],
 ): (done: HistoryDone) => void {
-  const values = references.map((reference) => image.get(state.historyKey(reference)));
+  const values = references.map((reference) => checkpoint.get(state.historyKey(reference)));
   return (done) => {
     const records: LiveRecord[] = [];
     for (const [i, reference] of references.entries()) {

@@ -1,10 +1,13 @@
-import { type ImageSnapshot, type Index, LockstepError } from '@lockstep/model';
+import { type CheckpointSnapshot, type Index, LockstepError } from '@lockstep/model';
 import type { Loop } from '../loop/loop.ts';
 
-export type ImageViewDone = (error: LockstepError | undefined, view: ImageSnapshot) => void;
+export type CheckpointViewDone = (
+  error: LockstepError | undefined,
+  view: CheckpointSnapshot,
+) => void;
 
 /** What comes with an error. */
-export const NO_VIEW: ImageSnapshot = {
+export const NO_VIEW: CheckpointSnapshot = {
   next: (_bytes, done) => done(undefined, []),
   seek: () => {},
   close: () => {},
@@ -13,14 +16,14 @@ export const NO_VIEW: ImageSnapshot = {
 interface Asked {
   /** What was applied then. */
   readonly index: Index;
-  readonly done: ImageViewDone;
+  readonly done: CheckpointViewDone;
 }
 
 /**
  * Views of the image for backups and checks. The image is written behind apply, so that whoever
  * asks waits for the batch that holds what was applied when it asked.
  */
-export class ImageViews {
+export class CheckpointViews {
   readonly #loop: Loop;
   #asked: Asked[] = [];
 
@@ -28,7 +31,7 @@ export class ImageViews {
     this.#loop = loop;
   }
 
-  open(done: ImageViewDone): void {
+  open(done: CheckpointViewDone): void {
     this.#asked.push({ index: this.#loop.machine.appliedIndex, done });
     this.#loop.wake();
   }

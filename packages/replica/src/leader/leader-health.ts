@@ -8,7 +8,7 @@ import type { StallMeter } from './stall-meter.ts';
 const LAST_RESORT_ELECTIONS = 4;
 
 /** Whether this member had better not lead, and why; handing over. */
-export class Fitness {
+export class LeaderHealth {
   readonly #loop: Loop;
   readonly #stalls: StallMeter;
   readonly #appender: LogAppender;
@@ -43,7 +43,7 @@ export class Fitness {
   space(outOfSpace: boolean): void {
     this.#loop.trust.outOfSpace = outOfSpace;
     mark('log space');
-    this.#handOverIfUnfit();
+    this.#transferIfUnhealthy();
     this.#loop.wake();
   }
 
@@ -53,22 +53,25 @@ export class Fitness {
     if (contact.heardWithin(raft.leader, settings.electionMs, nowMs)) this.#ledMs = nowMs;
     const outOfSpace = log.outOfSpace || writer.store.outOfSpace === true;
     if (outOfSpace !== trust.outOfSpace) this.space(outOfSpace);
-    else this.#handOverIfUnfit();
+    else this.#transferIfUnhealthy();
     this.#makeWay();
   }
 
   /** Another is preferred as leader and has kept up for long. */
   #makeWay(): void {
     const { raft, machine, transfers, nowMs, settings, options } = this.#loop;
-    const heir = this.#preferred.due(raft, machine, nowMs);
-    if (heir === undefined) return;
+    const successor = this.#preferred.due(raft, machine, nowMs);
+    if (successor === undefined) return;
     mark('hand-over to a preferred member');
-    options.log?.(`transferring leadership: ${this.#loop.nameOf(heir)} is preferred`, 'leader');
-    transfers.begin(heir, nowMs + settings.electionMs, () => {});
+    options.log?.(
+      `transferring leadership: ${this.#loop.nameOf(successor)} is preferred`,
+      'leader',
+    );
+    transfers.begin(successor, nowMs + settings.electionMs, () => {});
   }
 
   /** Once per election timeout: there may be nobody to hand over to. */
-  #handOverIfUnfit(): void {
+  #transferIfUnhealthy(): void {
     const { raft, transfers, nowMs, settings, options, configuration } = this.#loop;
     const leads = raft.role === 'leader';
     const reason = leads && configuration.voters.length > 1 ? this.#reason(nowMs) : undefined;
@@ -79,8 +82,8 @@ export class Fitness {
   }
 
   #reason(nowMs: number): string | undefined {
-    if (this.#loop.imageLost) return 'its checkpoint is being replaced';
-    if (this.#stalls.isUnfit(nowMs)) return 'its event loop stalls';
+    if (this.#loop.checkpointLost) return 'its checkpoint is being replaced';
+    if (this.#stalls.isUnhealthy(nowMs)) return 'its event loop stalls';
     const { tickMs, electionMs } = this.#loop.settings;
     if (this.#appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
     return this.#loop.trust.outOfSpace ? 'no space is left on its disk' : undefined;

@@ -1,10 +1,10 @@
 import type {
+  CheckpointChange,
+  CheckpointDirectory,
+  CheckpointSnapshot,
+  CheckpointStore,
   Done,
   FileError,
-  ImageChange,
-  ImageDirectory,
-  ImageSnapshot,
-  ImageStore,
   Random,
   Scheduler,
 } from '@lockstep/model';
@@ -30,7 +30,7 @@ const LOG_BYTES_MAX = 4 * 1024 * 1024;
  * a log file, and a full log is closed without a sync. A sync covers the current log only, so a
  * power loss can leave a hole: the end of the closed log is lost while later batches survive.
  */
-class MemoryImage {
+class MemoryCheckpoint {
   records: Records = new Map();
   durable: Records = new Map();
   /** Batches of the current log that are not part of `durable`. */
@@ -96,8 +96,8 @@ function applyBatch(records: Records, batch: Batch): void {
 }
 
 /** The medium under memory images; survives the directories mounted on it. */
-export class MemoryImageDisk {
-  readonly images = new Map<string, MemoryImage>();
+export class MemoryCheckpointDisk {
+  readonly images = new Map<string, MemoryCheckpoint>();
   readonly random: Random;
   readonly scheduler: Scheduler;
   /** Called before each write and directory operation; may crash the disk. */
@@ -117,15 +117,15 @@ export class MemoryImageDisk {
     return this.#life;
   }
 
-  /** The ImageDirectory of one process life. */
-  mount(): MemoryImageDirectory {
-    return new MemoryImageDirectory(this);
+  /** The CheckpointDirectory of one process life. */
+  mount(): MemoryCheckpointDirectory {
+    return new MemoryCheckpointDirectory(this);
   }
 
   /** Copies the images as reads see them onto an empty disk, durably. */
-  copyTo(target: MemoryImageDisk): void {
+  copyTo(target: MemoryCheckpointDisk): void {
     for (const [name, { records }] of this.images) {
-      const copy = new MemoryImage();
+      const copy = new MemoryCheckpoint();
       copy.records = new Map(records);
       copy.durable = new Map(records);
       target.images.set(name, copy);
@@ -135,14 +135,14 @@ export class MemoryImageDisk {
   crash(): void {
     this.#life += 1;
     this.failNextWrite = undefined;
-    for (const image of this.images.values()) image.crash(this.random);
+    for (const checkpoint of this.images.values()) checkpoint.crash(this.random);
   }
 
   /** The process dies, the machine goes on: unsynced batches survive. */
   kill(): void {
     this.#life += 1;
     this.failNextWrite = undefined;
-    for (const image of this.images.values()) image.isOpen = false;
+    for (const checkpoint of this.images.values()) checkpoint.isOpen = false;
   }
 }
 
@@ -150,11 +150,11 @@ export class MemoryImageDisk {
  * Twin of the classic-level directory. Creating, removing and renaming an image are atomic and
  * durable at once; after `crash` or `kill` of the disk nothing calls back any more.
  */
-export class MemoryImageDirectory implements ImageDirectory {
-  readonly #disk: MemoryImageDisk;
+export class MemoryCheckpointDirectory implements CheckpointDirectory {
+  readonly #disk: MemoryCheckpointDisk;
   readonly #life: number;
 
-  constructor(disk: MemoryImageDisk) {
+  constructor(disk: MemoryCheckpointDisk) {
     this.#disk = disk;
     this.#life = disk.life;
   }
@@ -162,21 +162,21 @@ export class MemoryImageDirectory implements ImageDirectory {
   open(
     name: string,
     create: boolean,
-    done: (error: FileError | undefined, store: ImageStore) => void,
+    done: (error: FileError | undefined, store: CheckpointStore) => void,
   ): void {
-    let store: MemoryImageStore | undefined;
+    let store: MemoryCheckpointStore | undefined;
     const effect = (): FileError | undefined => {
       const { images } = this.#disk;
       if (create && images.has(name)) return { code: 'EEXIST', message: `image ${name} exists` };
-      if (create) images.set(name, new MemoryImage());
-      const image = images.get(name);
-      if (image === undefined) return missing(name);
-      if (image.isOpen) return { code: 'EBUSY', message: `image ${name} is open` };
-      image.open();
-      store = new MemoryImageStore(this.#disk, image, name);
+      if (create) images.set(name, new MemoryCheckpoint());
+      const checkpoint = images.get(name);
+      if (checkpoint === undefined) return missing(name);
+      if (checkpoint.isOpen) return { code: 'EBUSY', message: `image ${name} is open` };
+      checkpoint.open();
+      store = new MemoryCheckpointStore(this.#disk, checkpoint, name);
       return undefined;
     };
-    this.#run('open', name, effect, (error) => done(error, store as MemoryImageStore));
+    this.#run('open', name, effect, (error) => done(error, store as MemoryCheckpointStore));
   }
 
   remove(name: string, done: Done): void {
@@ -190,12 +190,12 @@ export class MemoryImageDirectory implements ImageDirectory {
 
   rename(from: string, to: string, done: Done): void {
     const effect = (): FileError | undefined => {
-      const image = this.#disk.images.get(from);
-      if (image === undefined) return missing(from);
-      if (image.isOpen) return open(from);
+      const checkpoint = this.#disk.images.get(from);
+      if (checkpoint === undefined) return missing(from);
+      if (checkpoint.isOpen) return open(from);
       if (this.#disk.images.has(to)) return { code: 'EEXIST', message: `image ${to} exists` };
       this.#disk.images.delete(from);
-      this.#disk.images.set(to, image);
+      this.#disk.images.set(to, checkpoint);
       return undefined;
     };
     this.#run('rename', from, effect, done);
@@ -220,26 +220,26 @@ function open(name: string): FileError {
   return { code: 'EBUSY', message: `image ${name} is open` };
 }
 
-/** ImageStore in memory, ordered by key bytes. */
-export class MemoryImageStore implements ImageStore {
-  readonly #disk: MemoryImageDisk;
-  readonly #image: MemoryImage;
+/** CheckpointStore in memory, ordered by key bytes. */
+export class MemoryCheckpointStore implements CheckpointStore {
+  readonly #disk: MemoryCheckpointDisk;
+  readonly #checkpoint: MemoryCheckpoint;
   readonly #name: string;
   readonly #life: number;
   #writing = false;
   #latched: FileError | undefined;
 
-  constructor(disk: MemoryImageDisk, image: MemoryImage, name: string) {
+  constructor(disk: MemoryCheckpointDisk, checkpoint: MemoryCheckpoint, name: string) {
     this.#disk = disk;
-    this.#image = image;
+    this.#checkpoint = checkpoint;
     this.#name = name;
     this.#life = disk.life;
   }
 
-  write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
+  write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {
     if (this.#disk.life !== this.#life) return;
-    invariant(this.#image.isOpen, `write to the closed image ${this.#name}`);
-    invariant(!this.#writing, `a second write to image ${this.#name} while one is in flight`);
+    invariant(this.#checkpoint.isOpen, `write to the closed checkpoint ${this.#name}`);
+    invariant(!this.#writing, `a second write to checkpoint ${this.#name} while one is in flight`);
     this.#disk.before?.('write', this.#name);
     if (this.#disk.life !== this.#life) return;
     this.#latched ??= this.#disk.failNextWrite;
@@ -251,10 +251,10 @@ export class MemoryImageStore implements ImageStore {
     }));
     // classic-level does not pass an empty batch on to LevelDB, so that syncs nothing either.
     const isWritten = this.#latched === undefined && copies.length > 0;
-    if (isWritten) this.#image.write({ changes: copies }, this.#disk.logBytesMax);
+    if (isWritten) this.#checkpoint.write({ changes: copies }, this.#disk.logBytesMax);
     this.#post(() => {
       this.#writing = false;
-      if (sync && isWritten) this.#image.sync();
+      if (sync && isWritten) this.#checkpoint.sync();
       done(this.#latched);
     });
   }
@@ -263,7 +263,7 @@ export class MemoryImageStore implements ImageStore {
     keys: readonly Uint8Array[],
     done: (error: FileError | undefined, values: (Uint8Array | undefined)[]) => void,
   ): void {
-    const { records } = this.#image;
+    const { records } = this.#checkpoint;
     const values = keys.map((key) => {
       const value = records.get(toByteString(key));
       return value === undefined ? undefined : copyBytes(value);
@@ -271,13 +271,13 @@ export class MemoryImageStore implements ImageStore {
     this.#post(() => done(undefined, values));
   }
 
-  snapshot(): ImageSnapshot {
-    const records = [...this.#image.records].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
+  snapshot(): CheckpointSnapshot {
+    const records = [...this.#checkpoint.records].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
     let at = 0;
     let isClosed = false;
     return {
       next: (bytes, done) => {
-        invariant(!isClosed, `read of a closed snapshot of image ${this.#name}`);
+        invariant(!isClosed, `read of a closed snapshot of checkpoint ${this.#name}`);
         const page: { key: Uint8Array; value: Uint8Array }[] = [];
         for (let left = bytes; at < records.length && (left > 0 || page.length === 0); at++) {
           const [key, value] = records[at]!;
@@ -301,7 +301,7 @@ export class MemoryImageStore implements ImageStore {
 
   close(done: Done): void {
     this.#post(() => {
-      this.#image.isOpen = false;
+      this.#checkpoint.isOpen = false;
       done(undefined);
     });
   }

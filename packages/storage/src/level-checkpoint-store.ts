@@ -1,5 +1,11 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Done, FileError, ImageChange, ImageSnapshot, ImageStore } from '@lockstep/model';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import type {
+  CheckpointChange,
+  CheckpointSnapshot,
+  CheckpointStore,
+  Done,
+  FileError,
+} from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
 import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
 import { syncDirectory } from './node-file-system.ts';
@@ -11,16 +17,16 @@ export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>;
 const PAGE_RECORDS_MAX = 10_000;
 
 /** Each takes microseconds to hand over, and a batch may have 50,000: others pass in between. */
-const CHANGES_PER_TURN = 1000;
+const CHANGES_PER_ITERATION = 1000;
 
 const SPACE_RETRY_MS = 1000;
 
 /**
- * ImageStore on classic-level. One write is in flight at a time: LevelDB would merge several only
+ * A checkpoint on classic-level. One write is in flight at a time: LevelDB would merge several only
  * by blocking threads of the pool that file operations need too. So is one `getMany`: clients
  * cause those in any number, and they would queue in the pool ahead of the log's writes.
  */
-export class LevelImageStore implements ImageStore {
+export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
   #isWriting = false;
   #isClosed = false;
@@ -38,14 +44,14 @@ export class LevelImageStore implements ImageStore {
     this.#database = database;
   }
 
-  write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
-    invariant(!this.#isClosed, `write to the closed image ${this.#database.location}`);
+  write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {
+    invariant(!this.#isClosed, `write to the closed checkpoint ${this.#database.location}`);
     invariant(!this.#isWriting, `a second write to ${this.#database.location} in flight`);
     this.#isWriting = true;
     this.#write(changes, sync, done);
   }
 
-  #write(changes: Iterable<ImageChange>, sync: boolean, done: Done): void {
+  #write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {
     settlePromise(this.#writeBatch(changes, sync), (error) => {
       if (error?.code === 'ENOSPC' && !this.#isClosed) {
         this.#waitForSpace(() => this.#write(changes, sync, done));
@@ -57,12 +63,12 @@ export class LevelImageStore implements ImageStore {
     });
   }
 
-  async #writeBatch(changes: Iterable<ImageChange>, sync: boolean): Promise<void> {
+  async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
     const batch = this.#database.batch();
     for (const { key, value } of changes) {
       if (value === undefined) batch.del(key);
       else batch.put(key, value);
-      if (batch.length % CHANGES_PER_TURN === 0) await nextTurn();
+      if (batch.length % CHANGES_PER_ITERATION === 0) await nextIteration();
     }
     await batch.write({ sync });
     // The batch may be in a new log file, whose name LevelDB does not sync.
@@ -124,8 +130,8 @@ export class LevelImageStore implements ImageStore {
     });
   }
 
-  snapshot(): ImageSnapshot {
-    return this.#waiting === undefined ? new LevelImageSnapshot(this.#database) : NO_SNAPSHOT;
+  snapshot(): CheckpointSnapshot {
+    return this.#waiting === undefined ? new LevelCheckpointSnapshot(this.#database) : NO_SNAPSHOT;
   }
 
   close(done: Done): void {
@@ -139,13 +145,13 @@ export class LevelImageStore implements ImageStore {
 }
 
 /** Nothing can be read while the database is being opened again. */
-const NO_SNAPSHOT: ImageSnapshot = {
+const NO_SNAPSHOT: CheckpointSnapshot = {
   next: (_bytes, done) => done({ code: 'EBUSY', message: 'no disk space for the checkpoint' }, []),
   seek: () => {},
   close: () => {},
 };
 
-class LevelImageSnapshot implements ImageSnapshot {
+class LevelCheckpointSnapshot implements CheckpointSnapshot {
   readonly #database: LevelDatabase;
   readonly #snapshot: ReturnType<LevelDatabase['snapshot']>;
   #iterator: LevelIterator<LevelDatabase, Uint8Array, Uint8Array> | undefined;

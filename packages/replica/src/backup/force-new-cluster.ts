@@ -1,6 +1,6 @@
 import {
+  type CheckpointStore,
   decodeEntry,
-  type ImageStore,
   type Index,
   LockstepError,
   type MemberId,
@@ -9,8 +9,8 @@ import {
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { MemberRecord } from '@lockstep/state-machine';
-import { IMAGE_DAMAGED, type LogState, type OpenLog } from '@lockstep/storage';
-import type { ImagePosition } from '../image/image-writer.ts';
+import { CHECKPOINT_DAMAGED, type LogState, type OpenLog } from '@lockstep/storage';
+import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
 import {
   beginLog,
   holdsWholeHistory,
@@ -19,14 +19,14 @@ import {
   settled,
 } from '../log/opened-log.ts';
 import {
-  DamagedImageError,
-  Founding,
-  type FoundingOptions,
+  BootstrapCheckpoint,
+  type BootstrapCheckpointOptions,
+  DamagedCheckpointError,
   onlyVoters,
   PAGE_BYTES,
-} from './founding.ts';
+} from './bootstrap-checkpoint.ts';
 
-export interface RefoundOptions extends FoundingOptions {
+export interface ForceNewClusterOptions extends BootstrapCheckpointOptions {
   readonly member: MemberId;
   /** Cluster ids as 16 hex digits. */
   readonly formerCluster: string;
@@ -44,7 +44,7 @@ export interface RefoundOptions extends FoundingOptions {
   readonly command: Uint8Array;
 }
 
-export interface Refounded {
+export interface ForcedCluster {
   /** Last entry of the former log, whether or not it was committed. */
   readonly lastIndex: Index;
   readonly term: Term;
@@ -62,7 +62,7 @@ export interface Refounded {
  * to be committed, since each of them may have been acknowledged. Rejects with the device's error,
  * LOG_DAMAGED, or what makes the image unusable.
  */
-export async function refound(options: RefoundOptions): Promise<Refounded> {
+export async function forceNewCluster(options: ForceNewClusterOptions): Promise<ForcedCluster> {
   const { member, formerCluster, bootstrap, openFormerLog } = options;
   const identity = { cluster: formerCluster, member };
   const [former, state] = await openedLog(openFormerLog, identity, bootstrap);
@@ -71,79 +71,79 @@ export async function refound(options: RefoundOptions): Promise<Refounded> {
       const { file = '?', offset = 0, reason = '?' } = state.damage ?? {};
       throw new LockstepError('LOG_DAMAGED', file, offset, reason);
     }
-    return await refoundFrom(options, former, state);
+    return await forceFrom(options, former, state);
   } finally {
     await settled((done) => former.log.close(done));
   }
 }
 
-async function refoundFrom(
-  options: RefoundOptions,
+async function forceFrom(
+  options: ForceNewClusterOptions,
   former: OpenedLog,
   state: LogState,
-): Promise<Refounded> {
+): Promise<ForcedCluster> {
   const { openLog, cluster, member, command } = options;
-  const [founding, position] = await beginWithImage(options, state);
-  const { machine } = founding;
-  await replay(founding, former, state, position);
+  const [checkpoint, position] = await beginWithCheckpoint(options, state);
+  const { machine } = checkpoint;
+  await replay(checkpoint, former, state, position);
   const [members, revisionBefore] = [machine.members(), machine.revision];
   const lastIndex = machine.appliedIndex;
   const lastTerm = former.log.term(lastIndex) ?? position?.term ?? 0;
   const term = Math.max(state.hardState.term, lastTerm) + 1;
   const configuration = onlyVoters([member]);
-  const outcome = founding.command(command, term, configuration);
+  const outcome = checkpoint.command(command, term, configuration);
   if (outcome?.kind !== 'done' || outcome.result === 0) {
     throw new LockstepError('NOT_ON_RECORD', member);
   }
-  const index = await founding.end();
+  const index = await checkpoint.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
   const { revision, wall } = machine;
   return { lastIndex, term, revisionBefore, revision, wall, members };
 }
 
 /** Begins with the former image; without it when it is damaged and the log can replace it. */
-async function beginWithImage(
-  options: RefoundOptions,
+async function beginWithCheckpoint(
+  options: ForceNewClusterOptions,
   state: LogState,
-): Promise<[Founding, ImagePosition | undefined]> {
-  const founding = await Founding.begin(options);
+): Promise<[BootstrapCheckpoint, CheckpointPosition | undefined]> {
+  const checkpoint = await BootstrapCheckpoint.begin(options);
   try {
-    return [founding, await copyImage(options, founding)];
+    return [checkpoint, await copyCheckpoint(options, checkpoint)];
   } catch (error) {
-    const isDamage = error instanceof DamagedImageError;
+    const isDamage = error instanceof DamagedCheckpointError;
     if (!isDamage || !holdsWholeHistory(state, options.joined === true)) throw error;
-    await founding.end();
-    return [await Founding.begin(options), undefined];
+    await checkpoint.end();
+    return [await BootstrapCheckpoint.begin(options), undefined];
   }
 }
 
-async function copyImage(
-  { images, formerImage }: RefoundOptions,
-  founding: Founding,
-): Promise<ImagePosition | undefined> {
+async function copyCheckpoint(
+  { images, formerImage }: ForceNewClusterOptions,
+  checkpoint: BootstrapCheckpoint,
+): Promise<CheckpointPosition | undefined> {
   if (formerImage === undefined) return undefined;
-  const former = await new Promise<ImageStore>((resolve, reject) => {
+  const former = await new Promise<CheckpointStore>((resolve, reject) => {
     images.open(formerImage, false, (error, store) => {
       if (error === undefined) return resolve(store);
-      const isDamage = error.code === IMAGE_DAMAGED || error.code === 'ENOENT';
-      reject(new (isDamage ? DamagedImageError : Error)(`${error.code}: ${error.message}`));
+      const isDamage = error.code === CHECKPOINT_DAMAGED || error.code === 'ENOENT';
+      reject(new (isDamage ? DamagedCheckpointError : Error)(`${error.code}: ${error.message}`));
     });
   });
   try {
-    return await founding.copy(former.snapshot(), `image ${formerImage}`);
+    return await checkpoint.copy(former.snapshot(), `image ${formerImage}`);
   } finally {
     await settled((done) => former.close(done));
   }
 }
 
 async function replay(
-  founding: Founding,
+  checkpoint: BootstrapCheckpoint,
   former: OpenedLog,
   state: LogState,
-  position: ImagePosition | undefined,
+  position: CheckpointPosition | undefined,
 ): Promise<void> {
   const { firstIndex, lastIndex } = state;
-  const from = founding.machine.appliedIndex + 1;
+  const from = checkpoint.machine.appliedIndex + 1;
   if (from <= lastIndex && from < firstIndex) {
     throw new Error(`the checkpoint is at index ${from - 1}, but the log begins at ${firstIndex}`);
   }
@@ -158,9 +158,9 @@ async function replay(
       continue;
     }
     for (const { index, term, data } of entries) {
-      founding.apply({ index, term, configuration }, decodeEntry(data));
+      checkpoint.apply({ index, term, configuration }, decodeEntry(data));
     }
     next += entries.length;
-    await founding.room();
+    await checkpoint.room();
   }
 }
