@@ -1,7 +1,7 @@
-import type { Adapter } from '@lockstep/replica';
+import { type Adapter, inspectedLocks } from '@lockstep/replica';
 import { type ConsulOptions, openConsul } from './listener.ts';
 import { consulKeyStore, nameSession } from './local/key-store.ts';
-import { inspectConsulLocks, listConsulLocks } from './local/lock-inspector.ts';
+import { inspectConsulLocks } from './local/lock-inspector.ts';
 import { consulExtension } from './procedures/extension.ts';
 
 export const consulAdapter: Adapter<ConsulOptions> = {
@@ -10,6 +10,5 @@ export const consulAdapter: Adapter<ConsulOptions> = {
   keys: [consulKeyStore],
   nameLease: nameSession,
   open: openConsul,
-  listLocks: listConsulLocks,
-  inspectLocks: inspectConsulLocks,
+  ...inspectedLocks('consul', inspectConsulLocks),
 };

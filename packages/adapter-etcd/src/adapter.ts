@@ -2,9 +2,8 @@ import type { Adapter } from '@lockstep/replica';
 import type { EtcdDoorOptions } from './listener.ts';
 import { startEtcdDoor } from './listener.ts';
 import { etcdKeyStore, nameEtcdLease } from './local/key-store.ts';
-import { inspectEtcdLocks } from './local/lock-inspector.ts';
+import { etcdLocks } from './local/lock-inspector.ts';
 import { etcdExtension } from './procedures/procedures.ts';
-import { etcdLocks } from './state/locks.ts';
 
 export const etcdAdapter: Adapter<EtcdDoorOptions> = {
   name: 'etcd',
@@ -12,6 +11,5 @@ export const etcdAdapter: Adapter<EtcdDoorOptions> = {
   keys: [etcdKeyStore],
   nameLease: nameEtcdLease,
   open: startEtcdDoor,
-  listLocks: etcdLocks,
-  inspectLocks: inspectEtcdLocks,
+  ...etcdLocks,
 };

@@ -11,6 +11,7 @@ export {
 } from './local/door.ts';
 export { WatchHub } from './local/hub.ts';
 export { LeaderMonitor } from './local/leader-monitor.ts';
+export { listEtcdLocks } from './local/lock-inspector.ts';
 export { encodeMemberCompact, writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
 export { ProcedureId } from './procedures/outcome.ts';
@@ -27,7 +28,6 @@ export {
   valueBytes,
   valueLeaseId,
 } from './state/keyspace.ts';
-export { listEtcdLocks } from './state/locks.ts';
 export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';

@@ -1,9 +1,8 @@
 import type { Adapter } from '@lockstep/replica';
-import { redisLocks } from './commands/lock-list.ts';
 import type { RedisDoorOptions } from './listener.ts';
 import { startRedisDoor } from './listener.ts';
 import { nameRedisLease, redisKeyStores } from './procedures/key-store.ts';
-import { RedisLockInspector } from './procedures/lock-inspector.ts';
+import { redisLocks } from './procedures/lock-inspector.ts';
 import { redisExtension } from './procedures/procedures.ts';
 import { countConnectionLeases } from './state/subscription-table.ts';
 
@@ -14,6 +13,5 @@ export const redisAdapter: Adapter<RedisDoorOptions> = {
   nameLease: nameRedisLease,
   countLeases: countConnectionLeases,
   open: startRedisDoor,
-  listLocks: redisLocks,
-  inspectLocks: (state, observer) => new RedisLockInspector(state, observer),
+  ...redisLocks,
 };

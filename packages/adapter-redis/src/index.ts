@@ -1,8 +1,8 @@
 export { isRedisOpen } from './acl/user-table.ts';
 export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
-export { listRedisLocks } from './commands/lock-list.ts';
 export { type RedisDoor, type RedisDoorOptions, startRedisDoor } from './listener.ts';
+export { listRedisLocks } from './procedures/lock-inspector.ts';
 export {
   encodeEndConnection,
   encodeTransaction,

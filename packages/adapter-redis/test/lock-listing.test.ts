@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { redisLocks } from '../src/commands/lock-list.ts';
+import { redisAdapter } from '../src/index.ts';
 import { openDoor } from './open-door.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -12,7 +12,7 @@ it('lists locks one record per step, each once although they change hands meanwh
     await Promise.all(names.map((name) => client.call('SET', name, owner, 'PX', '9000')));
   };
   await takeAll('first');
-  const work = redisLocks(door.replica.state, 0);
+  const work = redisAdapter.listLocks(door.replica.state, 0);
   let step = work.next();
   for (let steps = 0; step.done !== true; step = work.next()) {
     if (++steps % 10 === 0 && steps <= 50) await takeAll('second');

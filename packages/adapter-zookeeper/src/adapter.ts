@@ -1,10 +1,9 @@
 import type { Adapter } from '@lockstep/replica';
 import { startZookeeperDoor } from './listener.ts';
 import { nameSession, zookeeperKeyStore } from './local/key-store.ts';
-import { inspectZookeeperLocks } from './local/lock-inspector.ts';
+import { zookeeperLocks } from './local/lock-inspector.ts';
 import type { ZooKeeperDoorOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
-import { zookeeperLocks } from './state/locks.ts';
 
 export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
   name: 'zookeeper',
@@ -12,6 +11,5 @@ export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
   keys: [zookeeperKeyStore],
   nameLease: nameSession,
   open: startZookeeperDoor,
-  listLocks: zookeeperLocks,
-  inspectLocks: inspectZookeeperLocks,
+  ...zookeeperLocks,
 };

@@ -13,6 +13,7 @@ export {
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
+export { listZookeeperLocks, type RecipeRow } from './local/lock-inspector.ts';
 export { ReplicationMeasures } from './local/replication-measures.ts';
 export {
   type ClientAuth,
@@ -36,7 +37,6 @@ export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
 export type { Ensemble } from './state/cluster-config.ts';
 export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
 export { formatZxid } from './state/imported-node.ts';
-export { listZookeeperLocks, type RecipeRow } from './state/locks.ts';
 export type { OperationResult, TreeOperation } from './state/operations.ts';
 export { enforceQuota } from './state/quotas.ts';
 export { NodeMode, nodeCount, type TreeValue, ZOOKEEPER_KEYSPACE } from './state/tree.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { listZookeeperLocks } from '../src/state/locks.ts';
+import { listZookeeperLocks } from '../src/index.ts';
 import { DoorWorld } from './door-world.ts';
 
 /** Each list of nodes is made by a session of its own; those that end in - or _ get a number. */

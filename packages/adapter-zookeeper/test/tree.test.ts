@@ -1,7 +1,7 @@
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { listZookeeperLocks } from '../src/index.ts';
 import { digestIdentity } from '../src/local/authentication.ts';
-import { listZookeeperLocks } from '../src/state/locks.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { type Client, DoorWorld, summary } from './door-world.ts';
 import { body, type MultiOperation, OPEN, readMulti, readStat } from './frames.ts';

@@ -17,8 +17,8 @@ export interface Adapter<Options> {
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
   /**
-   * The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. An
-   * adapter that can have many locks is a generator and yields after each record.
+   * The locks that its clients hold in `state`; `clusterMs` is the leader's cluster time. Listings
+   * call it only if there is no `inspectLocks`, from which `inspectedLocks` derives it.
    */
   listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
   /** Adds lock events, metrics and forced release. Left out: the admin port only lists locks. */

@@ -18,7 +18,9 @@ export * from './contract.ts';
 export * from './deprecated.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
 export * from './locks/inspector.ts';
+export { keyBytes, keyText } from './locks/key-text.ts';
 export * from './locks/lock-queues.ts';
+export { inspectedLocks, lockRowOf } from './locks/lock-rows.ts';
 export { auditMembership, memberName } from './membership/member-names.ts';
 export {
   type ChangeRefusal,

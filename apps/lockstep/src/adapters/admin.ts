@@ -10,7 +10,7 @@ import {
   startAdmin,
 } from '@lockstep/admin';
 import { RefusalLog } from '@lockstep/listener';
-import { ascending, type Sliced, sortSliced } from '@lockstep/model';
+import type { Sliced } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress } from '../settings/option-value.ts';
@@ -33,7 +33,7 @@ export async function openAdmin(
   const [place] = placesOf(settings, 'listen-admin', security);
   if (place === undefined) return undefined;
   const { host, port } = parseAddress(place.address)!;
-  const locks = (clusterMs: number): Sliced<LockRow[]> => listLocks(adapters, monitor, clusterMs);
+  const locks = (clusterMs: number): Sliced<LockRow[]> => monitor.rows(clusterMs);
   const { credentials } = place;
   const known = [
     ...addressesOf(settings['listen-admin']),
@@ -80,19 +80,4 @@ export async function openAdmin(
       error === undefined ? resolve(admin) : reject(error),
     );
   });
-}
-
-/** The locks of all protocols in one list, by name. */
-function* listLocks(
-  adapters: readonly Registration[],
-  monitor: LockMonitor,
-  clusterMs: number,
-): Sliced<LockRow[]> {
-  let rows: LockRow[] = [];
-  for (const { adapter } of adapters) {
-    const listed = adapter.listLocks(monitor.replica.state, clusterMs);
-    rows = rows.concat(Array.isArray(listed) ? listed : yield* listed);
-  }
-  rows = yield* monitor.withBridged(rows, clusterMs);
-  return yield* sortSliced(rows, (a, b) => ascending(a.name, b.name));
 }

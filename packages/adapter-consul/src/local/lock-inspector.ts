@@ -1,4 +1,4 @@
-import { type ByteString, NO_LEASE, type Sliced } from '@lockstep/model';
+import { type ByteString, NO_LEASE } from '@lockstep/model';
 import {
   commonEnding,
   type LockEnding,
@@ -11,14 +11,12 @@ import {
   encodeForcedRelease,
   ForcedRelease,
   type LiveRecord,
-  type LockRow,
   type StateView,
 } from '@lockstep/state-machine';
 import { ProcedureId } from '../procedures/ids.ts';
 import type { Txn } from '../procedures/txn.ts';
 import { heldKeyAt, holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
 import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../state/keyspaces.ts';
-import { textOf } from '../wire/json.ts';
 
 const TREE_DELETED: LockEnding = {
   kind: 'forced',
@@ -47,20 +45,6 @@ function summaryOf(state: StateView, key: ByteString, clusterMs: number): LockSu
   const leaseMsLeft = endsAt === 0 ? undefined : Math.max(0, endsAt - clusterMs);
   const summary = { owner: value.session, token, leaseMsLeft, waiters: 0 };
   return lease === NO_LEASE ? { ...summary, closed: true } : summary;
-}
-
-export function* listConsulLocks(state: StateView, clusterMs: number): Sliced<LockRow[]> {
-  const rows: LockRow[] = [];
-  for (const key of heldKeys(state)) {
-    const summary = summaryOf(state, key, clusterMs);
-    if (summary !== undefined) {
-      const { owner: holder, token, leaseMsLeft, waiters, closed } = summary;
-      const row = { door: 'consul', name: textOf(key), holder, token, leaseMsLeft, waiters };
-      rows.push(closed ? { ...row, closed } : row);
-    }
-    yield;
-  }
-  return rows;
 }
 
 const holderOf = (record: LiveRecord | undefined): LiveRecord<Hold> | undefined =>

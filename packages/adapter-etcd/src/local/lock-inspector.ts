@@ -1,7 +1,8 @@
-import { ascending, type ByteString, LeaseKind, type Sliced } from '@lockstep/model';
+import { ascending, type ByteString, LeaseKind, runWhole, type Sliced } from '@lockstep/model';
 import {
   type Contender,
   commonEnding,
+  inspectedLocks,
   type LockEnding,
   type LockInspector,
   type LockObserver,
@@ -9,7 +10,7 @@ import {
   type QueueRules,
   RELEASED,
 } from '@lockstep/replica';
-import { encodeForcedRelease, type StateView } from '@lockstep/state-machine';
+import { encodeForcedRelease, type LockRow, type StateView } from '@lockstep/state-machine';
 import { ProcedureId } from '../procedures/outcome.ts';
 import { ETCD, type EtcdRecord, valueLeaseId } from '../state/keyspace.ts';
 import { leaseHex, mayBeLockKey } from '../state/locks.ts';
@@ -33,7 +34,7 @@ function endingOf(args: unknown, record: unknown): LockEnding {
 }
 
 /** Mutexes, elections and the Lock service: keys `NAME/LEASE`, of which the oldest holds. */
-export function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
+function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
   const queues = new LockQueues(state, observer, RULES);
 
   function join(key: ByteString, record: EtcdRecord, askedAt: number | undefined): void {
@@ -82,3 +83,9 @@ export function inspectEtcdLocks(state: StateView, observer: LockObserver): Lock
       encodeForcedRelease(ProcedureId.ForcedRelease, queues.forcedRelease(...args)),
   };
 }
+
+export const etcdLocks = inspectedLocks('etcd', inspectEtcdLocks);
+
+/** The locks and elections of etcd clients, by name. */
+export const listEtcdLocks = (state: StateView): LockRow[] =>
+  runWhole(etcdLocks.listLocks(state, state.time));

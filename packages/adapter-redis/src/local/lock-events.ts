@@ -12,7 +12,7 @@ import {
   LOCK_WAITER_KIND,
   type LockNote,
   type StateEvent,
-  type StateView,
+  type StateReader,
 } from '@lockstep/state-machine';
 import { databaseOf } from '../state/keyspaces.ts';
 import {
@@ -24,12 +24,14 @@ import {
 } from '../state/lock-signs.ts';
 import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
 import type { RedisRecord } from '../state/value.ts';
-import { endsConnection, type Removal, removalOf } from './lock-removal.ts';
+import { type Loss, lossOf } from './lock-removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
 
-const ENDINGS: Readonly<Record<Removal, LockEnding>> = {
+const ENDINGS: Readonly<Record<Exclude<Loss, 'unlock'>, LockEnding>> = {
+  expire: EXPIRED,
+  disconnect: { kind: 'expired', cause: 'disconnect' },
   release: RELEASED,
   force: { kind: 'forced', cause: 'unlock', by: 'LOCK FORCE' },
   delete: forced('delete', 'deleted by a command that did not name the owner'),
@@ -37,19 +39,18 @@ const ENDINGS: Readonly<Record<Removal, LockEnding>> = {
   rename: forced('rename', 'the key was renamed or moved'),
 };
 const FLUSHED = forced('flush', 'the database was flushed');
-const DISCONNECTED: LockEnding = { kind: 'expired', cause: 'disconnect' };
 
 const NOBODY: readonly ByteString[] = [];
 
 /** Derives lock events from applied transactions. It keeps nothing per lock. */
 export class LockEvents {
   readonly clock: RevisionClock;
-  readonly #state: StateView;
+  readonly #state: StateReader;
   readonly #observer: LockObserver;
   /** Whether a plain key was listed for lack of claims. Streams then restart at level 3. */
   hasGuessed = false;
 
-  constructor(state: StateView, observer: LockObserver) {
+  constructor(state: StateReader, observer: LockObserver) {
     this.#state = state;
     this.#observer = observer;
     this.clock = new RevisionClock(state.revision);
@@ -167,14 +168,13 @@ export class LockEvents {
     // Only the first holder of a shared lock has held it since its token was issued.
     const isShared = note?.sharers !== undefined || (value.kind !== 'string' && owners.length > 1);
     const heldMs = note === undefined ? this.clock.ageOf(token, time) : time - note.acquiredAt;
-    const common = endsConnection(transaction) ? DISCONNECTED : commonEnding(transaction);
     const isReplaced = event.record !== undefined;
     const lapsed = note?.sharers?.filter(({ deadline }) => deadline <= time);
     const expired = lapsed && new Set(lapsed.map(({ owner }) => owner));
     for (const owner of owners) {
-      const ending = expired?.has(owner)
-        ? EXPIRED
-        : (common ?? ENDINGS[removalOf(transaction, { key: event.key, owner, token, isReplaced })]);
+      const lock = { key: event.key, owner, token, isReplaced };
+      const loss = expired?.has(owner) ? 'expire' : lossOf(transaction, lock);
+      const ending = loss === 'unlock' ? commonEnding(transaction)! : ENDINGS[loss];
       this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending);
     }
   }

@@ -1,15 +1,10 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
-import {
-  type AppliedTransaction,
-  type ChangeEvent,
-  ForcedRelease,
-  type StateReader,
-} from '@lockstep/state-machine';
+import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import { decodeLockDetails } from '../state/lock-session.ts';
 import { isClientLock, lockKey } from '../state/lock-signs.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { ownerOf } from '../state/value.ts';
-import { endsConnection, type Removal, removalOf } from './lock-removal.ts';
+import { lossOf, type Removal } from './lock-removal.ts';
 import { Recent, RecentTable } from './recent-table.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
@@ -183,7 +178,7 @@ export class LockHistory {
     } else {
       // A cache key is overwritten all the time, and nobody has lost anything.
       if (before !== undefined && (after === undefined || wasLock(event))) {
-        const name = lossOf(event, before, transaction);
+        const name = changeOf(event, before, transaction);
         this.#add(lock, { name, token: previous!.token, owner: before, wallMs, client });
       }
       if (after !== undefined) {
@@ -256,16 +251,13 @@ export class LockHistory {
 const wasLock = ({ previous, previousNote }: ChangeEvent): boolean =>
   previousNote !== undefined || isClientLock(previous as RedisRecord);
 
-function lossOf(
+function changeOf(
   { key, record, previous }: ChangeEvent,
   owner: ByteString,
   transaction: AppliedTransaction,
 ): ChangeName {
-  const { origin, args } = transaction;
-  if (endsConnection(transaction)) return 'disconnect';
-  if (args instanceof ForcedRelease) return 'force';
-  if (origin === 0) return 'expire';
-  return removalOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
+  const loss = lossOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
+  return loss === 'unlock' ? 'force' : loss;
 }
 
 /** Whether a request that did not name the owner brought a lock's expiry forward. */
@@ -277,6 +269,6 @@ function isShortened(
   const { deadline } = event.record!;
   if (deadline === 0 || deadline >= event.previous!.deadline || !wasLock(event)) return false;
   return (
-    event.previousNote?.sharers === undefined && lossOf(event, owner, transaction) === 'overwrite'
+    event.previousNote?.sharers === undefined && changeOf(event, owner, transaction) === 'overwrite'
   );
 }

@@ -1,5 +1,5 @@
 import { type ByteString, NameMap, type Token } from '@lockstep/model';
-import type { AppliedTransaction } from '@lockstep/state-machine';
+import { type AppliedTransaction, ForcedRelease } from '@lockstep/state-machine';
 import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
 
 /**
@@ -26,7 +26,17 @@ export interface RemovedLock {
   readonly isReplaced: boolean;
 }
 
-export function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
+/** `disconnect`: the connection of a SESSION lock ended. `unlock`: by the admin port. */
+export type Loss = Removal | 'disconnect' | 'expire' | 'unlock';
+
+/** How a holder lost its lock, for LOCK HISTORY and for the inspector. */
+export function lossOf(transaction: AppliedTransaction, lock: RemovedLock): Loss {
+  if (transaction.events.length > 1 && search(transaction).endsLease) return 'disconnect';
+  if (transaction.args instanceof ForcedRelease) return 'unlock';
+  return transaction.origin === 0 ? 'expire' : removalOf(transaction, lock);
+}
+
+function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
   const { args, events } = transaction;
   if (events.length > 1 && search(transaction).forced?.get(lock.key) === lock.token) return 'force';
   const unproven = lock.isReplaced ? 'overwrite' : 'delete';
@@ -95,10 +105,6 @@ function search({ events }: AppliedTransaction): Findings {
   }
   return searched;
 }
-
-/** Whether the transaction ends a connection, and with it the connection's SESSION locks. */
-export const endsConnection = (transaction: AppliedTransaction): boolean =>
-  transaction.events.length > 1 && search(transaction).endsLease;
 
 /** Most clients send upper case, and folding costs more than the rest of this file. */
 const upper = (word: ByteString): string =>

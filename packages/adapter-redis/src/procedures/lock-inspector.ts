@@ -1,17 +1,30 @@
-import type { ByteString, Token } from '@lockstep/model';
-import type { LockInspector, LockObserver, LockParty, LockSummary } from '@lockstep/replica';
+import { type ByteString, runWhole, type Token } from '@lockstep/model';
+import {
+  inspectedLocks,
+  type LockInspector,
+  type LockObserver,
+  type LockParty,
+  type LockSummary,
+} from '@lockstep/replica';
 import type { BoundPlace } from '@lockstep/state-machine';
 import {
   type AppliedTransaction,
   encodeForcedRelease,
   ForcedRelease,
+  type LockRow,
   lockQueue,
+  type StateReader,
   type StateView,
 } from '@lockstep/state-machine';
-import { lockOwner, millisecondsLeft } from '../commands/lock-list.ts';
 import { LockEvents } from '../local/lock-events.ts';
 import { keyspaceOf, redisKeyspaces } from '../state/keyspaces.ts';
-import { isClientLock, lockKey, redissonHolders, splitLockKey } from '../state/lock-signs.ts';
+import {
+  isClientLock,
+  lockKey,
+  lockOwner,
+  redissonHolders,
+  splitLockKey,
+} from '../state/lock-signs.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { forcedRelease } from './forced-release.ts';
@@ -22,12 +35,23 @@ function databaseIn(name: ByteString): number | undefined {
   return db < redisKeyspaces.length ? db : undefined;
 }
 
+function millisecondsLeft(
+  state: StateReader,
+  record: RedisRecord,
+  clusterMs: number,
+): number | undefined {
+  const lease = record.lease === 0 ? undefined : state.lease(record.lease);
+  const deadlines = [record.deadline, lease?.deadline ?? 0].filter((deadline) => deadline !== 0);
+  if (deadlines.length === 0) return undefined;
+  return Math.max(0, Math.min(...deadlines) - clusterMs);
+}
+
 /** Locks of the LOCK commands, SET NX locks and Redisson's hashes, in all databases. */
-export class RedisLockInspector implements LockInspector {
-  readonly #state: StateView;
+class RedisLockInspector implements LockInspector {
+  readonly #state: StateReader;
   readonly #events: LockEvents;
 
-  constructor(state: StateView, observer: LockObserver) {
+  constructor(state: StateReader, observer: LockObserver) {
     this.#state = state;
     this.#events = new LockEvents(state, observer);
   }
@@ -140,8 +164,21 @@ export class RedisLockInspector implements LockInspector {
       return value.kind === 'string' ? value.text : redissonHolders(value)[0];
     }
     if (!withPlainKeys && this.#events.knowsClaims) return undefined;
-    const owner = lockOwner(this.#state, db, key, record);
+    const owner = lockOwner(this.#state, keyspaceOf(db), key, record);
     if (owner !== undefined && !withPlainKeys) this.#events.hasGuessed = true;
     return owner;
   }
 }
+
+export const redisLocks = inspectedLocks(
+  'redis',
+  (state, observer) => new RedisLockInspector(state, observer),
+);
+
+/** The locks and expiring strings of all databases, by name. `times` come with a read index. */
+export const listRedisLocks = (
+  state: StateReader,
+  times: { readonly clusterMs: number },
+): LockRow[] =>
+  // The inspector needs no more than a reader.
+  runWhole(redisLocks.listLocks(state as StateView, times.clusterMs));

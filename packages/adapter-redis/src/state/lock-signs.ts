@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import type { AnyKeyspace, StateReader } from '@lockstep/state-machine';
 import type { Collection, RedisRecord } from './value.ts';
 
 /** From this feature level on, a string records that it was `claimed`. */
@@ -27,6 +28,29 @@ export function isClientLock(record: RedisRecord | undefined): boolean {
   if (record === undefined || record.deadline === 0) return false;
   const { value } = record;
   return value.kind === 'string' ? value.claimed === true : redissonHolders(value).length > 0;
+}
+
+/**
+ * The owner of a record that may be a lock: a string that expires or that LOCK took, or an expiring
+ * hash of one counter. Scripts can call LOCK LIST, so changing this rule needs a new feature level.
+ */
+export function lockOwner(
+  reader: StateReader,
+  keyspace: AnyKeyspace,
+  key: ByteString,
+  { value, deadline, lease }: RedisRecord,
+): ByteString | undefined {
+  if (value.kind === 'hash' && deadline !== 0) return onlyCounter(value);
+  if (value.kind !== 'string') return undefined;
+  if (deadline !== 0 || lease !== 0) return value.text;
+  return reader.lockNote(keyspace, key) === undefined ? undefined : value.text;
+}
+
+/** Name of the only field of a hash, if it counts something. */
+function onlyCounter({ elements = [] }: Collection): ByteString | undefined {
+  const [field] = elements;
+  if (elements.length !== 1 || field === undefined) return undefined;
+  return /^[1-9]\d*$/.test(String(field.value)) ? field.name : undefined;
 }
 
 /** Database and key in one string: database 0 has no prefix, the others a character above 255. */

@@ -1,10 +1,13 @@
-import { ascending, type ByteString, LeaseKind, type Sliced } from '@lockstep/model';
+import { ascending, type ByteString, LeaseKind, runWhole, type Sliced } from '@lockstep/model';
 import {
   type Contender,
   commonEnding,
+  inspectedLocks,
+  keyText,
   type LockEnding,
   type LockInspector,
   type LockObserver,
+  type LockParty,
   LockQueues,
   type QueueRules,
   RELEASED,
@@ -13,12 +16,27 @@ import {
   type AppliedTransaction,
   encodeForcedRelease,
   type LiveRecord,
+  type LockRow,
   type StateView,
 } from '@lockstep/state-machine';
 import { forcedRelease } from '../procedures/forced-release.ts';
 import { type Claim, CURATOR_GATE, claimOf, semaphoreBehind } from '../state/locks.ts';
 import { type NodeValue, pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { baseName, parentPath } from '../wire/paths.ts';
+
+type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
+
+/** A lock under its oldest holder, with the other holders and the waiters in order. */
+export interface RecipeRow extends LockRow {
+  readonly sharers: readonly Party[];
+  readonly queue: readonly Party[];
+}
+
+const partyOf = ({ owner, token, leaseMsLeft }: LockParty): Party => ({
+  holder: keyText(owner),
+  token: token!,
+  leaseMsLeft,
+});
 
 interface RecipeNode extends Contender {
   /** `gate`: it queues at the mutex that guards a semaphore's permits. */
@@ -35,6 +53,10 @@ const RULES: QueueRules<RecipeNode> = {
     const writer = nodes.findIndex(({ wants }) => wants !== 'shared');
     return nodes.slice(0, writer === -1 ? nodes.length : writer);
   },
+  duplicateOf: (nodes, holders) =>
+    holders[0]?.wants === 'permit'
+      ? nodes.filter(({ wants }) => wants === 'permit')[holders.length]
+      : undefined,
   // Nodes of one multi have one revision: their sequence numbers decide.
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
@@ -73,7 +95,7 @@ function endingOf(transaction: AppliedTransaction, node: LiveRecord, state: Stat
 }
 
 /** The locks, elections and semaphores of client-side recipes, recognized by their node names. */
-export function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockInspector {
+function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockInspector {
   const queues = new LockQueues(state, observer, RULES);
 
   const hasPermits = (name: ByteString): boolean =>
@@ -151,8 +173,18 @@ export function inspectZookeeperLocks(state: StateView, observer: LockObserver):
     summary: (key, clusterMs) => queues.summary(key, clusterMs),
     holders: (key, clusterMs) => queues.holders(key, clusterMs),
     queue: (key, clusterMs, limit) => queues.waiters(key, clusterMs, limit),
+    rowFields: (key, clusterMs) => ({
+      sharers: queues.holders(key, clusterMs).slice(1).map(partyOf),
+      queue: queues.waiters(key, clusterMs, Number.POSITIVE_INFINITY).map(partyOf),
+    }),
     counts: () => queues.counts(),
     releaseCommand: (...args) =>
       encodeForcedRelease(forcedRelease.id, queues.forcedRelease(...args)),
   };
 }
+
+export const zookeeperLocks = inspectedLocks('zookeeper', inspectZookeeperLocks);
+
+/** The locks that ZooKeeper's recipes hold, by name. A node's creation revision is its token. */
+export const listZookeeperLocks = (state: StateView): RecipeRow[] =>
+  runWhole(zookeeperLocks.listLocks(state, state.time)) as RecipeRow[];

@@ -1,6 +1,7 @@
 // Bindings as people read them.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { keyText } from '@lockstep/replica';
 import {
   type Binding,
   type BoundPlace,
@@ -8,7 +9,6 @@ import {
   type Extension,
   type PlaceKind,
 } from '@lockstep/state-machine';
-import { keyText } from '../keys/key-text.ts';
 
 /** The kinds of places of all adapters, by the id of their keyspace. */
 export type PlaceKinds = ReadonlyMap<number, PlaceKind>;

@@ -1,7 +1,7 @@
 // From the body of a request to the binding that it asks for.
 import type { ByteString } from '@lockstep/model';
+import { keyBytes } from '@lockstep/replica';
 import { Allowance, type Binding, type BoundPlace } from '@lockstep/state-machine';
-import { keyBytes } from '../keys/key-text.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import { isPattern, type PlaceKinds, protocolOf, stemOf } from './places.ts';
 

@@ -1,6 +1,7 @@
 // What `bridge add` checks before the log.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { keyText } from '@lockstep/replica';
 import {
   Allowance,
   type Binding,
@@ -8,7 +9,6 @@ import {
   bindingsOf,
   checkBinding,
 } from '@lockstep/state-machine';
-import { keyText } from '../keys/key-text.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import { crossingAlarm, spellingAlarm } from './alarms.ts';

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { keyBytes, keyText } from '@lockstep/replica';
 import {
   Allowance,
   allowancesOf,
@@ -15,7 +16,6 @@ import {
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import type { Bridge, BridgeChangeReply, BridgeKey, BridgeList } from '../api.ts';
-import { keyBytes, keyText } from '../keys/key-text.ts';
 import { caughtUp, submitted } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { isLiteral, mayCross } from './alarms.ts';

@@ -1,13 +1,13 @@
 // A name or place must bind the keys that it reads as. These checks run before the log, and
 // `doctor` runs them on stored bridges. Apply never does: it must keep accepting old entries.
 import type { ByteString } from '@lockstep/model';
+import { keyBytes, keyText } from '@lockstep/replica';
 import {
   type Binding,
   type BoundPlace,
   BRIDGE_LIMITS,
   type Misspelling,
 } from '@lockstep/state-machine';
-import { keyBytes, keyText } from '../keys/key-text.ts';
 import {
   isPattern,
   type PlaceKinds,

@@ -1,9 +1,10 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyContent, KeyStore, Replica } from '@lockstep/replica';
+import { keyText } from '@lockstep/replica';
 import type { HistoryReference, StateView } from '@lockstep/state-machine';
 import type { KeyRecord } from '../api.ts';
 import { ApiError } from '../route.ts';
-import { bytesOf, keyText } from './key-text.ts';
+import { bytesOf } from './json-bytes.ts';
 
 /** `clusterMs` is left out for a former version, whose lease says nothing about today. */
 export function recordOf(

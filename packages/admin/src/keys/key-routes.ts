@@ -1,5 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
 import type { Adapter, KeyStore, KeyWrite, Replica } from '@lockstep/replica';
+import { keyBytes, keyText } from '@lockstep/replica';
 import type {
   KeyChangeReply,
   KeyEntry,
@@ -11,9 +12,9 @@ import type {
 import { caughtUp, inSlices, submitted, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
+import { parseBytes } from './json-bytes.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
-import { keyBytes, keyText, parseBytes } from './key-text.ts';
 import { KeyWatch } from './key-watch.ts';
 
 export type KeySource = Pick<Adapter<never>, 'keys'>;

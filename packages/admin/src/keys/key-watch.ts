@@ -2,12 +2,12 @@ import type { ServerResponse } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type ByteString, LIMITS, type Revision } from '@lockstep/model';
 import type { KeyStore, Replica } from '@lockstep/replica';
+import { keyText } from '@lockstep/replica';
 import type { AppliedTransaction, HistoryReference } from '@lockstep/state-machine';
 import type { KeyEvent } from '../api.ts';
 import { failureOf } from '../route.ts';
 import { drained } from '../send.ts';
 import { checkRevision, readVersions, recordOf } from './key-records.ts';
-import { keyText } from './key-text.ts';
 
 /** History is looked through in steps of about so many changes, and read in smaller ones. */
 const SCANNED_PER_TURN = 4096;

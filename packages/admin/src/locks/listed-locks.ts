@@ -15,8 +15,8 @@ export function listedLocks(adapter: Pick<Adapter<never>, 'name' | 'listLocks'>)
     };
     return {
       applied() {},
-      *keys() {
-        const listed = adapter.listLocks(state, state.time);
+      *keys(_, clusterMs = state.time) {
+        const listed = adapter.listLocks(state, clusterMs);
         const listing = new NameMap<LockRow>();
         for (const row of Array.isArray(listed)
           ? listed
@@ -30,6 +30,7 @@ export function listedLocks(adapter: Pick<Adapter<never>, 'name' | 'listLocks'>)
       summary,
       holders: (key) => [summary(key) ?? []].flat(),
       queue: () => [],
+      rowFields: (key) => rows.get(key),
       counts: () => ({ held: rows.size, waiters: 0 }),
       releaseCommand() {
         const hint = "use that protocol's own client";

@@ -1,11 +1,6 @@
 import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
-import type { Adapter, InspectLocks, Replica } from '@lockstep/replica';
-import {
-  type AppliedTransaction,
-  FENCED_WRITE,
-  hasBindings,
-  type LockRow,
-} from '@lockstep/state-machine';
+import { type Adapter, type InspectLocks, lockRowOf, type Replica } from '@lockstep/replica';
+import { type AppliedTransaction, FENCED_WRITE, type LockRow } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
 import { createSlicer } from '../slicer.ts';
 import {
@@ -79,10 +74,10 @@ export class LockMonitor {
   }
 
   /** The locks with a prefix, by name. Some may be free again by the time it returns. */
-  *find(prefix: string, withPlainKeys: boolean): Sliced<FoundLock[]> {
+  *find(prefix: string, withPlainKeys: boolean, clusterMs?: number): Sliced<FoundLock[]> {
     const found: FoundLock[] = [];
     for (const source of this.sources) {
-      for (const key of source.inspector.keys(withPlainKeys)) {
+      for (const key of source.inspector.keys(withPlainKeys, clusterMs)) {
         const name = key === undefined ? undefined : source.nameOf(key);
         if (name?.startsWith(prefix)) found.push({ source, key: key!, name });
         yield;
@@ -96,21 +91,25 @@ export class LockMonitor {
     });
   }
 
-  /** The adapters' rows, with one row for each bridged lock in place of theirs. */
+  /** The rows of `/locks`, by name. */
+  *rows(clusterMs: number): Sliced<LockRow[]> {
+    while (this.#waiting !== undefined) yield;
+    return yield* mapSliced(yield* this.find('', true, clusterMs), ({ source, key }) =>
+      source.isHidden(key)
+        ? undefined
+        : lockRowOf(source.protocol, source.inspector, key, clusterMs),
+    );
+  }
+
+  /** @deprecated Use `rows`. */
   *withBridged(rows: LockRow[], clusterMs: number): Sliced<LockRow[]> {
-    if (!hasBindings(this.replica.state)) return rows;
-    const { inspector } = this.#bridge;
     const own = yield* mapSliced(rows, (row) => {
-      const key = this.sourceOf(row.door)?.keyOf(row.name);
-      return key !== undefined && inspector.represents?.(row.door, key) ? undefined : row;
+      const source = this.sourceOf(row.door);
+      return source?.isHidden(source.keyOf(row.name)) ? undefined : row;
     });
-    const bridged = yield* mapSliced(inspector.keys(false), (key): LockRow | undefined => {
-      const lock = this.#bridge.lock(key!, clusterMs, false);
-      if (lock === undefined) return undefined;
-      const { name, holder, token, leaseMsLeft, waiters } = lock;
-      return { door: BRIDGE, name, holder, token, leaseMsLeft, waiters };
-    });
-    return own.concat(bridged);
+    const { inspector } = this.#bridge;
+    const rowOf = (key?: ByteString) => lockRowOf(BRIDGE, inspector, key!, clusterMs);
+    return own.concat(yield* mapSliced(inspector.keys(false), rowOf));
   }
 
   metrics(): Metric[] {

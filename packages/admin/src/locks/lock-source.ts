@@ -6,21 +6,18 @@ import type {
   LockObserver,
   LockParty,
 } from '@lockstep/replica';
+import { keyBytes, keyText } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Contender, Lock, LockEvent } from '../api.ts';
-import { keyBytes, keyText } from '../keys/key-text.ts';
 import type { JournalEntry } from './journal.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
 
 /** The holder of a plain key is its value, which can be megabytes long. */
 const OWNER_BYTES_MAX = 1024;
-const NEEDS_ESCAPES = /[\\\x80-\xff]/;
-
-const textOf = (bytes: ByteString): string => (NEEDS_ESCAPES.test(bytes) ? keyText(bytes) : bytes);
 
 const ownerText = (owner: ByteString): string =>
-  owner.length > OWNER_BYTES_MAX ? `${textOf(owner.slice(0, OWNER_BYTES_MAX))}…` : textOf(owner);
+  owner.length > OWNER_BYTES_MAX ? `${keyText(owner.slice(0, OWNER_BYTES_MAX))}…` : keyText(owner);
 
 /** One adapter's locks: it records what the inspector reports, and converts to the API's types. */
 export class LockSource implements LockObserver {
@@ -87,7 +84,7 @@ export class LockSource implements LockObserver {
   }
 
   nameOf(key: ByteString): string {
-    return textOf(this.inspector.nameOf?.(key) ?? key);
+    return keyText(this.inspector.nameOf?.(key) ?? key);
   }
 
   keyOf(name: string): ByteString {

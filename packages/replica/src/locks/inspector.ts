@@ -13,7 +13,7 @@ export interface LockInspector {
   /** Reports what a transaction did to locks. It runs for every write, so it must be cheap. */
   applied(transaction: AppliedTransaction): void;
   /** Every key that may be a lock, in any order, and undefined for each record passed over. */
-  keys(withPlainKeys: boolean): Iterable<ByteString | undefined>;
+  keys(withPlainKeys: boolean, clusterMs?: number): Iterable<ByteString | undefined>;
   /** The name that people see; no two keys have the same. Left out: the key itself. */
   nameOf?(key: ByteString): ByteString;
   /** The inverse of `nameOf`. */
@@ -23,6 +23,8 @@ export interface LockInspector {
   holders(key: ByteString, clusterMs: number): LockParty[];
   /** The first `limit` waiters, in order. */
   queue(key: ByteString, clusterMs: number, limit: number): LockParty[];
+  /** Further fields of the lock's row in `/locks`. */
+  rowFields?(key: ByteString, clusterMs: number): object | undefined;
   counts(): { readonly held: number; readonly waiters: number };
   /** The command of a `forcedReleaseProcedure` that removes the holders with these tokens. */
   releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;

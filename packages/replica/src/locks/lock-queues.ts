@@ -20,6 +20,8 @@ export interface Contender {
 export interface QueueRules<C extends Contender> {
   /** The holders among a lock's contenders, which come oldest first. At least one. */
   holdersOf(contenders: readonly C[]): readonly C[];
+  /** A record that holds nothing, of a client that also waits with another record. */
+  duplicateOf?(contenders: readonly C[], holders: readonly C[]): C | undefined;
   /** The order of two contenders with the same token. */
   compare(a: Pick<C, 'key'>, b: Pick<C, 'key'>): number;
   leaseText(id: bigint): string;
@@ -29,6 +31,7 @@ interface Queue<C> {
   readonly name: ByteString;
   readonly contenders: C[];
   holders: readonly C[];
+  duplicate: C | undefined;
   /** Whether it changed since the last `settle`. */
   isChanged: boolean;
 }
@@ -47,7 +50,8 @@ export class LockQueues<C extends Contender> {
   readonly #changed: Queue<C>[] = [];
   readonly #joined: [name: ByteString, contender: C][] = [];
   #contenders = 0;
-  #holders = 0;
+  /** Holders and duplicates. */
+  #notWaiting = 0;
   /** Until then the index is incomplete, and would report a waiter as a holder. */
   #isLoaded = false;
 
@@ -70,7 +74,13 @@ export class LockQueues<C extends Contender> {
   join(name: ByteString, contender: C): void {
     let queue = this.#queues.get(name);
     if (queue === undefined) {
-      queue = { name, contenders: [contender], holders: NOBODY, isChanged: false };
+      queue = {
+        name,
+        contenders: [contender],
+        holders: NOBODY,
+        duplicate: undefined,
+        isChanged: false,
+      };
       this.#queues.set(name, queue);
     } else {
       const at = this.#positionOf(queue, contender);
@@ -125,7 +135,7 @@ export class LockQueues<C extends Contender> {
   }
 
   counts(): { held: number; waiters: number } {
-    return { held: this.#queues.size, waiters: this.#contenders - this.#holders };
+    return { held: this.#queues.size, waiters: this.#contenders - this.#notWaiting };
   }
 
   summary(name: ByteString, clusterMs: number): LockSummary | undefined {
@@ -136,7 +146,7 @@ export class LockQueues<C extends Contender> {
       owner: first.owner,
       token: first.token,
       leaseMsLeft: Math.max(0, (this.#state.lease(first.lease)?.deadline ?? 0) - clusterMs),
-      waiters: queue.contenders.length - queue.holders.length,
+      waiters: queue.contenders.length - notWaiting(queue),
     };
   }
 
@@ -146,7 +156,8 @@ export class LockQueues<C extends Contender> {
   }
 
   waiters(name: ByteString, clusterMs: number, limit: number): LockParty[] {
-    const waiters = this.contendersOf(name).filter(({ holds }) => !holds);
+    const duplicate = this.#queues.get(name)?.duplicate;
+    const waiters = this.contendersOf(name).filter((one) => !one.holds && one !== duplicate);
     return waiters.slice(0, limit).map((one) => this.#party(one, one.askedAt, clusterMs));
   }
 
@@ -188,8 +199,10 @@ export class LockQueues<C extends Contender> {
     }
     for (const holder of former) holder.holds = false;
     for (const holder of holders) holder.holds = true;
-    this.#holders += holders.length - former.length;
+    this.#notWaiting -= notWaiting(queue);
     queue.holders = holders;
+    queue.duplicate = this.#rules.duplicateOf?.(contenders, holders);
+    this.#notWaiting += notWaiting(queue);
     queue.isChanged = false;
     if (contenders.length === 0) this.#queues.delete(name);
   }
@@ -207,6 +220,9 @@ export class LockQueues<C extends Contender> {
     return low;
   }
 }
+
+const notWaiting = ({ holders, duplicate }: Queue<unknown>): number =>
+  holders.length + (duplicate === undefined ? 0 : 1);
 
 const since = (from: ClusterTimeMs | undefined, now: ClusterTimeMs): number | undefined =>
   from === undefined ? undefined : Math.max(0, now - from);

@@ -1,14 +1,15 @@
 import { isUtf8 } from 'node:buffer';
 import type { ByteString } from '@lockstep/model';
-import type { Bytes } from '../api.ts';
 
 const escaped = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
+const NEEDS_ESCAPES = /[\\\x80-\xff]/;
 /** A lead byte and what may continue it, or any other byte above ASCII. */
 const SEQUENCE =
   /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
 /** UTF-8 text, with `\xNN` for other bytes and for a backslash that would read as such. */
 export function keyText(key: ByteString): string {
+  if (!NEEDS_ESCAPES.test(key)) return key;
   return key.replace(/\\(?=x)/g, escaped).replace(SEQUENCE, (sequence) => {
     const bytes = Buffer.from(sequence, 'latin1');
     return isUtf8(bytes) ? bytes.toString() : [...sequence].map(escaped).join('');
@@ -20,17 +21,4 @@ export function keyBytes(text: string): ByteString {
   return Buffer.from(text)
     .toString('latin1')
     .replace(/\\x([0-9a-fA-F]{2})/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
-}
-
-export function bytesOf(value: Uint8Array): Bytes {
-  const buffer = Buffer.from(value.buffer, value.byteOffset, value.length);
-  return isUtf8(buffer) ? { text: buffer.toString() } : { base64: buffer.toString('base64') };
-}
-
-/** Undefined unless `given` is a `Bytes`. */
-export function parseBytes(given: unknown): Uint8Array | undefined {
-  const { text, base64 } = (given ?? {}) as { text?: unknown; base64?: unknown };
-  if (typeof text === 'string') return Buffer.from(text);
-  if (typeof base64 !== 'string' || /[^A-Za-z0-9+/=]/.test(base64)) return undefined;
-  return Buffer.from(base64, 'base64');
 }
