@@ -251,7 +251,7 @@ describe('a bridged lock', () => {
       return redis.call('set', KEYS[1], 'b', 'NX')`;
     expect(await failure(redis.call('EVAL', twice, 1, name))).toMatch(/^NOPERM/);
     const polled = await setNx(name);
-    expect(await failure(redis.call('HSETNX', name, 'owner', 'b'))).toMatch(/^WRONGTYPE/);
+    expect(await failure(redis.call('HSETNX', name, 'owner', 'b'))).toMatch(/^NOPERM/);
     await redis.call('DEL', name);
     expect(await waiter.token).toBeGreaterThan(polled);
     await redis.call('DEL', name);
@@ -387,11 +387,8 @@ describe('a bridged lock', () => {
     expect(await add('live')).toMatchObject({ changed: true });
     expect(await add('live')).toMatchObject({ changed: false });
     const late = await etcdContender('live');
-    expect([await one.holds(), await late.holds(), await setNx('live')]).toEqual([
-      true,
-      false,
-      null,
-    ]);
+    const shown = await redis.call('EXISTS', 'live');
+    expect([await one.holds(), await late.holds(), shown]).toEqual([true, false, 1]);
     expect((await remove('live')).status).toBe(423);
     await late.release();
     expect((await remove('live')).status).toBe(423);

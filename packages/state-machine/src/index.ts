@@ -7,8 +7,10 @@ export {
   bindingIndex,
   bridgedLock,
   hasBindings,
+  hasStrictBindings,
   STRICT_BRIDGE_LEVEL,
 } from './bridge/bindings.ts';
+export { isClosedAt } from './bridge/delays.ts';
 export {
   type Binding,
   type BindOutcome,
@@ -30,7 +32,9 @@ export {
   spotAtKey,
 } from './bridge/queue.ts';
 export { BRIDGED_OWNER_BYTES_MAX, TURN_MS_OPTION } from './bridge/queue-writes.ts';
+export { Cause as BridgeCause } from './bridge/refusals.ts';
 export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
+export { useLastsMs, useLeftMs } from './bridge/users.ts';
 export * from './contract.ts';
 export { CHECK_BYTES, Table } from './image.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';

@@ -31,6 +31,7 @@ import {
   type RefusedClaims,
   type StateMachine,
   type StateMachineOptions,
+  type UnservedClaim,
   type VoidReason,
 } from './contract.ts';
 import { EntryTail } from './entry-tail.ts';
@@ -130,6 +131,10 @@ class Machine extends StoreReader implements StateMachine {
 
   refusedClaims(): readonly RefusedClaims[] {
     return this.#refusals.list();
+  }
+
+  noteRefusal(claim: UnservedClaim): void {
+    this.#refusals.add(claim, this.time);
   }
 
   get memoryBytes(): number {
@@ -363,8 +368,9 @@ class Machine extends StoreReader implements StateMachine {
       if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
       tx.undo();
       if (error instanceof BudgetExceeded) return voided('budget');
-      if (error.claim !== undefined) this.#refusals.add(error.claim, tx.time);
-      return voided('bridged');
+      if (error.claim === undefined) return voided('bridged');
+      this.#refusals.add(error.claim, tx.time);
+      return { kind: 'void', reason: 'bridged', cause: error.claim.cause };
     }
     if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) {
       tx.undo();

@@ -42,10 +42,13 @@ export class RecordWrites {
       const lease = options?.lease ?? 0;
       const deadline = options?.deadline ?? 0;
       const { plain } = keyspace.codec;
-      const token = (tx.bridge.isActive && tx.bridge.ticketFor(keyspace, key)) || revision;
+      const ticket = tx.bridge.isActive && tx.bridge.ticketFor(keyspace, key);
+      const token = ticket || options?.createRevision || revision;
       record = makeRecord(plain, value, token, revision, 1, token, lease, deadline);
     } else {
-      const renewed = takesToken(keyspace, before, value, options);
+      const renewed =
+        takesToken(keyspace, before, value, options) &&
+        (options?.token === 'new' || !tx.bridge.keepsTicket(keyspace, key));
       if (renewed && before.token === revision) revision = tx.anotherRevision();
       record = replacement(keyspace, before, value, revision, renewed, options);
     }

@@ -105,7 +105,13 @@ it.runIf(isLong)(
         await stopOld();
       }
     }
-    await bridge('remove');
+    // The bridge remembers redis-py's polls for a minute.
+    const isRemoved = () =>
+      bridge('remove').then(
+        () => true,
+        () => false,
+      );
+    await until(isRemoved, WITHIN_MS, () => 'the removal');
     const atRemoval = written['@lockstep/client'];
     await until(() => written['@lockstep/client'] > atRemoval + 2 * WORKERS, WITHIN_MS);
     await Promise.all(fleet.map((stop) => stop()));

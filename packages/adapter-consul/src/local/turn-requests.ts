@@ -1,6 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { BridgeRole, contendersOf, spotAtKey } from '@lockstep/state-machine';
+import {
+  BridgeRole,
+  contendersOf,
+  hasStrictBindings,
+  spotAtKey,
+  useLastsMs,
+  useLeftMs,
+} from '@lockstep/state-machine';
 import { encodeAskForTurn } from '../procedures/turn.ts';
 import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
 import { SESSION_LEASE } from '../state/keyspaces.ts';
@@ -19,6 +26,13 @@ export class TurnRequests {
     this.#replica = replica;
   }
 
+  /** A query of a bridged key ends early, so that its client asks again before it is forgotten. */
+  waitMsMax(key: ByteString): number {
+    const { state } = this.#replica;
+    const isBridged = hasStrictBindings(state) && spotAtKey(state, ...holdPlaceOf(key));
+    return isBridged ? useLastsMs(state) / 2 : Number.POSITIVE_INFINITY;
+  }
+
   /** A query has begun to wait for this key. */
   waits(key: ByteString, options: ReadOptions): void {
     if (this.#asked.has(key) || !this.#needsTurn(key, options)) return;
@@ -31,10 +45,13 @@ export class TurnRequests {
     const { state } = this.#replica;
     const spot = spotAtKey(state, ...holdPlaceOf(key));
     const hold = spot && holdOf(state, key)?.value;
-    // Without a session, the client only watches.
-    if (!spot || !hold || state.leaseCount(SESSION_LEASE) === 0) return false;
+    if (!spot || !hold) return false;
     // That is how the holder of a Go lock watches its own key.
     if (consistency === 'consistent' && hold.session !== MIRROR_SESSION) return false;
+    if (hasStrictBindings(state) && useLeftMs(state, spot) < (3 / 4) * useLastsMs(state))
+      return true;
+    // Without a session, the client only watches.
+    if (state.leaseCount(SESSION_LEASE) === 0) return false;
     const contenders = contendersOf(state, spot.lock.name);
     return !contenders.some(({ place, role }) => place === spot.place && role === BridgeRole.Turn);
   }

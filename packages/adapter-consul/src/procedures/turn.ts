@@ -1,7 +1,7 @@
 import { BinaryWriter, type ByteString, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { holdOf, holdPlaceOf } from '../state/holds.ts';
-import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { CONSUL_LEVEL, SESSION_LEASE } from '../state/keyspaces.ts';
 import { ProcedureId } from './ids.ts';
 
 export function encodeAskForTurn(key: ByteString): Uint8Array {
@@ -17,6 +17,10 @@ export const askForTurn: Procedure<ByteString, void> = {
   readOnly: false,
   decode: (reader) => reader.byteString(),
   run(tx, key) {
-    if (holdOf(tx, key) !== undefined) tx.bridge?.refused(...holdPlaceOf(key));
+    if (holdOf(tx, key) === undefined) return;
+    // Without a session, the client only watches.
+    const watches = tx.bridge?.isStrict && tx.leaseCount(SESSION_LEASE) === 0;
+    if (watches) tx.bridge?.watched?.(...holdPlaceOf(key));
+    else tx.bridge?.refused(...holdPlaceOf(key));
   },
 };

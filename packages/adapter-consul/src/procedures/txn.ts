@@ -5,12 +5,18 @@ import {
   type Term,
   writeCommandHead,
 } from '@lockstep/model';
-import type { Procedure, Transaction } from '@lockstep/state-machine';
+import {
+  BridgeCause,
+  type Procedure,
+  type Transaction,
+  type UnservedClaim,
+} from '@lockstep/state-machine';
 import { Draft } from '../state/draft.ts';
-import { holdOf, holdPlaceOf } from '../state/holds.ts';
-import { keyIndexes } from '../state/indexes.ts';
+import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
+import { keyIndexes, pairsUnder } from '../state/indexes.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
 import { type Operation, readOperation, writeOperation } from '../state/operation.ts';
+import { claimOn, Unserved, unservedOperation } from '../state/unserved-claims.ts';
 import { type Evaluation, evaluate } from '../state/verbs.ts';
 import { ProcedureId } from './ids.ts';
 
@@ -61,6 +67,24 @@ function isOutdated(tx: Transaction, seen: Seen, draft: Draft): boolean {
   return false;
 }
 
+/** What the bridge refuses of a transaction, if anything. */
+function refusalOf(
+  tx: Transaction,
+  operations: readonly Operation[],
+  { failures }: Evaluation,
+): UnservedClaim | undefined {
+  const unserved = unservedOperation(tx, operations);
+  const failure = failures.find(({ fault }) => fault === 'mirror' || fault === 'evades-bridge');
+  if (unserved !== undefined || failure === undefined) return unserved;
+  const { verb, key } = operations[failure.at]!;
+  if (failure.fault !== 'mirror') return claimOn(tx, key, Unserved.Suffix);
+  const mirror =
+    verb === 'delete-tree'
+      ? pairsUnder(tx, key).find(([, { value }]) => value.session === MIRROR_SESSION)![0]
+      : key;
+  return claimOn(tx, mirror, BridgeCause.Mirror, key);
+}
+
 export const txnProcedure: Procedure<Txn, TxnResult> = {
   id: ProcedureId.Txn,
   version: 1,
@@ -76,6 +100,8 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   run(tx, txn) {
     const draft = new Draft(tx, tx.nextRevision);
     const evaluation = evaluate(draft, txn.operations);
+    const refusal = tx.bridge?.isStrict && refusalOf(tx, txn.operations, evaluation);
+    if (refusal) tx.bridge?.reject?.(refusal);
     for (const { at, fault } of evaluation.failures) {
       if (fault !== 'held' && fault !== 'lock-delay') continue;
       tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));

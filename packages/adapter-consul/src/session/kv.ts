@@ -54,7 +54,8 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
     answer: (state, headers) => answer(state, key, headers, query),
     waits: () => isPrefix || context.turns.waits(key, options),
   };
-  context.queries.serve(call, options, read);
+  const waitMs = isPrefix ? options.waitMs : Math.min(options.waitMs, context.turns.waitMsMax(key));
+  context.queries.serve(call, waitMs < options.waitMs ? { ...options, waitMs } : options, read);
 }
 
 type Answer = (

@@ -2,12 +2,12 @@ import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import { BRIDGED, failureReply, NO_SPACE } from '../wire/errors.ts';
+import { BRIDGED, bridgedBecause, failureReply, NO_SPACE } from '../wire/errors.ts';
 import type { Context } from './context.ts';
 
-function voidReply(reason: string): Reply {
+function voidReply(reason: string, cause: string | undefined): Reply {
   if (reason === 'no-space') return NO_SPACE;
-  if (reason === 'bridged') return BRIDGED;
+  if (reason === 'bridged') return cause === undefined ? BRIDGED : bridgedBecause(cause);
   return textReply(500, `The request was not applied (${reason}). Retry it.`);
 }
 
@@ -21,7 +21,7 @@ export function submit<R>(
   replica.submit(command, {
     applied(outcome) {
       if (outcome.kind === 'done') applied(outcome.result as R);
-      else call.reply(voidReply(outcome.reason));
+      else call.reply(voidReply(outcome.reason, outcome.cause));
     },
     failed: (error) => call.reply(failureReply(error)),
   });

@@ -4,13 +4,14 @@ import { keyAddress, namedAddress } from './bridge-address.ts';
 import { breakHold, putEntry } from './entry-writes.ts';
 import { heldKeyAt, holdPlaceOf, MIRROR_SESSION } from './holds.ts';
 import { ENTRIES, type Hold, KEY_BYTES_MAX, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
+import { placeName, unservedIn } from './unserved-claims.ts';
 
 /** Go's Lock refuses a key with other flags. */
 export const LOCK_FLAGS = 3304740253564472344n;
 
-function placeOf(name: string, keyspace: KeyspaceDefinition<Hold>): KeyPlace {
+function placeOf(keyspace: KeyspaceDefinition<Hold>): KeyPlace {
   return {
-    name,
+    name: placeName(keyspace),
     form: 'key',
     keyspace,
     isLocation(location) {
@@ -18,6 +19,8 @@ function placeOf(name: string, keyspace: KeyspaceDefinition<Hold>): KeyPlace {
       return key.length <= KEY_BYTES_MAX && holdPlaceOf(key)[0] === keyspace;
     },
     ownerOf: (reader, location) => reader.get(keyspace, location)!.value.session,
+    isDelay: ({ value }) => (value as Hold).session === '',
+    unserved: unservedIn(keyspace),
     putMirror(tx, location, owner) {
       const key = heldKeyAt(keyspace, location);
       const present = tx.get(ENTRIES, key)?.value;
@@ -35,6 +38,6 @@ function placeOf(name: string, keyspace: KeyspaceDefinition<Hold>): KeyPlace {
 
 /** `consul` is the lock that `consul lock LOCATION` takes, and `consul/key` any other key. */
 export const consulPlaces: readonly KeyPlace[] = [
-  { ...placeOf('consul', NAMED_HOLDS), ...namedAddress },
-  { ...placeOf('consul/key', KEY_HOLDS), ...keyAddress },
+  { ...placeOf(NAMED_HOLDS), ...namedAddress },
+  { ...placeOf(KEY_HOLDS), ...keyAddress },
 ];

@@ -28,6 +28,9 @@ export const BRIDGED = textReply(
     'See `lockstep locks`.',
 );
 
+export const bridgedBecause = (cause: string): Reply =>
+  textReply(403, `Permission denied: the key belongs to a bridged lock. ${cause}`);
+
 export const NO_NAMESPACES = textReply(
   400,
   'Namespaces and partitions are not supported. Remove them.',

@@ -21,11 +21,14 @@ export const etcdPlace: QueuePlace = {
     const value = valueBytes(reader.get(ETCD, key)!.value).subarray(0, BRIDGED_OWNER_BYTES_MAX);
     return toByteString(value) || key.slice(key.lastIndexOf('/') + 1);
   },
-  addMirror(tx, location, { ticket, owner, ownKey }) {
+  addMirror(tx, location, { ticket, owner, ownKey, isLost }) {
     if (isOccupied(tx, location)) return undefined;
-    if (ownKey !== undefined) return '';
+    if (ownKey !== undefined && !isLost) return '';
     const key = `${location}/${MIRROR}${ticket}`;
-    tx.put(ETCD, key, fromByteString(owner), { lease: NO_LEASE });
+    tx.put(ETCD, key, fromByteString(owner), {
+      lease: NO_LEASE,
+      ...(isLost && { createRevision: ticket }),
+    });
     return key;
   },
   remove(tx, key) {

@@ -1,5 +1,5 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { bridgedValue } from '../state/bridge-place.ts';
+import { bridgedValue, ownerAsText } from '../state/bridge-place.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
@@ -28,7 +28,8 @@ import { flatItems, OK, type Reply } from '../wire/reply.ts';
 const getHash = (execution: Execution, key: ByteString) => getCollection(execution, key, 'hash');
 
 function fieldOf(execution: Execution, argv: readonly ByteString[]): ByteString | undefined {
-  if (bridgedValue(execution, argv[1]!)?.kind === 'string') return undefined;
+  const kind = bridgedValue(execution, argv[1]!)?.kind;
+  if (kind === 'string' || (kind === 'zset' && ownerAsText(execution, argv[1]!))) return undefined;
   const value = memberValue(execution, getHash(execution, argv[1]!), argv[2]!) as
     | ByteString
     | undefined;

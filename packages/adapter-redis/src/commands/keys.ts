@@ -1,4 +1,5 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
+import { ownerAsText } from '../state/bridge-place.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
@@ -39,7 +40,10 @@ function exists(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function type(execution: Execution, argv: readonly ByteString[]): Reply {
-  return status(execution.get(argv[1]!)?.value.kind ?? 'none');
+  const kind = execution.get(argv[1]!)?.value.kind ?? 'none';
+  // Symfony's scripts take a string for another library's lock, and fail on Redisson's hash.
+  const isOthers = kind === 'hash' && execution.inScript && ownerAsText(execution, argv[1]!);
+  return status(isOthers ? 'string' : kind);
 }
 
 /** Puts a record elsewhere: its deadline comes along, the token is a new one. */

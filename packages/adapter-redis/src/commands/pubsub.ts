@@ -1,12 +1,16 @@
 import type { ByteString } from '@lockstep/model';
+import { hasStrictBindings, spotAtKey } from '@lockstep/state-machine';
 import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
+import { placeName } from '../state/bridge-place.ts';
 import type { Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
 import { DOOR, type MessageEvent } from '../state/notification.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
+import { Unserved } from '../state/unserved-claims.ts';
 import { writing } from '../values/access.ts';
 import { matches } from '../values/scan-options.ts';
-import { CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
+import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 
@@ -25,6 +29,16 @@ export function refusesMore({ counts }: DoorSession, more: number): Reply | unde
   return count > NAMES_MAX ? tooMany('subscriptions of a connection') : undefined;
 }
 
+/** portalocker holds the lock NAME by a subscription, on a connection called `NAME-lock…`. */
+function refuseChannelLock({ name, db, door }: DoorSession, key: ByteString): void {
+  const { state } = door.replica;
+  if (!hasStrictBindings(state) || !name.startsWith(`${key}-lock`)) return;
+  const spot = spotAtKey(state, keyspaceOf(db), key);
+  if (spot === undefined) return;
+  state.noteRefusal?.({ lock: spot.lock.name, place: placeName(db), key, cause: Unserved.Channel });
+  throw new CommandError(bridgedBecause(Unserved.Channel));
+}
+
 function subscriber(kind: SubscriptionKind, word: string) {
   return (session: DoorSession, argv: readonly ByteString[]): Reply => {
     if (argv.some((name) => name.length > NAME_BYTES_MAX)) {
@@ -32,6 +46,7 @@ function subscriber(kind: SubscriptionKind, word: string) {
     }
     const refusal = refusesMore(session, argv.length - 1);
     if (refusal !== undefined) return refusal;
+    if (kind === 'channel') refuseChannelLock(session, argv[1]!);
     const items = argv.slice(1).map((name): Reply => {
       session.subscribe(kind, name);
       return { kind: 'push', items: [word, name, countShown(session, kind)] };

@@ -14,6 +14,7 @@ import {
   textOf,
   writing,
 } from '../values/access.ts';
+import { renewIfBridged } from '../values/bridged-claims.ts';
 import { type Comparison, countedDigest, holdsFor, isComparison } from '../values/comparison.ts';
 import { type Expiry, type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
@@ -91,6 +92,9 @@ function holds(
   }
 }
 
+const needsHolder = (condition: Condition | undefined): boolean =>
+  condition?.kind === 'XX' || condition?.kind === 'IFEQ' || condition?.kind === 'IFDEQ';
+
 function set(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
   const options = argv.length === 3 ? undefined : parseOptions(execution, argv);
@@ -113,6 +117,7 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
   if (options.token !== undefined) {
     admitToken(writing(execution), keyFence(execution.db, key), key, options.token);
   }
+  if (needsHolder(options.condition)) renewIfBridged(execution, key, argv[2]!);
   const kept = options.keepTtl ? keptExpiry(record) : expiry;
   const isClaimed = claims(execution, record, argv[2]!, options.condition?.kind === 'NX', kept);
   const token = applySet(execution, key, argv[2]!, kept, isClaimed);
@@ -196,6 +201,7 @@ function msetex(execution: Execution, argv: readonly ByteString[]): Reply {
       : positiveExpiry(execution, unit, amount, 'msetex');
   if (!pairs.every(([key]) => holds(execution, key, condition, execution.get(key)))) return 0;
   for (const [key, text] of pairs) {
+    if (needsHolder(condition)) renewIfBridged(execution, key, text);
     const kept = options.keepTtl ? keptExpiry(execution.get(key)) : expiry;
     const isClaimed = claims(execution, execution.get(key), text, condition?.kind === 'NX', kept);
     applySet(execution, key, text, kept, isClaimed);

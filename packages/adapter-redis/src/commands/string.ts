@@ -1,5 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import { bridgedOwner, bridgedValue } from '../state/bridge-place.ts';
+import { bridgedOwner, bridgedValue, ownerAsText } from '../state/bridge-place.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
@@ -22,7 +22,7 @@ const LONG_DOUBLE_LEVEL = 2;
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
   const bridged = bridgedValue(execution, argv[1]!);
   if (bridged?.kind === 'hash') return bridgedOwner(bridged);
-  return getText(execution, argv[1]!) ?? null;
+  return (bridged && ownerAsText(execution, argv[1]!)) ?? getText(execution, argv[1]!) ?? null;
 }
 
 function mget(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -69,7 +69,7 @@ function strlen(execution: Execution, argv: readonly ByteString[]): Reply {
 function getrange(execution: Execution, argv: readonly ByteString[]): Reply {
   const start = clampInteger(requireInteger(argv[2]!));
   const end = clampInteger(requireInteger(argv[3]!));
-  const text = getText(execution, argv[1]!) ?? '';
+  const text = ownerAsText(execution, argv[1]!) ?? getText(execution, argv[1]!) ?? '';
   if (start < 0 && end < 0 && start > end) return '';
   const from = Math.max(0, start < 0 ? text.length + start : start);
   const to = Math.max(0, end < 0 ? text.length + end : end);
@@ -90,11 +90,23 @@ function setrange(execution: Execution, argv: readonly ByteString[]): Reply {
   return next.length;
 }
 
+const FENCED_TOKEN_LEVEL = 4;
+
+/**
+ * The script of Redisson's fenced lock counts its tokens in a key, which a restore sets back or
+ * loses. The revision never goes back, so the counter keeps up with it.
+ */
+function fencedTokenFloor({ tx, inScript }: Execution, key: ByteString): number | undefined {
+  if (!inScript || tx === undefined || tx.featureLevel < FENCED_TOKEN_LEVEL) return undefined;
+  return key.startsWith('redisson_lock_token:') ? tx.nextRevision : undefined;
+}
+
 function increment(execution: Execution, key: ByteString, by: Integer, event: string): Reply {
   const text = getText(execution, key);
   const present = text === undefined ? 0 : parseInteger(text);
   if (present === undefined) throw new CommandError(NOT_AN_INTEGER);
-  const sum = addIntegers(present, by);
+  const floor = by === 1 ? fencedTokenFloor(execution, key) : undefined;
+  const sum = floor !== undefined && floor > present ? floor : addIntegers(present, by);
   if (sum === undefined) throw new CommandError(OVERFLOW);
   updateText(execution, key, String(sum));
   execution.notify('$', event, key);

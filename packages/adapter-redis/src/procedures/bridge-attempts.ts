@@ -8,12 +8,12 @@ import { isError, isQueued, type Reply } from '../wire/reply.ts';
 import type { QueuedCommand } from './queued-commands.ts';
 
 /** Scripts count, because many lock libraries only ask EXISTS before they give up. */
-const SCRIPTS = new Set(['eval', 'evalsha', 'fcall']);
+export const SCRIPTS = new Set(['eval', 'evalsha', 'fcall']);
 /** An attempt has no more words than this before NX, or among which its owner is. */
 const WORDS_MAX = 16;
 
 /** The words that may name the owner; undefined if the command cannot be an attempt. */
-function ownerWords(name: string, argv: readonly ByteString[]): ByteString[] | undefined {
+export function ownerWords(name: string, argv: readonly ByteString[]): ByteString[] | undefined {
   if (SCRIPTS.has(name)) {
     const from = 3 + Number(argv[2]);
     return argv.slice(from, from + WORDS_MAX);
@@ -26,10 +26,10 @@ function ownerWords(name: string, argv: readonly ByteString[]): ByteString[] | u
   return name === 'lock|acquire' ? argv.slice(3, 4) : undefined;
 }
 
-const isNumber = (word: ByteString): boolean => /^[\d.-]+$/.test(word);
+export const isNumber = (word: ByteString): boolean => /^[\d.-]+$/.test(word);
 
 /** The longest word that is no number: TTLs are alike for all clients, and timestamps change. */
-function claimantIn(words: readonly ByteString[]): ByteString {
+export function claimantIn(words: readonly ByteString[]): ByteString {
   const names = words.filter((word) => !isNumber(word));
   return names.reduce((longest, word) => (word.length > longest.length ? word : longest), '');
 }
@@ -63,7 +63,7 @@ function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undef
   return { keys, mayBeRelease: isScript && !words.some(isNumber) };
 }
 
-/** Runs the commands of a transaction. If they write nothing, their attempts were refused. */
+/** Runs a transaction at level 3: if its commands write nothing, their attempts were refused. */
 export function runAttempts(
   tx: Transaction,
   commands: readonly QueuedCommand[],

@@ -44,6 +44,11 @@ const KEY_MISS_STEPS = 40;
 /** What an item of a reply takes beside its own bytes. */
 const ITEM_BYTES = 16;
 
+/** Sees each command that is about to run, also those inside another. It may throw. */
+export interface CommandWatcher {
+  before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void;
+}
+
 export interface ExecutionOptions {
   readonly reader: StateReader;
   readonly tx?: Transaction;
@@ -60,6 +65,7 @@ export interface ExecutionOptions {
   readonly seed?: number;
   /** Hears what scripts call where no transaction has events. */
   readonly called?: (event: CalledEvent) => void;
+  readonly watcher?: CommandWatcher | undefined;
 }
 
 /** One command, or one transaction's row of commands, on a state. */
@@ -76,6 +82,7 @@ export class CommandExecution implements Execution {
   #allowance: Allowance | undefined;
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
+  readonly #watcher: CommandWatcher | undefined;
   /** A key was not found since the last look at that. */
   #hasMissed = false;
   #hasWrittenWhenFull = false;
@@ -94,6 +101,7 @@ export class CommandExecution implements Execution {
     this.nested = options.nested ?? false;
     this.#allowance = options.allowance;
     this.#called = options.called;
+    this.#watcher = options.watcher;
     this.#seed = options.seed;
   }
 
@@ -139,6 +147,7 @@ export class CommandExecution implements Execution {
     if (this.reader.featureLevel >= COUNTED_LEVEL) {
       this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
     }
+    this.#watcher?.before(this, spec, argv);
     try {
       const reply = spec.run(this, argv);
       if (this.nested && this.#hasMissed) this.#tellMisses(spec, argv);

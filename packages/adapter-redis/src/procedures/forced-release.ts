@@ -4,6 +4,7 @@ import { dropElements, elementValue } from '../state/collections.ts';
 import { numberKey } from '../state/element-index.ts';
 import { redisKeyspaces } from '../state/keyspaces.ts';
 import { DOOR, type MessageEvent, notifyKeyspace } from '../state/notification.ts';
+import { redissonName } from '../state/unserved-claims.ts';
 import type { Collection } from '../state/value.ts';
 
 /** Deletes a lock. A holder's `key` is one byte for the database, then the Redis key. */
@@ -22,9 +23,6 @@ export const forcedRelease = forcedReleaseProcedure(
     return true;
   },
 );
-
-const redissonName = (prefix: string, key: ByteString): ByteString =>
-  key.includes('{') ? `${prefix}:${key}` : `${prefix}:{${key}}`;
 
 /** Redisson's waiters sleep until the message that its own unlock scripts publish. */
 function wakeRedisson(tx: Transaction, db: number, key: ByteString, lock: Collection): void {

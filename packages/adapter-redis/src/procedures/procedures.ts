@@ -54,7 +54,7 @@ import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { runAttempts } from './bridge-attempts.ts';
-import { CommandExecution, runCommand } from './execution.ts';
+import { CommandExecution, type CommandWatcher, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import {
@@ -64,6 +64,7 @@ import {
   type Turn,
   writeTurns,
 } from './queued-commands.ts';
+import { StrictAttempts } from './strict-attempts.ts';
 import { loggedExecution } from './tracked-execution.ts';
 
 /** Commands as the log holds them: the client's own words behind a small head. */
@@ -221,14 +222,29 @@ export function commandWords(command: Uint8Array): readonly ByteString[] {
   return decodeArguments(new BinaryReader(decodeCommand(command).args)).argv;
 }
 
-function runOne(tx: Transaction, { db, client, argv }: CommandArguments): Reply {
+function runOne(
+  tx: Transaction,
+  { db, client, argv }: CommandArguments,
+  watcher?: CommandWatcher,
+): Reply {
   const { time, wall, principal } = tx;
-  const options = { reader: tx, tx, time, wall, principal, db, client };
+  const options = { reader: tx, tx, time, wall, principal, db, client, watcher };
   return runCommand(loggedExecution(options), argv);
 }
 
-const runBridged = (tx: Transaction, args: CommandArguments): Reply =>
-  runAttempts(tx, [args], () => [runOne(tx, args)])[0]!;
+/** Runs commands while any name is bridged. */
+function runBridged(
+  tx: Transaction,
+  commands: readonly QueuedCommand[],
+  run: (watcher?: CommandWatcher) => Reply[],
+): Reply[] {
+  if (!tx.bridge?.isStrict) return runAttempts(tx, commands, run);
+  const attempts = new StrictAttempts(tx);
+  return attempts.run(commands, () => run(attempts));
+}
+
+const runOneBridged = (tx: Transaction, args: CommandArguments): Reply =>
+  runBridged(tx, [args], (watcher) => [runOne(tx, args, watcher)])[0]!;
 
 const command: Procedure<CommandArguments, Reply> = {
   id: ProcedureNumber.command,
@@ -237,7 +253,7 @@ const command: Procedure<CommandArguments, Reply> = {
   readOnly: false,
   decode: decodeArguments,
   run(tx, args) {
-    const reply = tx.bridge?.isActive ? runBridged(tx, args) : runOne(tx, args);
+    const reply = tx.bridge?.isActive ? runOneBridged(tx, args) : runOne(tx, args);
     freeDropped(tx);
     return reply;
   },
@@ -286,8 +302,9 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const { time, wall, principal } = tx;
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
-    const run = (): Reply[] => runQueued(options, commands, turns);
-    const replies = tx.bridge?.isActive ? runAttempts(tx, commands, run) : run();
+    const run = (watcher?: CommandWatcher): Reply[] =>
+      runQueued({ ...options, watcher }, commands, turns);
+    const replies = tx.bridge?.isActive ? runBridged(tx, commands, run) : run();
     freeDropped(tx);
     return replies;
   },
@@ -318,8 +335,12 @@ const transactionUnderLocks: Procedure<
     if (stood.includes(false)) return NULL_ARRAY;
     const isHeld = ({ db, key, token }: HeldLock) =>
       tx.get(keyspaceOf(db), key)?.token === token && !isClosed(tx, keyspaceOf(db), key);
-    if (!locks.every(isHeld)) tx.emit(FENCED_WRITE, DOOR);
-    return locks.every(isHeld) ? transaction.run(tx, args) : NULL_ARRAY;
+    if (!locks.every(isHeld)) {
+      tx.emit(FENCED_WRITE, DOOR);
+      return NULL_ARRAY;
+    }
+    for (const { db, key } of locks) tx.bridge?.renews?.(keyspaceOf(db), key);
+    return transaction.run(tx, args);
   },
 };
 

@@ -24,7 +24,7 @@ import { monitorsOfProcess } from '../state/monitored.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import {
-  BRIDGED,
+  bridgedBecause,
   LOGIN_LATER,
   OUT_OF_MEMORY,
   OVER_BUDGET,
@@ -737,7 +737,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     if (slot.tracked) this.#rememberLogged(slot);
     if (outcome.kind === 'void') {
       if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
-      else if (outcome.reason === 'bridged') this.#settle(slot, error(BRIDGED));
+      else if (outcome.reason === 'bridged')
+        this.#settle(slot, error(bridgedBecause(outcome.cause)));
       else if (outcome.reason === 'no-space') this.#settle(slot, error(OUT_OF_MEMORY));
       else this.destroy();
       return;

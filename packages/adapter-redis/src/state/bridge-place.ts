@@ -1,17 +1,38 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
-import type { KeyPlace } from '@lockstep/state-machine';
-import { BRIDGE_POLLERS_MAX, spotAtKey } from '@lockstep/state-machine';
+import type { KeyPlace, StateReader, Transaction } from '@lockstep/state-machine';
+import {
+  BRIDGE_POLLERS_MAX,
+  closeLock,
+  STRICT_BRIDGE_LEVEL,
+  spotAtKey,
+} from '@lockstep/state-machine';
 import { redisAddress } from './bridge-address.ts';
 import { dropElements } from './collections.ts';
 import type { Execution } from './command.ts';
 import { DATABASES } from './keyspace-numbers.ts';
 import { keyspaceOf } from './keyspaces.ts';
+import { delayOf, lockDelay } from './lock-delay.ts';
 import { DOOR, type MessageEvent } from './notification.ts';
+import { type SubscriptionKind, subscriptionsOf } from './subscription-table.ts';
+import { objectionTo, redissonName, SYMFONY_MARK, unservedIn } from './unserved-claims.ts';
 import { type RedisValue, stringValue } from './value.ts';
 
 /** The owner of a bridged lock, whether a library keeps it in a string or, as Redisson, a hash. */
 export function bridgedOwner(value: RedisValue): ByteString {
   return value.kind === 'string' ? value.text : (value.elements?.[0]?.name ?? '');
+}
+
+/** The same, and from the strict level on also of Symfony's sorted set. */
+export function shownOwner({ featureLevel }: StateReader, value: RedisValue): ByteString {
+  if (value.kind !== 'zset' || featureLevel < STRICT_BRIDGE_LEVEL) return bridgedOwner(value);
+  return value.elements?.find(({ name }) => name !== SYMFONY_MARK)?.name ?? '';
+}
+
+/** The holder of a bridged collection, for a library that looks for a string there. */
+export function ownerAsText(execution: Execution, key: ByteString): ByteString | undefined {
+  if (execution.reader.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
+  const value = bridgedValue(execution, key);
+  return value && value.kind !== 'string' ? shownOwner(execution.reader, value) : undefined;
 }
 
 /** Libraries keep a lock in a string or a hash. On a bridged key, each may look at the other's. */
@@ -22,7 +43,28 @@ export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisV
 
 /** Where Redisson's waiters listen for a release. */
 const redissonChannel = (key: ByteString): ByteString =>
-  `redisson_lock__channel:${key.includes('{') ? key : `{${key}}`}`;
+  redissonName('redisson_lock__channel', key);
+
+function publish(tx: Transaction, channel: ByteString, message: ByteString): void {
+  tx.emit(DOOR, { kind: 'message', channel, message, sharded: false } satisfies MessageEvent);
+}
+
+const isSubscribed = (reader: StateReader, kind: SubscriptionKind, name: ByteString): boolean =>
+  [...subscriptionsOf(reader).values()].some(({ counts }) => counts[kind].has(name));
+
+/** The name of a Spring Integration registry has no more colons than this. */
+const REGISTRY_COLONS_MAX = 8;
+
+/** Spring Integration's waiters for `REGISTRY:NAME` expect that key on their registry's channel. */
+function wakeSpring(tx: Transaction, key: ByteString): void {
+  let colon = key.indexOf(':');
+  for (let left = REGISTRY_COLONS_MAX; colon >= 0 && left >= 0; left--) {
+    const channel = `${key.slice(0, colon)}-channel`;
+    if (isSubscribed(tx, 'channel', channel)) publish(tx, channel, key);
+    if (isSubscribed(tx, 'pattern', `${channel}:*`)) publish(tx, channel + key.slice(colon), key);
+    colon = key.indexOf(':', colon + 1);
+  }
+}
 
 /** python-redis-lock keeps the lock NAME at `lock:NAME`, and its waiters block on this list. */
 const signalList = (key: ByteString): ByteString | undefined =>
@@ -39,15 +81,28 @@ function signals(count: number): RedisValue {
 const isOneSignal = (value: RedisValue): boolean =>
   value.kind === 'list' && value.elements?.length === 1 && value.elements[0]!.value === '1';
 
+export const placeName = (db: number): string => (db === 0 ? 'redis' : `redis/${db}`);
+
 function placeOf(db: number): KeyPlace {
   const keyspace = keyspaceOf(db);
   return {
-    name: db === 0 ? 'redis' : `redis/${db}`,
+    name: placeName(db),
     form: 'key',
     keyspace,
     ...redisAddress(db),
     isLocation: () => true,
-    ownerOf: (reader, key) => bridgedOwner(reader.get(keyspace, key)!.value),
+    ownerOf: (reader, key) => shownOwner(reader, reader.get(keyspace, key)!.value),
+    objection: objectionTo,
+    unserved: unservedIn(keyspace, placeName(db)),
+    isAwaited(reader, key) {
+      const signal = signalList(key);
+      if (signal !== undefined && reader.waiterCount(keyspace, signal) > 0) return true;
+      return isSubscribed(reader, 'channel', redissonChannel(key));
+    },
+    delays: {
+      ruleMs: (reader, key) => delayOf(reader.option(lockDelay), key),
+      close: (tx, key, delayMs) => void closeLock(tx, keyspace, key, stringValue(''), delayMs),
+    },
     putMirror(tx, key, owner, deadline = 0) {
       tx.put(keyspace, key, stringValue(`bridge ${owner}`), { lease: NO_LEASE, deadline });
     },
@@ -57,13 +112,8 @@ function placeOf(db: number): KeyPlace {
       return true;
     },
     turnBegins(tx, key, deadline, hasClaimant) {
-      const channel = redissonChannel(key);
-      tx.emit(DOOR, {
-        kind: 'message',
-        channel,
-        message: '0',
-        sharded: false,
-      } satisfies MessageEvent);
+      publish(tx, redissonChannel(key), '0');
+      if (tx.featureLevel >= STRICT_BRIDGE_LEVEL) wakeSpring(tx, key);
       const signal = signalList(key);
       if (signal === undefined || spotAtKey(tx, keyspace, signal)) return;
       const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;

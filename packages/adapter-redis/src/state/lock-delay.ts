@@ -52,7 +52,7 @@ export function showDelays(delays: LockDelays): string {
 let known: { readonly text: string; readonly delays: LockDelays } = { text: '', delays: new Map() };
 
 /** The longest prefix counts. */
-function delayOf(text: string, key: ByteString): number {
+export function delayOf(text: string, key: ByteString): number {
   if (known.text !== text) known = { text, delays: parseDelays(text) ?? new Map() };
   let longest = -1;
   let delayMs = 0;

@@ -41,9 +41,8 @@ export const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 export const OVERFLOW = 'ERR increment or decrement would overflow';
 export const DB_OUT_OF_RANGE = 'ERR DB index is out of range';
 export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
-export const BRIDGED =
-  'NOPERM this key is a bridged lock: it cannot be shared, taken out of turn, or changed while ' +
-  'another protocol holds it';
+export const bridgedBecause = (cause = 'The command breaks one of its rules.'): string =>
+  `NOPERM this key belongs to a bridged lock. ${cause} See lockstep doctor.`;
 export const OVER_BUDGET = 'ERR the transaction exceeds its budget and was undone';
 
 const UNKNOWN_ARGS_BYTES_MAX = 128;

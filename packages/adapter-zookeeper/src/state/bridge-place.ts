@@ -39,6 +39,7 @@ const CONTAINERS = { node: NodeMode.Container, parents: NodeMode.Container };
 export const zookeeperPlace: QueuePlace = {
   name: 'zookeeper',
   form: 'queue',
+  clientKey: (key) => key.slice(1),
   keyspace: ZOOKEEPER_KEYSPACE,
   ...zookeeperAddress,
   isLocation: (path) =>

@@ -104,6 +104,14 @@ export function errorOf(outcome: BindOutcome, name: ByteString): ApiError {
     case 'overlaps':
       return new ApiError(409, `its name or a place overlaps '${keyText(outcome.other)}'`, see);
     case 'busy':
+      if (outcome.why !== undefined) {
+        return new ApiError(
+          423,
+          `lock '${keyText(outcome.lock)}' needs its bridge: ${outcome.why}`,
+          'stop the clients of all places but one, let the holder release, and try again ' +
+            'a minute after the last poll',
+        );
+      }
       return new ApiError(
         423,
         `lock '${keyText(outcome.lock)}' is in use in a way that cannot be carried over`,

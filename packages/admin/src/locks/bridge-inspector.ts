@@ -18,14 +18,17 @@ import {
   bindingIndex,
   bridgedLock,
   bridgeForcedRelease,
+  type ChangeEvent,
   contendersOf,
   encodeForcedRelease,
   ForcedRelease,
   hasBindings,
+  isClosedAt,
   type PlaceKind,
   parseQueueKey,
   queuedNames,
   type StateView,
+  spotAtKey,
 } from '@lockstep/state-machine';
 
 export const BRIDGE = 'bridge';
@@ -81,7 +84,7 @@ export class BridgeInspector implements LockInspector {
   *load(): Sliced<void> {
     for (const name of queuedNames(this.#state)) {
       const [head] = contendersOf(this.#state, name, 1);
-      if (head?.role === BridgeRole.Record && !this.#grants.has(name)) {
+      if (head !== undefined && this.#holds(name, head) && !this.#grants.has(name)) {
         this.#grants.set(name, {
           owner: this.#owner(name, head),
           ticket: head.ticket,
@@ -98,11 +101,18 @@ export class BridgeInspector implements LockInspector {
     for (const event of transaction.events) {
       if (event.kind !== 'change') continue;
       if (event.keyspace === BRIDGE_BINDINGS) this.#observer.reset();
-      if (event.keyspace !== BRIDGE_QUEUE) continue;
+      if (event.keyspace !== BRIDGE_QUEUE) {
+        this.#followKey(event, transaction);
+        continue;
+      }
       const { name, ticket } = parseQueueKey(event.key);
       this.#followHead(name, transaction);
       const [joined] = event.previous === undefined ? contendersOf(state, name, 1, ticket) : [];
-      if (joined?.ticket === ticket && this.#grants.get(name)?.ticket !== ticket) {
+      if (
+        joined?.ticket === ticket &&
+        !joined.isOpen &&
+        this.#grants.get(name)?.ticket !== ticket
+      ) {
         this.#observer.queued(name, this.#owner(name, joined), ticket);
       } else this.#observer.changed(name);
     }
@@ -116,7 +126,8 @@ export class BridgeInspector implements LockInspector {
     const [head, ...waiters] = contendersOf(this.#state, name);
     if (head === undefined) return undefined;
     const { owner, leaseMsLeft } = this.#party(name, head, clusterMs);
-    return { owner, token: head.ticket, leaseMsLeft, waiters: waiters.length };
+    const closed = this.#isClosed(name, head) && { closed: true };
+    return { owner, token: head.ticket, leaseMsLeft, waiters: waiters.length, ...closed };
   }
 
   holders(name: ByteString, clusterMs: number): LockParty[] {
@@ -155,10 +166,26 @@ export class BridgeInspector implements LockInspector {
     return bindingIndex(this.#state).spotAt(place.keyspace, place.location) !== undefined;
   }
 
+  #isClosed(name: ByteString, head: BridgeContender): boolean {
+    const { kind } = this.#placeKind(name, head);
+    return head.role === BridgeRole.Record && isClosedAt(this.#state, kind, head.key);
+  }
+
+  #holds(name: ByteString, head: BridgeContender): boolean {
+    return head.role === BridgeRole.Record && !this.#isClosed(name, head);
+  }
+
+  /** A holder's own key can close without a change of the queue. */
+  #followKey({ keyspace, key, record }: ChangeEvent, transaction: AppliedTransaction): void {
+    if (!record?.deadline || this.#kinds.get(keyspace.id)?.kind.form !== 'key') return;
+    const name = spotAtKey(this.#state, keyspace, key)?.lock.name;
+    if (name !== undefined) this.#followHead(name, transaction);
+  }
+
   #followHead(name: ByteString, transaction: AppliedTransaction): void {
     const { time } = this.#state;
     const [head] = contendersOf(this.#state, name, 1);
-    const holder = head?.role === BridgeRole.Record ? head : undefined;
+    const holder = head !== undefined && this.#holds(name, head) ? head : undefined;
     const former = this.#grants.get(name);
     if (former?.ticket === holder?.ticket) return;
     this.#grants.delete(name);
@@ -179,6 +206,7 @@ export class BridgeInspector implements LockInspector {
   }
 
   #owner(name: ByteString, contender: BridgeContender): ByteString {
+    if (contender.isOpen) return 'the next client that polls';
     const isShared = contender.role === BridgeRole.Turn && contender.key === '';
     const who = isShared ? 'the next client that polls' : contender.owner;
     return `${this.#placeKind(name, contender).kind.name}: ${who}`;

@@ -140,6 +140,10 @@ function withSuffix(
 
 export const hasBindings = (reader: StateReader): boolean => reader.size(BINDINGS) !== 0;
 
+/** Whether any name is bridged under the strict rules. */
+export const hasStrictBindings = (reader: StateReader): boolean =>
+  reader.featureLevel >= STRICT_BRIDGE_LEVEL && hasBindings(reader);
+
 export const bindingIndex = (reader: StateReader): BindingIndex => reader.index(BINDINGS);
 
 export function bridgedLock(reader: StateReader, name: ByteString): BridgedLock | undefined {

@@ -12,11 +12,20 @@ import type { KeyspaceTable } from '../keyspace.ts';
 import { isClosed } from '../lock/closed-lock.ts';
 import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
 import type { MachineTransaction } from '../transaction.ts';
-import { BINDINGS, type BridgedLock, bindingIndex, bridgedLock, type Spot } from './bindings.ts';
 import {
+  BINDINGS,
+  type BridgedLock,
+  bindingIndex,
+  bridgedLock,
+  type Spot,
+  STRICT_BRIDGE_LEVEL,
+} from './bindings.ts';
+import { closeHead, type Delay, delayByRule, isClosedAt } from './delays.ts';
+import {
+  belongsTo,
   type Claim,
+  type Contender,
   contenderOf,
-  contendersOf,
   headOf,
   parseQueueKey,
   QUEUE,
@@ -34,8 +43,17 @@ import {
   showHead,
   takeOver,
 } from './queue-writes.ts';
-import { BridgeRefusal } from './refusals.ts';
-import { ANYONE, dropSilentTurns, queueTurn, reservedTurn, turnTaken } from './turns.ts';
+import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
+import {
+  ANYONE,
+  dropSilentTurns,
+  dropTurns,
+  queueTurn,
+  reservedTurn,
+  turnMissed,
+  turnTaken,
+} from './turns.ts';
+import { noteUse } from './users.ts';
 
 /** Steps of the budget for each bridged lock that a cleared keyspace may concern. */
 const CLEARED_LOCK_STEPS = 40;
@@ -46,6 +64,7 @@ interface Touched extends Spot {
   readonly key: ByteString;
   readonly isMirror: boolean;
   readonly before: LiveRecord | undefined;
+  readonly wasClosed: boolean;
 }
 
 /**
@@ -67,6 +86,8 @@ export class BridgeWrites implements BridgeRequests {
   #given: NameMap<true> | undefined;
   /** Who attempts to take a lock in this transaction, by the lock's name. */
   #claimants: NameMap<ByteString> | undefined;
+  /** The keys that their holders renew in this transaction. */
+  #renewed: NameMap<true> | undefined;
 
   constructor(tx: MachineTransaction) {
     this.#tx = tx;
@@ -77,11 +98,16 @@ export class BridgeWrites implements BridgeRequests {
     this.#seen = 0;
     this.#given = undefined;
     this.#claimants = undefined;
+    this.#renewed = undefined;
     if (this.#requests.length > 0) this.#requests = [];
   }
 
   get isActive(): boolean {
     return this.#bindings.generation.slots.size !== 0;
+  }
+
+  get isStrict(): boolean {
+    return this.isActive && this.#tx.featureLevel >= STRICT_BRIDGE_LEVEL;
   }
 
   attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void {
@@ -109,13 +135,31 @@ export class BridgeWrites implements BridgeRequests {
     const spot = spotAtKey(tx, keyspace, key);
     if (spot === undefined) return;
     this.#requests.push(() => queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease));
+    this.watched(keyspace, key);
   }
 
-  evict(keyspace: AnyKeyspace, key: ByteString): void {
+  watched(keyspace: AnyKeyspace, key: ByteString): void {
+    const spot = this.isStrict ? spotAtKey(this.#tx, keyspace, key) : undefined;
+    if (spot !== undefined) this.#requests.push(() => noteUse(this.#tx, spot));
+  }
+
+  renews(keyspace: AnyKeyspace, key: ByteString): void {
+    if (!this.isStrict) return;
+    this.#renewed = (this.#renewed ?? new NameMap<true>()).set(`${keyspace.id}:${key}`, true);
+  }
+
+  /** Whether a record keeps its token although it gets another owner's value. */
+  keepsTicket(keyspace: AnyKeyspace, key: ByteString): boolean {
+    if (!this.#renewed?.has(`${keyspace.id}:${key}`)) return false;
+    return spotAtKey(this.#tx, keyspace, key) !== undefined && !isClosed(this.#tx, keyspace, key);
+  }
+
+  evict(keyspace: AnyKeyspace, key: ByteString, delayMs = 0): void {
     const spot = spotAtKey(this.#tx, keyspace, key);
     if (spot === undefined) return;
     const ticket = headOf(this.#tx, spot.lock.name)?.ticket;
-    this.#requests.push(() => this.#evict(spot.lock, ticket));
+    const delay = delayMs > 0 && this.isStrict ? { place: spot.place, ms: delayMs } : undefined;
+    this.#requests.push(() => this.#evict(spot.lock, ticket, delay));
   }
 
   reject(claim: UnservedClaim): never {
@@ -143,7 +187,7 @@ export class BridgeWrites implements BridgeRequests {
     if (this.#tx.registry.placeKind(keyspace.id)?.form !== 'key') return undefined;
     const spot = spotAtKey(this.#tx, keyspace, key);
     const head = spot && headOf(this.#tx, spot.lock.name);
-    if (head === undefined || head.place !== spot?.place) return head?.ticket;
+    if (head === undefined || !belongsTo(head, spot!.place)) return head?.ticket;
     const id = `${keyspace.id}:${head.ticket}:${key}`;
     if (head.role === Role.Record || this.#given?.has(id)) return undefined;
     this.#given = (this.#given ?? new NameMap<true>()).set(id, true);
@@ -182,6 +226,7 @@ export class BridgeWrites implements BridgeRequests {
     for (const keyspace of cleared) this.#cleared(keyspace);
     const changes = [...touched.values()];
     for (const change of changes) this.#checkMirror(change);
+    if (this.isStrict) for (const change of changes) this.#checkRecord(change);
     for (const change of changes) this.#leave(change);
     for (const change of changes) this.#join(change);
     for (const request of this.#requests.splice(0)) request();
@@ -189,7 +234,10 @@ export class BridgeWrites implements BridgeRequests {
     this.acceptChanges();
   }
 
-  #note({ keyspace, key, previous: before }: ChangeEvent, touched: NameMap<Touched>): void {
+  #note(
+    { keyspace, key, previous: before, previousNote }: ChangeEvent,
+    touched: NameMap<Touched>,
+  ): void {
     const tx = this.#tx;
     if (keyspace === QUEUE) this.#turnExpired(key, before);
     const kind = tx.registry.placeKind(keyspace.id);
@@ -203,16 +251,23 @@ export class BridgeWrites implements BridgeRequests {
       kind.form === 'queue'
         ? located.isMirror
         : before !== undefined && !contenderOf(tx, spot.lock.name, recordClaim(spot, key));
-    touched.set(id, { ...spot, kind, key, isMirror, before });
+    const wasClosed =
+      kind.form === 'key' &&
+      before !== undefined &&
+      (kind.isDelay?.(before) ?? previousNote?.holds === 0);
+    touched.set(id, { ...spot, kind, key, isMirror, before, wasClosed });
   }
 
   #turnExpired(key: ByteString, record: LiveRecord | undefined): void {
     const { name, ticket } = parseQueueKey(key);
     const lock = bridgedLock(this.#tx, name)!;
     mark('bridged turn unused');
-    const entry = record!.value as QueueEntry;
-    dequeue(this.#tx, lock, { ...entry, ticket, deadline: 0 });
-    dropSilentTurns(this.#tx, { lock, place: entry.place });
+    const turn = { ...(record!.value as QueueEntry), ticket, deadline: 0 };
+    if (this.isStrict) turnMissed(this.#tx, lock, turn);
+    else {
+      dequeue(this.#tx, lock, turn);
+      dropSilentTurns(this.#tx, { lock, place: turn.place });
+    }
     this.#moved.set(name, lock);
   }
 
@@ -230,10 +285,18 @@ export class BridgeWrites implements BridgeRequests {
     }
   }
 
-  #checkMirror({ lock, isMirror }: Touched): void {
-    if (!isMirror) return;
-    this.#refuse();
-    this.#moved.set(lock.name, lock);
+  #checkMirror(change: Touched): void {
+    if (!change.isMirror) return;
+    this.#refuse(change, change.key, Cause.Mirror);
+    this.#moved.set(change.lock.name, change.lock);
+  }
+
+  #checkRecord(change: Touched): void {
+    const { kind, key, before } = change;
+    const record = this.#tx.get(kind.keyspace, key);
+    if (record === undefined || kind.form !== 'key' || isClosedAt(this.#tx, kind, key)) return;
+    const cause = change.wasClosed ? Cause.Closed : kind.objection?.(record, before);
+    if (cause !== undefined) this.#refuse(change, key, cause);
   }
 
   #leave(change: Touched): void {
@@ -242,6 +305,11 @@ export class BridgeWrites implements BridgeRequests {
     const contender = contenderOf(tx, lock.name, recordClaim(change, key));
     if (contender === undefined) return;
     const record = tx.get(kind.keyspace, key);
+    const delay = this.#delayAfterLoss(change, contender, record);
+    if (delay !== undefined) {
+      this.#evict(lock, contender.ticket, delay);
+      return;
+    }
     // A closed lock has a new token, which nobody holds.
     if (
       record !== undefined &&
@@ -253,6 +321,19 @@ export class BridgeWrites implements BridgeRequests {
     this.#moved.set(lock.name, lock);
   }
 
+  /** Only an expiry or the end of a member cannot be refused, and neither is a release. */
+  #delayAfterLoss(
+    { lock, kind, key, wasClosed }: Touched,
+    contender: Contender,
+    record: LiveRecord | undefined,
+  ): Delay | undefined {
+    const tx = this.#tx;
+    if (this.#mayRefuse || !this.isStrict || wasClosed) return undefined;
+    if (record !== undefined && !isClosedAt(tx, kind, key)) return undefined;
+    if (headOf(tx, lock.name)!.ticket !== contender.ticket) return undefined;
+    return delayByRule(tx, lock, record === undefined ? 0 : record.deadline - tx.time);
+  }
+
   #join(change: Touched): void {
     const tx = this.#tx;
     const { lock, kind, key, place } = change;
@@ -261,10 +342,11 @@ export class BridgeWrites implements BridgeRequests {
     const record = tx.get(kind.keyspace, key);
     const head = headOf(tx, lock.name);
     const isReserved = reservedTurn(tx, change, this.#claimantAt(change)) !== undefined;
-    const isItsTurn = head?.place === place && head.role !== Role.Record && !isReserved;
+    const isItsTurn =
+      head !== undefined && belongsTo(head, place) && head.role !== Role.Record && !isReserved;
     this.#moved.set(lock.name, lock);
     if (record === undefined) {
-      if (isReserved && change.before === undefined) this.#refuse();
+      if (isReserved && change.before === undefined) this.#refuse(change, key, Cause.OutOfTurn);
       // Taken and released within the transaction: the ticket is used up.
       if (isItsTurn && head.role === Role.Turn && change.before === undefined) {
         dequeue(tx, lock, head);
@@ -273,16 +355,18 @@ export class BridgeWrites implements BridgeRequests {
       return;
     }
     const owner = kind.ownerOf(tx, key);
-    if (tx.lockNote(kind.keyspace, key)?.sharers === undefined) {
-      if (isItsTurn && record.token === head.ticket) {
-        takeOver(tx, lock, head, key, owner);
-        if (head.role === Role.Turn) turnTaken(tx, change, head, this.#claimantAt(change));
-        return;
-      }
-      const isLast = kind.form === 'queue' ? (kind.isNewest?.(tx, key) ?? true) : !head;
-      if (isLast && enqueue(tx, lock, claim, record.token, owner)) return;
+    const isShared = tx.lockNote(kind.keyspace, key)?.sharers !== undefined;
+    if (!isShared && isItsTurn && record.token === head.ticket) {
+      takeOver(tx, lock, head, claim, owner);
+      if (head.role !== Role.Turn) return;
+      mark('bridged turn taken');
+      turnTaken(tx, change, head, this.#claimantAt(change));
+      return;
     }
-    this.#refuse();
+    const isLast = kind.form === 'queue' ? (kind.isNewest?.(tx, key) ?? true) : !head;
+    if (!isShared && isLast && enqueue(tx, lock, claim, record.token, owner)) return;
+    const notLast = kind.form === 'queue' ? Cause.NotLast : Cause.OutOfTurn;
+    this.#refuse(change, key, isShared ? Cause.Shared : isLast ? Cause.NoMirror : notLast);
     kind.remove(tx, key);
   }
 
@@ -295,33 +379,36 @@ export class BridgeWrites implements BridgeRequests {
     this.#moved.set(lock.name, lock);
     if (contender !== undefined && !isWaiting) dequeue(tx, lock, contender);
     if (contender !== undefined || !isWaiting) return;
-    if (asked.shared || !enqueue(tx, lock, claim, tx.takeRevision(), asked.owner)) this.#refuse();
+    if (!asked.shared && enqueue(tx, lock, claim, tx.takeRevision(), asked.owner)) return;
+    this.#refuse({ lock, place }, waiter.keys[0]!, asked.shared ? Cause.Shared : Cause.NoMirror);
   }
 
   #dropTurns(): void {
     const tx = this.#tx;
     for (const name of [...queuedNames(tx)]) {
       const lock = bridgedLock(tx, name)!;
-      for (const one of contendersOf(tx, name)) if (one.role === Role.Turn) dequeue(tx, lock, one);
+      dropTurns(tx, lock);
       this.#moved.set(name, lock);
     }
   }
 
-  #evict(lock: BridgedLock, ticket: Token | undefined): void {
+  #evict(lock: BridgedLock, ticket: Token | undefined, delay?: Delay): void {
     const tx = this.#tx;
     const head = headOf(tx, lock.name);
     if (head === undefined || head.ticket !== ticket) return;
     const isRemoved =
       head.role !== Role.Record || kindOf(tx, lock, head.place).remove(tx, head.key);
-    if (isRemoved) dequeue(tx, lock, head);
-    else this.#refuse();
+    if (!isRemoved) this.#refuse({ lock, place: head.place }, head.key, Cause.HasChildren);
+    else if (delay === undefined) dequeue(tx, lock, head);
+    else closeHead(tx, lock, head, delay);
     this.#moved.set(lock.name, lock);
   }
 
   /** Returns only where the transaction cannot be undone. */
-  #refuse(): void {
+  #refuse({ lock, place }: Spot, key: ByteString, cause: string): void {
     mark('bridged change refused');
-    if (this.#mayRefuse) throw new BridgeRefusal();
+    if (!this.#mayRefuse) return;
+    throw new BridgeRefusal(unservedClaim(lock.name, kindOf(this.#tx, lock, place), key, cause));
   }
 }
 

@@ -20,7 +20,8 @@ import {
 import type { Contender } from './queue.ts';
 import { contendersOf, queuedNames, Role } from './queue.ts';
 import { dequeue, enqueue, kindOf, showHead, TURN_MS_OPTION } from './queue-writes.ts';
-import { BridgeRefusal } from './refusals.ts';
+import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
+import { placesInUse } from './users.ts';
 
 export interface Binding {
   /** With a final `*` for every name that begins so. */
@@ -33,7 +34,7 @@ export type BindOutcome =
   | { readonly kind: 'invalid'; readonly why: string }
   | { readonly kind: 'overlaps'; readonly other: ByteString }
   /** The lock has contenders in several places, or waiters that have no ticket. */
-  | { readonly kind: 'busy'; readonly lock: ByteString };
+  | { readonly kind: 'busy'; readonly lock: ByteString; readonly why?: string };
 
 /** Each write to a place is compared with every binding that has a `*`. */
 export const BRIDGE_LIMITS = {
@@ -152,7 +153,6 @@ function firstUnserved(tx: MachineTransaction, binding: Binding): UnservedClaim 
   if (tx.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
   for (const { keyspace, location } of binding.places) {
     const kind = tx.registry.placeKind(keyspace)!;
-    if (kind.form !== 'queue') continue;
     const claim = kind.unserved?.(tx, location, isPattern(binding.name), 1)[0];
     if (claim !== undefined) return claim;
   }
@@ -190,9 +190,9 @@ const bind: Procedure<Binding, BindOutcome> = {
     tx.put(BINDINGS, binding.name, binding.places);
     for (const { lock: name, place, key, token } of present) {
       const lock = bridgedLock(tx, name)!;
-      const owner = kindOf(tx, lock, place).ownerOf(tx, key);
-      if (!enqueue(tx, lock, { place, role: Role.Record, key }, token, owner)) {
-        throw new BridgeRefusal();
+      const kind = kindOf(tx, lock, place);
+      if (!enqueue(tx, lock, { place, role: Role.Record, key }, token, kind.ownerOf(tx, key))) {
+        throw new BridgeRefusal(unservedClaim(name, kind, key, Cause.NoMirror));
       }
       showHead(tx, lock);
     }
@@ -214,6 +214,11 @@ const unbind: Procedure<ByteString, BindOutcome> = {
     const names = [...queuedNames(tx)].filter((one) =>
       meet(stemOf(name), isPattern(name), one, false),
     );
+    for (const lock of tx.bridge.isStrict ? names : []) {
+      const used = placesInUse(tx, bridgedLock(tx, lock)!);
+      if (used.length < 2) continue;
+      return { kind: 'busy', lock, why: `clients of ${used.join(' and ')} hold it or wait for it` };
+    }
     const busy = names.find((one) => {
       const inPerson = contendersOf(tx, one).filter(({ role }) => role !== Role.Turn);
       // A mirror at a contender's own place is what keeps another library there waiting.

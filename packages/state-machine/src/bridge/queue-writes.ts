@@ -1,9 +1,10 @@
-import { type ByteString, mark, type Token } from '@lockstep/model';
+import type { ByteString, Token } from '@lockstep/model';
 import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import type { BridgedLock } from './bindings.ts';
 import { BRIDGE_LEVEL } from './bindings.ts';
 import {
+  belongsTo,
   type Claim,
   type Contender,
   contendersOf,
@@ -88,17 +89,16 @@ export function dequeue(tx: MachineTransaction, lock: BridgedLock, contender: Co
   tx.delete(TICKETS, ticketKey(lock.name, contender));
 }
 
-/** The record at `key` takes over the ticket and the mirrors of a turn or a waiter. */
+/** A record takes over the ticket and the mirrors of the head. */
 export function takeOver(
   tx: MachineTransaction,
   { name }: BridgedLock,
   head: Contender,
-  key: ByteString,
+  record: Claim,
   owner: ByteString,
 ): void {
-  const { place, since, mirrors, ticket } = head;
-  if (head.role === Role.Turn) mark('bridged turn taken');
-  const entry = { place, role: Role.Record, key, owner: shortened(owner), since, mirrors };
+  const { since, mirrors, ticket } = head;
+  const entry = { ...record, owner: shortened(owner), since, mirrors };
   tx.delete(TICKETS, ticketKey(name, head));
   tx.put(QUEUE, queueKey(name, ticket), entry, { deadline: 0 });
   tx.put(TICKETS, ticketKey(name, entry), ticket);
@@ -110,7 +110,7 @@ export function showHead(tx: MachineTransaction, lock: BridgedLock): void {
   for (const [place, { location: key }] of lock.places.entries()) {
     const kind = kindOf(tx, lock, place);
     if (kind.form !== 'key' || !kind.isLocation(key)) continue;
-    const isOwn = head?.place === place;
+    const isOwn = head !== undefined && belongsTo(head, place);
     if (isOwn && head.role === Role.Record) continue;
     // Only the head can have a record of its own here, so any other record is a mirror.
     const shown = tx.get(kind.keyspace, key);

@@ -31,7 +31,16 @@ export interface QueueEntry extends Claim {
   readonly since: ClusterTimeMs;
   /** The key of its mirror at each place; empty where it has none, and at places of one key. */
   readonly mirrors: readonly ByteString[];
+  /** Of a turn at the head that was missed: a client of any single key can take it. */
+  readonly isOpen?: true;
 }
+
+/** Stored in place of the role. */
+const OPEN_TURN = 3;
+
+/** Whether the head of a queue holds the key at that place, or leaves it free for its clients. */
+export const belongsTo = (head: QueueEntry, place: number): boolean =>
+  head.place === place || head.isOpen === true;
 
 export interface Contender extends QueueEntry {
   readonly ticket: Token;
@@ -47,16 +56,18 @@ export const QUEUE: KeyspaceDefinition<QueueEntry> = {
   history: false,
   ordered: true,
   codec: {
-    encode(writer, { place, role, key, owner, since, mirrors }) {
-      writer.u8(place).u8(role).byteString(key).byteString(owner).f64(since).u8(mirrors.length);
+    encode(writer, { place, role, key, owner, since, mirrors, isOpen }) {
+      writer.u8(place).u8(isOpen ? OPEN_TURN : role);
+      writer.byteString(key).byteString(owner).f64(since).u8(mirrors.length);
       for (const mirror of mirrors) writer.byteString(mirror);
     },
     decode(reader) {
       const [place, role] = [reader.u8(), reader.u8()];
-      if (role > Role.Waiter) throw new UnknownFormatError(`bridge role ${role} is unknown`);
+      if (role > OPEN_TURN) throw new UnknownFormatError(`bridge role ${role} is unknown`);
       const [key, owner, since] = [reader.byteString(), reader.byteString(), reader.f64()];
       const mirrors = Array.from({ length: reader.u8() }, () => reader.byteString());
-      return { place, role: role as Role, key, owner, since, mirrors };
+      const entry = { place, role: role as Role, key, owner, since, mirrors };
+      return role === OPEN_TURN ? { ...entry, role: Role.Turn, isOpen: true } : entry;
     },
     sizeBytes: ({ key, owner, mirrors }) =>
       mirrors.reduce((sum, mirror) => sum + 32 + mirror.length, 128 + key.length + owner.length),
@@ -78,7 +89,10 @@ export const TICKETS: KeyspaceDefinition<Token> = {
   },
 };
 
-/** The claims to turns that were asked for within `bridge-turn-ms`, under their keys in TICKETS. */
+/**
+ * The claims to turns that were asked for within `bridge-turn-ms`, under their keys in TICKETS, and
+ * the places that were polled lately (users.ts).
+ */
 export const POLLERS: KeyspaceDefinition<true> = {
   id: 14,
   name: 'bridge/pollers',
@@ -157,7 +171,7 @@ export function spotAtKey(
 export function isMirrorKey(reader: StateReader, keyspace: AnyKeyspace, key: ByteString): boolean {
   const spot = spotAtKey(reader, keyspace, key);
   const head = spot && headOf(reader, spot.lock.name);
-  return head !== undefined && head.place !== spot?.place;
+  return head !== undefined && !belongsTo(head, spot!.place);
 }
 
 /**
@@ -174,7 +188,7 @@ export function mayTakeBridged(
   if (spot === undefined) return undefined;
   const [head, next] = contendersOf(reader, spot.lock.name, 2);
   if (head === undefined) return 'canQueue' in who;
-  if (head.place !== spot.place) return false;
+  if (!belongsTo(head, spot.place)) return false;
   if ('claimant' in who) return head.role === Role.Waiter && head.key === who.claimant;
   if (head.role === Role.Turn) return !who.canQueue;
   // The record of a head that this transaction has deleted is still in the queue.

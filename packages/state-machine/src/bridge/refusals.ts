@@ -1,9 +1,31 @@
 // A refused command is undone and leaves no record, so each member notes the cause for `doctor`.
-import type { ClusterTimeMs } from '@lockstep/model';
-import type { RefusedClaims, UnservedClaim } from '../contract.ts';
+import type { ByteString, ClusterTimeMs } from '@lockstep/model';
+import type { PlaceKind, RefusedClaims, UnservedClaim } from '../contract.ts';
 
 const REFUSALS_MAX = 100;
 const NAME_BYTES_MAX = 200;
+
+/** The causes that all protocols have. */
+export const Cause = {
+  Mirror: "A client tried to write or delete a mirror, which shows another client's claim.",
+  OutOfTurn: 'A client tried to take the lock out of turn, or to replace its holder.',
+  Closed: 'A client tried to take the lock during the delay after its holder was lost.',
+  Shared: 'A client asked for a share of the lock, as LOCK ACQUIRE SHARED does.',
+  NotLast: 'A client made a contender that others would sort before older ones.',
+  NoMirror:
+    'A client made two contenders at once, or one whose mirror cannot be made, ' +
+    'as below an ephemeral node.',
+  HasChildren: "A forced release could not delete the holder's node, which has children.",
+} as const;
+
+export function unservedClaim(
+  lock: ByteString,
+  kind: PlaceKind,
+  key: ByteString,
+  cause: string,
+): UnservedClaim {
+  return { lock, place: kind.name, key: kind.clientKey?.(key) ?? key + (kind.suffix ?? ''), cause };
+}
 
 /** The transaction breaks a rule of a bridged lock; the machine undoes it. */
 export class BridgeRefusal extends Error {

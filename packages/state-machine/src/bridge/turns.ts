@@ -2,11 +2,12 @@
 import { type ByteString, mark } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
-import type { Spot } from './bindings.ts';
+import type { BridgedLock, Spot } from './bindings.ts';
 import {
   type Claim,
   type Contender,
   contenderOf,
+  contendersOf,
   headOf,
   POLLERS,
   QUEUE,
@@ -15,7 +16,7 @@ import {
   TICKETS,
   ticketKey,
 } from './queue.ts';
-import { dequeue, enqueue, TURN_MS_OPTION } from './queue-writes.ts';
+import { dequeue, enqueue, kindOf, TURN_MS_OPTION } from './queue-writes.ts';
 
 /** A place remembers so many claimants, and has so many turns besides the shared one. */
 export const POLLERS_MAX = 100;
@@ -101,7 +102,7 @@ export function reservedTurn(
   claimant: ByteString,
 ): Contender | undefined {
   const head = headOf(reader, spot.lock.name);
-  if (head?.role !== Role.Turn || head.place !== spot.place) return undefined;
+  if (head?.role !== Role.Turn || head.place !== spot.place || head.isOpen) return undefined;
   if (head.key === (hasOwnTurn(reader, spot, claimant) ? claimant : ANYONE)) return undefined;
   const isNew = head.deadline - reader.time > (1 - WAKE_UP_PART) * reader.option(TURN_MS_OPTION);
   return isNew || isPolling(reader, spot, head.key) ? head : undefined;
@@ -114,14 +115,49 @@ export function turnTaken(
   turn: Contender,
   claimant: ByteString,
 ): void {
+  // Through an open turn, a client without a turn of its own uses up the shared one.
+  const isOwn = turn.place === spot.place && turn.key === claimant;
+  if (turn.isOpen && !isOwn && !hasOwnTurn(tx, spot, claimant)) endTurn(tx, spot, ANYONE);
   if (claimant !== ANYONE) {
-    const own = turnOf(tx, spot, claimant);
-    if (own !== undefined) dequeue(tx, spot.lock, own);
+    endTurn(tx, spot, claimant);
     tx.delete(POLLERS, keyOf(spot, claimant));
   }
-  if (turn.key === ANYONE) return;
+  if (turn.key === ANYONE || turn.isOpen) return;
   if (turn.key === claimant) mark('bridged turn taken by its claimant');
   else dropSilentTurns(tx, spot);
+}
+
+function endTurn(tx: MachineTransaction, spot: Spot, claimant: ByteString): void {
+  const turn = turnOf(tx, spot, claimant);
+  if (turn !== undefined) dequeue(tx, spot.lock, turn);
+}
+
+export function dropTurns(tx: MachineTransaction, lock: BridgedLock): void {
+  for (const one of contendersOf(tx, lock.name)) if (one.role === Role.Turn) dequeue(tx, lock, one);
+}
+
+/**
+ * The turn at the head has run out, and its row in QUEUE is gone. Slow pollers can miss one turn
+ * after another, so if a turn follows, this one is opened to all of them first.
+ */
+export function turnMissed(tx: MachineTransaction, lock: BridgedLock, turn: Contender): void {
+  const { ticket, deadline: _, ...entry } = turn;
+  tx.delete(TICKETS, ticketKey(lock.name, turn));
+  // Every key was free for a whole turn, and no client came.
+  if (turn.isOpen) dropTurns(tx, lock);
+  else dropSilentTurns(tx, { lock, place: turn.place });
+  if (headOf(tx, lock.name)?.role !== Role.Turn) {
+    dequeue(tx, lock, turn);
+    return;
+  }
+  mark('bridged turn opened');
+  const deadline = tx.time + tx.option(TURN_MS_OPTION);
+  tx.put(QUEUE, queueKey(lock.name, ticket), { ...entry, isOpen: true }, { deadline });
+  tx.put(TICKETS, ticketKey(lock.name, turn), ticket);
+  for (const [place, { location }] of lock.places.entries()) {
+    const kind = kindOf(tx, lock, place);
+    if (kind.form === 'key') kind.turnBegins?.(tx, location, deadline, true);
+  }
 }
 
 /** A turn was missed. Its beginning woke all claimants, so those that did not ask have gone. */

@@ -18,8 +18,8 @@ import type { LiveRecord } from './record.ts';
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
   /** Not applied: duplicate, gap, old incarnation, session gone or moved, malformed, over budget,
-   * empty. */
-  | { readonly kind: 'void'; readonly reason: VoidReason };
+   * empty. A refusal of the bridge has a `cause`. */
+  | { readonly kind: 'void'; readonly reason: VoidReason; readonly cause?: string };
 
 export type VoidReason =
   | 'duplicate'

@@ -1,6 +1,6 @@
 import type { ByteString, ClusterTimeMs, Sliced, Token } from '@lockstep/model';
 import type { StateReader } from './reading.ts';
-import type { AnyKeyspace } from './record.ts';
+import type { AnyKeyspace, LiveRecord } from './record.ts';
 import type { Transaction } from './writing.ts';
 
 /** How the clients of one keyspace take part in bridged locks. See docs/internals/bridge.md. */
@@ -43,6 +43,8 @@ interface Place extends PlaceAddress {
   readonly keyspace: AnyKeyspace;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
+  /** A record's key as its client wrote it. Left out: the key and the `suffix`. */
+  clientKey?(key: ByteString): ByteString;
   /** Who owns a contender's record, for people. */
   ownerOf(reader: StateReader, key: ByteString): ByteString;
   /** Deletes a mirror, or a contender's record. False if that is impossible. */
@@ -110,6 +112,8 @@ export interface Mirrored {
   readonly owner: ByteString;
   /** The contender's own record, if that is at this location. */
   readonly ownKey: ByteString | undefined;
+  /** The own record is gone and the lock stays closed: the mirror takes its position. */
+  readonly isLost?: boolean;
 }
 
 /** The location is one key, and whoever has its record holds the lock. */
@@ -130,12 +134,27 @@ export interface KeyPlace extends Place {
     deadline: ClusterTimeMs,
     hasClaimant: boolean,
   ): void;
+  /** Whether clients sleep until `turnBegins` wakes them. */
+  isAwaited?(reader: StateReader, key: ByteString): boolean;
+  /** The cause for refusing a record that a client has written, if it is not one holder's. */
+  objection?(record: LiveRecord, before: LiveRecord | undefined): string | undefined;
+  /** Whether a record is a lock-delay of the protocol's own. Left out: the lock table knows. */
+  isDelay?(record: LiveRecord): boolean;
+  /** Given if this place can keep the lock closed after any place's holder was lost. */
+  readonly delays?: {
+    /** 0 if no rule applies to the key. */
+    ruleMs(reader: StateReader, key: ByteString): number;
+    /** Replaces whatever is at the key with a closed lock. */
+    close(tx: Transaction, key: ByteString, delayMs: number): void;
+  };
 }
 
 /** What a procedure can ask of the bridge. It happens at the end of the transaction. */
 export interface BridgeRequests {
   /** Whether any name is bridged. */
   readonly isActive?: boolean;
+  /** Whether any name is bridged, under the rules of `STRICT_BRIDGE_LEVEL`. */
+  readonly isStrict?: boolean;
   /**
    * A client is about to try this key. Call it before the transaction's first write: if the key
    * is free for another claimant's turn, it gets a mirror at once, for this transaction only.
@@ -147,8 +166,15 @@ export interface BridgeRequests {
    * command that `mayBeRelease` does not show that its claimant will come again.
    */
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease?: boolean): void;
-  /** Takes the lock at this bridged key from its holder, whatever the holder's place. */
-  evict(keyspace: AnyKeyspace, key: ByteString): void;
+  /** A client waits for this key and needs no turn. The bridge is not removed under it. */
+  watched?(keyspace: AnyKeyspace, key: ByteString): void;
+  /** The holder of this key is about to write it. A new value keeps the ticket. */
+  renews?(keyspace: AnyKeyspace, key: ByteString): void;
+  /**
+   * Takes the lock at this bridged key from its holder, whatever the holder's place. It then stays
+   * closed for `delayMs`, if the key's place has `delays`.
+   */
+  evict(keyspace: AnyKeyspace, key: ByteString, delayMs?: number): void;
   /**
    * Undoes a client's command, which gets its protocol's permission error. It throws, so call it
    * only from a procedure, never from an expiry.

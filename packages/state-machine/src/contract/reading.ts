@@ -13,7 +13,7 @@ import type {
 } from '@lockstep/model';
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { ClusterOption } from './extension.ts';
-import type { RefusedClaims } from './place.ts';
+import type { RefusedClaims, UnservedClaim } from './place.ts';
 import type {
   AnyKeyspace,
   Keyspace,
@@ -216,6 +216,8 @@ export interface StateView extends StateReader {
   ): HistoryReference[];
   /** The latest claims that bridges refused. Not replicated: a restart forgets them. */
   refusedClaims?(): readonly RefusedClaims[];
+  /** Adds a claim that this member has refused before the log. */
+  noteRefusal?(claim: UnservedClaim): void;
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];
 }

@@ -29,6 +29,8 @@ export interface PutOptions {
   /** False keeps modRevision and version (only lease or deadline move); the revision is taken
    * all the same. Default true. */
   readonly touch?: boolean;
+  /** Of a new record that takes the place of a deleted one in a queue: that one's. */
+  readonly createRevision?: Revision;
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   type Token,
   type WallTimeMs,
 } from '@lockstep/model';
+import { hasStrictBindings } from '../bridge/bindings.ts';
 import { isMirrorKey, mayTakeBridged, spotAtKey } from '../bridge/queue.ts';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
 import { LOCK_BARGING_OPTION } from '../system/option-table.ts';
@@ -281,8 +282,11 @@ export function forceLock(
 ): Token {
   const record = tx.get(keyspace, name);
   const facet = lockFacet(keyspace);
-  if (record === undefined || facet.ownerOf(record.value) === undefined) return 0;
-  if (isMirrorKey(tx, keyspace, name)) tx.bridge?.evict(keyspace, name);
+  if (record === undefined) return 0;
+  // On a bridged key, a record of any type holds the lock.
+  const isOtherType = facet.ownerOf(record.value) === undefined;
+  if (isOtherType && !(hasStrictBindings(tx) && spotAtKey(tx, keyspace, name))) return 0;
+  if (isOtherType || isMirrorKey(tx, keyspace, name)) tx.bridge?.evict(keyspace, name, delayMs);
   else if (delayMs === 0) tx.delete(keyspace, name);
   else closeLock(tx, keyspace, name, facet.valueOf(''), delayMs);
   return record.token;

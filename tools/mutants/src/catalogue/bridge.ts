@@ -27,8 +27,8 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: WRITES,
-        find: 'if (!isMirror) return; this.#refuse();',
-        replace: 'if (!isMirror) return;',
+        find: 'this.#refuse(change, change.key, Cause.Mirror);',
+        replace: '',
       },
     ],
   },

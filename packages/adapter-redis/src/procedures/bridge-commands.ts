@@ -1,0 +1,104 @@
+// Which commands may touch a bridged key from STRICT_BRIDGE_LEVEL on. What they leave there is
+// checked at the end of the transaction, by the place's `objection`.
+import type { ByteString } from '@lockstep/model';
+import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
+import { databasesFrom, scriptKeyspace } from '../state/keyspaces.ts';
+import {
+  REDISSON_COMPANIONS,
+  redissonName,
+  SIDE_KEYS,
+  Unserved,
+} from '../state/unserved-claims.ts';
+import { refuseIfBridged } from '../values/bridged-claims.ts';
+
+const each = <T>(names: string, value: T): [string, T][] =>
+  names.split(' ').map((name) => [name, value]);
+
+/** The commands that can take, renew or release a lock, and the type that each needs. */
+const SERVED = new Map([
+  ...each('set setnx setex psetex mset msetnx msetex getex getdel delex delifeq', undefined),
+  ...each('del unlink expire pexpire expireat pexpireat persist hdel zrem', undefined),
+  ...each('hset hmset hsetnx hincrby', { kind: 'hash', cause: Unserved.Hash }),
+  ...each('zadd zremrangebyscore', { kind: 'zset', cause: Unserved.SortedSet }),
+]);
+
+const CAUSES = new Map<string, string>([
+  ...each('incr incrby incrbyfloat increx decr decrby', Unserved.Counter),
+  ...each('getset append setrange', Unserved.Edit),
+  ...each('zincrby zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop', Unserved.SortedSet),
+  ['hincrbyfloat', Unserved.Hash],
+  ['restore', Unserved.Moved],
+]);
+
+const MOVES = new Set(['rename', 'renamenx', 'copy', 'move']);
+const SIDE_KEY_OF = new Map(SIDE_KEYS.map((side) => [side.command, side]));
+
+/** Refuses a write of a key that is not bridged itself, but is part of a claim on one. */
+export function checkSideKey(
+  execution: Execution,
+  { name }: CommandSpec,
+  [, key = '']: readonly ByteString[],
+): void {
+  const side = SIDE_KEY_OF.get(name);
+  for (const bridged of side?.locksOf(key) ?? []) {
+    refuseIfBridged(execution, bridged, side!.cause, key);
+  }
+}
+
+/** Refuses a move onto a bridged key, which may be in another database. A move away releases. */
+export function checkMove(
+  execution: Execution,
+  { name }: CommandSpec,
+  argv: readonly ByteString[],
+): void {
+  if (!MOVES.has(name)) return;
+  const key = argv[name === 'move' ? 1 : 2]!;
+  const at = name === 'move' ? 1 : argv.findLastIndex((word, i) => i > 2 && /^db$/i.test(word));
+  const db = at < 0 ? execution.db : databasesFrom(execution.db)[Number(argv[at + 1])];
+  if (db !== undefined) refuseIfBridged(execution, key, Unserved.Moved, key, db);
+}
+
+/** Refuses a write of a bridged key that cannot wait for a turn. */
+export function checkWrite(execution: Execution, spec: CommandSpec, key: ByteString): void {
+  const { name } = spec;
+  if (!hasFlag(spec, 'write') || name.startsWith('lock|') || MOVES.has(name)) return;
+  const kind = execution.get(key)?.value.kind;
+  if (SERVED.has(name)) {
+    const needs = SERVED.get(name);
+    // A script could swallow WRONGTYPE, and poll for ever.
+    if (needs && kind && kind !== needs.kind) refuseIfBridged(execution, key, needs.cause);
+    return;
+  }
+  const takesAway = !hasFlag(spec, 'denyoom') && !hasFlag(spec, 'blocking');
+  // A holder from before the strict rules can still leave its collection.
+  if (takesAway && kind !== undefined && kind !== 'string' && kind !== 'hash') return;
+  refuseIfBridged(execution, key, CAUSES.get(name) ?? Unserved.OtherType);
+}
+
+/** Redisson's semaphores only read the key while they wait, so the source has to show them. */
+const COUNTED_KEY = /['"](?:in|de)cr(?:by)?['"]\s{0,8},\s{0,8}KEYS\[(\d{1,4})\]/gi;
+
+/** Refuses a script that has `bridged` among its `keys` and is not the holder's. */
+export function checkScript(
+  execution: Execution,
+  { name }: CommandSpec,
+  [, called = '']: readonly ByteString[],
+  keys: readonly ByteString[],
+  bridged: readonly ByteString[],
+): void {
+  const declared = new Set(keys);
+  for (const key of bridged) {
+    for (const { prefix, cause } of REDISSON_COMPANIONS) {
+      if (declared.has(redissonName(prefix, key))) refuseIfBridged(execution, key, cause);
+    }
+  }
+  if (name === 'fcall') return;
+  const kept =
+    name === 'eval' ? undefined : execution.reader.get(scriptKeyspace, called.toLowerCase());
+  const source = kept?.value.body ?? called;
+  execution.spendBytes(source.length);
+  for (const [, number] of source.matchAll(COUNTED_KEY)) {
+    const key = keys[Number(number) - 1];
+    if (key !== undefined) refuseIfBridged(execution, key, Unserved.Counter);
+  }
+}

@@ -1,0 +1,34 @@
+import type { ByteString } from '@lockstep/model';
+import { isMirrorKey, spotAtKey } from '@lockstep/state-machine';
+import { placeName } from '../state/bridge-place.ts';
+import type { Execution } from '../state/command.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import { Unserved } from '../state/unserved-claims.ts';
+
+/** Undoes the client's whole transaction if `bridged` is a bridged key. */
+export function refuseIfBridged(
+  { tx, db: selected }: Execution,
+  bridged: ByteString,
+  cause: string,
+  key = bridged,
+  db = selected,
+): void {
+  const spot = tx && spotAtKey(tx, keyspaceOf(db), bridged);
+  if (spot) tx.bridge?.reject?.({ lock: spot.lock.name, place: placeName(db), key, cause });
+}
+
+/** ShedLock's values are `ADDED:TIME@HOST`, since version 6 with a colon and an id after that. */
+const shedLockHost = (text: ByteString): ByteString | undefined =>
+  /^ADDED:[^@]{1,40}@([^:]{0,255})/.exec(text)?.[1];
+
+/** A write that needs a held key is the holder's, so its new value keeps the ticket. */
+export function renewIfBridged(execution: Execution, key: ByteString, text: ByteString): void {
+  const { tx, db } = execution;
+  if (!tx?.bridge?.isStrict || isMirrorKey(tx, keyspaceOf(db), key)) return;
+  const value = execution.get(key)?.value;
+  if (value === undefined) return;
+  // ShedLock compares nothing, so one that has lost its lock would overwrite the next holder's.
+  const [host, holder] = [text, value.kind === 'string' ? value.text : ''].map(shedLockHost);
+  if (host !== undefined && host !== holder) refuseIfBridged(execution, key, Unserved.Stranger);
+  if (value.kind === 'string') tx.bridge.renews?.(keyspaceOf(db), key);
+}
