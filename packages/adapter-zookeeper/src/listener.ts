@@ -17,6 +17,7 @@ import { type ClientAuth, resolveSettings, type ZooKeeperDoorOptions } from './l
 import type { Door } from './session/door.ts';
 import type { Session } from './session/session.ts';
 import { plainAddress } from './wire/addresses.ts';
+import { subjectNames } from './wire/subject-name.ts';
 import type { Wire } from './wire/wire.ts';
 
 /** Gauges, and counters since the door was opened. */
@@ -129,15 +130,24 @@ function attach(door: Door, socket: Socket, clientAuth: ClientAuth): void {
   socket.on('close', () => session.close());
 }
 
+/** The last spelling is OpenSSL's, which releases up to 0.3.0 wrote into ACLs. */
+function namesOf(socket: TLSSocket): string[] {
+  const raw = socket.getPeerCertificate()?.raw;
+  if (raw === undefined) return [];
+  return [...new Set([...subjectNames(raw), distinguishedNameOf(socket) ?? []].flat())];
+}
+
 function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
   const output = new SocketOutput(socket);
   const isVerified = socket instanceof TLSSocket && socket.authorized && clientAuth !== 'none';
+  const [certificateName, ...certificateAliases] = isVerified ? namesOf(socket) : [];
   return {
     address: plainAddress(socket.remoteAddress ?? ''),
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
     trusted: isTrustedSocket(socket),
-    certificateName: isVerified ? distinguishedNameOf(socket) : undefined,
+    certificateName,
+    certificateAliases,
     write: (chunks) => output.write(chunks),
     end: () => output.end(),
     allowHalfOpen() {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { AuthenticationOptions } from '../src/local/authentication.ts';
+import { type AuthenticationOptions, identitiesOfSasl } from '../src/local/authentication.ts';
+import { decodeIdentities, encodeIdentities, permits } from '../src/state/acl.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { type Client, DoorWorld } from './door-world.ts';
@@ -65,6 +66,30 @@ describe('SASL DIGEST-MD5', () => {
   test('without users a token is answered with none, as by a server without SASL', () => {
     expect(token(connect({}), Buffer.from('hello')).body.buffer()).toBeNull();
   });
+});
+
+describe('the SASL user super', () => {
+  const identitiesAt = (level: number) => identitiesOfSasl('super', {}, level);
+
+  test('matches every sasl entry from feature level 4 on, and no other entry', () => {
+    const reads = (level: number, scheme: string) =>
+      permits([row(1, scheme, 'bob')], 1, () =>
+        decodeIdentities(encodeIdentities(identitiesAt(level))),
+      );
+    expect([reads(3, 'sasl'), reads(4, 'sasl'), reads(4, 'digest')]).toEqual([false, true, false]);
+  });
+});
+
+test('a member says why a SASL login fails without a JAAS file', () => {
+  const failures: string[] = [];
+  token(connect({ onFailure: (text) => failures.push(text) }), new Uint8Array(0));
+  expect(failures).toEqual([expect.stringMatching(/no SASL users.*--zookeeper-jaas-file/)]);
+});
+
+test('auth in an ACL does not stand for the super user', () => {
+  const client = connect({ everybodyIsSuper: true });
+  const create = body.create('/mine', 'x', 0, [row(31, 'auth', '')]);
+  expect(client.ask(OpCode.Create, create).error).toBe(ErrorCode.InvalidAcl);
 });
 
 describe('connections that must say who they are', () => {

@@ -119,6 +119,22 @@ describe("ZooKeeper's log", () => {
     expect(await read(files, true)).toMatchObject({ nodes: 5, verified: false });
   });
 
+  it.each(['/gr??e', '/gr\xf6\xdfe'])(
+    'may have the digest of a name encoded as %s',
+    async (hashed) => {
+      const digestOf = (path: string): bigint => {
+        const tree = new ReplayedTree();
+        tree.apply(readTransaction(txnBytes(1, txn.create(path, 1))));
+        return tree.digest();
+      };
+      const create = txn.create(Buffer.from('/größe').toString('latin1'), 1);
+      const logged = (digest: bigint) =>
+        read({ 'log.1': logFile(1, [txn.withDigest(create, digest)]) });
+      expect(await logged(digestOf(hashed))).toMatchObject({ verified: true });
+      await expect(logged(digestOf('/gr??f'))).rejects.toThrow(/does not match.*charset/);
+    },
+  );
+
   it('is refused in an epoch that revisions cannot continue', async () => {
     const files = { 'snapshot.0': EMPTY, 'log.7fffffff00000001': logFile(1, []) };
     await expect(read(files)).rejects.toThrow('epoch 2147483647 cannot be represented');

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import type { FrameWriter } from '../src/wire/jute.ts';
 import {
@@ -44,12 +45,12 @@ export class SocketClient {
     });
   }
 
-  static dial(address: string): Promise<SocketClient> {
+  static dial(address: string, tls?: ConnectionOptions): Promise<SocketClient> {
     const [host = '', port = ''] = address.split(':');
-    const socket = connect(Number(port), host);
+    const socket = tls ? connectTls(Number(port), host, tls) : connect(Number(port), host);
     return new Promise((resolve, reject) => {
       socket.once('error', reject);
-      socket.once('connect', () => resolve(new SocketClient(socket)));
+      socket.once(tls ? 'secureConnect' : 'connect', () => resolve(new SocketClient(socket)));
     });
   }
 

@@ -1,5 +1,6 @@
 import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
 import type { Acl } from '../state/acl.ts';
+import { parseSubnet } from '../wire/addresses.ts';
 
 export const pathText = (path: ByteString): string => utf8Text(fromByteString(path));
 
@@ -18,8 +19,17 @@ export class Finding {
 
 const SCHEMES: ReadonlySet<string> = new Set(['world', 'digest', 'ip', 'x509', 'sasl']);
 
-/** Records a node whose ACL names a custom authentication provider, which no client can use. */
-export function noteUnknownScheme(finding: Finding, path: ByteString, acl: Acl): void {
-  const entry = acl.find(({ scheme }) => !SCHEMES.has(scheme));
-  if (entry !== undefined) finding.add(path, pathText(entry.scheme));
+export interface SchemeFindings {
+  /** ACLs with a custom authentication provider or an unreadable address: no client matches. */
+  readonly unknownSchemes: Finding;
+  /** ACLs that match only when the members have ZooKeeper's JAAS file. */
+  readonly saslNodes: Finding;
+}
+
+export function noteSchemes(findings: SchemeFindings, path: ByteString, acl: Acl): void {
+  const unknown = acl.find(({ scheme }) => !SCHEMES.has(scheme))?.scheme;
+  const address = acl.find(({ scheme, id }) => scheme === 'ip' && parseSubnet(id) === undefined);
+  const detail = unknown ?? (address && `ip:${address.id}`);
+  if (detail !== undefined) findings.unknownSchemes.add(path, pathText(detail));
+  if (acl.some(({ scheme }) => scheme === 'sasl')) findings.saslNodes.add(path);
 }

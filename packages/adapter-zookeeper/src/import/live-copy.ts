@@ -12,7 +12,7 @@ import {
 } from '../state/imported-node.ts';
 import { JuteReader } from '../wire/jute.ts';
 import { Batches } from './batches.ts';
-import { Finding, noteUnknownScheme } from './findings.ts';
+import { Finding, noteSchemes } from './findings.ts';
 import type { SourceConnection } from './source-connection.ts';
 import {
   hasMaskedDigest,
@@ -57,6 +57,7 @@ export class CopyReport {
   readonly maskedAcls = new Finding();
   readonly unsupported = new Finding();
   readonly unknownSchemes = new Finding();
+  readonly saslNodes = new Finding();
 
   /** Whether every node of the source has arrived, apart from the ephemeral ones. */
   get isComplete(): boolean {
@@ -152,7 +153,7 @@ class LiveCopy implements Visitor {
     this.#sent.add(this.#nodes.add(node));
     report.nodes++;
     report.dataBytes += node.data?.length ?? 0;
-    noteUnknownScheme(report.unknownSchemes, path, node.acl);
+    noteSchemes(report, path, node.acl);
     const type = this.#knownTypes?.get(path);
     if (type?.czxid !== czxid) return;
     this.#types.add({ path, czxid, ttlMs: type.ttlMs, ageMs: Math.max(0, Date.now() - mtime) });

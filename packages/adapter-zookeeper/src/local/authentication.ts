@@ -1,6 +1,8 @@
+import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { type ByteString, toByteString } from '@lockstep/model';
-import type { Identity } from '../state/acl.ts';
+import { ANY_SASL, ANY_SASL_LEVEL, type Identity } from '../state/acl.ts';
+import type { Wire } from '../wire/wire.ts';
 
 /** How clients may say who they are; the same on all members, as ACLs are. */
 export interface AuthenticationOptions {
@@ -8,17 +10,26 @@ export interface AuthenticationOptions {
   readonly superDigest?: string;
   /** Digest of `user:password` in ACLs, as Node names it; left out: sha1. */
   readonly digestAlgorithm?: string;
-  /** Passwords by user for SASL DIGEST-MD5; left out: no SASL. */
+  /** Neither auth packets nor new ACLs may use the scheme `digest`. */
+  readonly refusesDigest?: boolean;
+  /** Schemes that ACLs may name although no client of this member can have them. */
+  readonly otherSchemes?: readonly string[];
+  /** Passwords by user for SASL DIGEST-MD5, read for each login; left out: no SASL. */
   readonly saslUsers?: ReadonlyMap<string, string>;
   /** SASL user, and subject of a client certificate, that pass all permission checks. */
   readonly saslSuperUser?: string;
+  readonly saslSuperUsers?: readonly string[];
   readonly x509SuperUser?: string;
+  /** Every SASL user matches ACL entries for this name (`letAnySaslUserDoX`). */
+  readonly saslSharedUser?: string;
   /** Everybody passes all permission checks (`skipACL`). */
   readonly everybodyIsSuper?: boolean;
   /** Only connections that have an identity of one of these schemes are served. */
   readonly requiredSchemes?: readonly string[];
   /** A connection whose SASL exchange fails goes on without that identity. */
   readonly allowsFailedSasl?: boolean;
+  /** Receives why a client was not authenticated, as often as clients try. Never a password. */
+  readonly onFailure?: (text: string) => void;
 }
 
 /** Identity of a digest ACL: user, colon, base64 of the digest of `user:password`. */
@@ -30,6 +41,25 @@ export function digestIdentity(credentials: Uint8Array, algorithm = 'sha1'): Byt
 /** Whoever has it passes all permission checks. */
 const SUPER: Identity = { scheme: 'super', id: '' };
 
+const idOf = (text: string): ByteString => toByteString(Buffer.from(text));
+
+/** The first id is the identity. The others only match ACLs that spell it in another way. */
+function spelled(scheme: string, ids: readonly ByteString[]): Identity[] {
+  return [...new Set(ids)].map((id, i) => ({ scheme, id, ...(i > 0 && { isHidden: true }) }));
+}
+
+export const isSuperDigest = (id: ByteString, { superDigest }: AuthenticationOptions): boolean =>
+  superDigest !== undefined && id === idOf(superDigest);
+
+/** ZooKeeper reads credentials in its JVM's charset, so an ACL may hash a misreading. */
+function readingsOf(credentials: Uint8Array): Uint8Array[] {
+  if (isAscii(credentials)) return [credentials];
+  const latin1 = toByteString(credentials);
+  const ascii = latin1.replace(/[\x80-\xff]/g, '\ufffd');
+  const texts = [Buffer.from(credentials).toString(), latin1, ascii];
+  return [credentials, ...texts.map((text) => Buffer.from(text))];
+}
+
 /**
  * Identities that an auth packet adds to a connection; undefined: refused (AuthFailed). Digest
  * never fails, since the ACL decides later; `ip` is known already.
@@ -37,42 +67,46 @@ const SUPER: Identity = { scheme: 'super', id: '' };
 export function authenticate(
   scheme: ByteString,
   credentials: Uint8Array,
-  { superDigest, digestAlgorithm }: AuthenticationOptions,
+  options: AuthenticationOptions,
 ): readonly Identity[] | undefined {
   if (scheme === 'ip') return [];
-  if (scheme !== 'digest') return undefined;
-  const id = digestIdentity(credentials, digestAlgorithm);
-  const identity = { scheme: 'digest', id };
-  return id === superDigest ? [SUPER, identity] : [identity];
+  if (scheme !== 'digest' || options.refusesDigest === true) return undefined;
+  const ids = readingsOf(credentials).map((one) => digestIdentity(one, options.digestAlgorithm));
+  const identities = spelled('digest', ids);
+  return isSuperDigest(ids[0]!, options) ? [SUPER, ...identities] : identities;
 }
 
 /** What a connection is before it has said anything: its address, and its certificate's subject. */
 export function identitiesOfWire(
-  address: string,
-  certificateName: string | undefined,
+  { address, certificateName, certificateAliases = [] }: WireNames,
   { x509SuperUser, everybodyIsSuper }: AuthenticationOptions,
 ): readonly Identity[] {
-  const identities = [{ scheme: 'ip', id: address }];
-  if (certificateName !== undefined) {
-    identities.push({ scheme: 'x509', id: toByteString(Buffer.from(certificateName)) });
-  }
-  const isSuper = certificateName !== undefined && certificateName === x509SuperUser;
-  return isSuper || everybodyIsSuper === true ? [...identities, SUPER] : identities;
+  const names = certificateName === undefined ? [] : [certificateName, ...certificateAliases];
+  const identities = [{ scheme: 'ip', id: address }, ...spelled('x509', names.map(idOf))];
+  if (x509SuperUser !== undefined && names.includes(x509SuperUser)) identities.push(SUPER);
+  return everybodyIsSuper === true ? [...identities, { ...SUPER, isHidden: true }] : identities;
 }
+
+export type WireNames = Pick<Wire, 'address' | 'certificateName' | 'certificateAliases'>;
 
 /** What a completed SASL exchange proves. */
 export function identitiesOfSasl(
   user: string,
-  { saslSuperUser }: AuthenticationOptions,
+  { saslSuperUser, saslSuperUsers = [], saslSharedUser = user }: AuthenticationOptions,
+  featureLevel: number,
 ): readonly Identity[] {
-  const identity = { scheme: 'sasl', id: toByteString(Buffer.from(user)) };
-  return user === saslSuperUser ? [identity, SUPER] : [identity];
+  const identities = spelled('sasl', [user, saslSharedUser].map(idOf));
+  if (user === 'super' && featureLevel >= ANY_SASL_LEVEL) identities.push(ANY_SASL);
+  if (user === saslSuperUser || saslSuperUsers.includes(user)) identities.push(SUPER);
+  return identities;
 }
 
 /** Identities as whoAmI shows them: of a digest only the user. */
 export function visibleIdentities(identities: readonly Identity[]): readonly Identity[] {
-  return identities.map(({ scheme, id }) => {
-    const user = scheme === 'digest' ? (id.split(':')[0] ?? '') : id;
-    return { scheme, id: user };
-  });
+  return identities
+    .filter(({ isHidden }) => !isHidden)
+    .map(({ scheme, id }) => {
+      const user = scheme === 'digest' ? (id.split(':')[0] ?? '') : id;
+      return { scheme, id: user };
+    });
 }

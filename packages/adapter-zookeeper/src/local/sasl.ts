@@ -9,11 +9,16 @@ const REALM = 'zk-sasl-md5';
 /** As long as an answer may be (2.1.2); taking apart a longer one could take minutes. */
 const ANSWER_BYTES_MAX = 4096;
 
+/** The first byte of a GSSAPI token. */
+const KERBEROS_TAG = 0x60;
+const NAME_SHOWN_MAX = 100;
+
 /** What a token came to. `user` is set once the client has proven who it is. */
-export interface SaslStep {
-  readonly reply: Uint8Array;
-  readonly user?: string;
-}
+export type SaslStep =
+  | { readonly reply: Uint8Array; readonly user?: string }
+  | { readonly failure: string };
+
+const MALFORMED: SaslStep = { failure: 'the response does not answer the DIGEST-MD5 challenge' };
 
 export class DigestMd5Exchange {
   readonly #passwords: ReadonlyMap<string, string>;
@@ -28,32 +33,34 @@ export class DigestMd5Exchange {
     this.#nonce = Buffer.from(nonce).toString('base64');
   }
 
-  /** Undefined when the client has not proven anything: authentication failed. */
-  take(token: Uint8Array): SaslStep | undefined {
-    if (this.#complete) return undefined;
+  take(token: Uint8Array): SaslStep {
+    if (this.#complete) return { failure: 'the exchange on this connection is already over' };
     if (!this.#challenged) {
-      if (token.length > 0) return undefined;
+      if (token[0] === KERBEROS_TAG) return { failure: 'Kerberos is not supported' };
       this.#challenged = true;
       const challenge = `realm="${REALM}",nonce="${this.#nonce}",charset=utf-8,algorithm=md5-sess`;
       return { reply: Buffer.from(challenge) };
     }
     this.#complete = true;
-    if (token.length > ANSWER_BYTES_MAX) return undefined;
+    if (token.length > ANSWER_BYTES_MAX) return MALFORMED;
     return this.#verify(parseDirectives(Buffer.from(token).toString('utf8')));
   }
 
-  #verify(given: ReadonlyMap<string, string>): SaslStep | undefined {
+  #verify(given: ReadonlyMap<string, string>): SaslStep {
     const text = (name: string): string => given.get(name) ?? '';
     const user = text('username');
     const password = this.#passwords.get(user);
     const uri = text('digest-uri');
     const plain = text('qop') === '' || text('qop') === 'auth';
     const fresh = text('nonce') === this.#nonce && text('nc') === '00000001';
-    if (password === undefined || !plain || !fresh) return undefined;
-    if (!uri.startsWith('zookeeper/') || text('realm') !== REALM) return undefined;
-    // Somebody else's name to act under is given only to himself.
+    if (!plain) return { failure: 'the client asks for a qop other than auth' };
+    if (!fresh || text('realm') !== REALM) return MALFORMED;
+    if (!/^zookeeper\//i.test(uri))
+      return { failure: "the client's service name is not zookeeper" };
+    const name = JSON.stringify(user.slice(0, NAME_SHOWN_MAX));
+    if (password === undefined) return { failure: `the JAAS file has no user ${name}` };
+    // It is part of the hash. As in ZooKeeper, the client acts under its own name regardless.
     const authorized = given.get('authzid');
-    if (authorized !== undefined && authorized !== user) return undefined;
     const secret = md5(Buffer.concat([encode(user), encode(`:${REALM}:`), encode(password)]));
     const session = [
       this.#nonce,
@@ -65,7 +72,9 @@ export class DigestMd5Exchange {
       const parts = [a1, this.#nonce, text('nc'), text('cnonce'), 'auth', hex(a2)];
       return hex(parts.join(':'));
     };
-    if (text('response') !== proof(`AUTHENTICATE:${uri}`)) return undefined;
+    if (text('response') !== proof(`AUTHENTICATE:${uri}`)) {
+      return { failure: `the password of ${name} is wrong` };
+    }
     return { reply: Buffer.from(`rspauth=${proof(`:${uri}`)}`), user };
   }
 }

@@ -147,7 +147,8 @@ function allowedWords({ words, readOnlyMode }: ZooKeeperDoorOptions): ReadonlySe
 }
 
 function aclSchemes({ authentication, secure }: ZooKeeperDoorOptions): ReadonlySet<string> {
-  const schemes = ['world', 'digest', 'ip'];
+  const schemes = ['world', 'ip', ...(authentication?.otherSchemes ?? [])];
+  if (authentication?.refusesDigest !== true) schemes.push('digest');
   if (authentication?.saslUsers !== undefined) schemes.push('sasl');
   if (secure !== undefined) schemes.push('x509');
   return new Set(schemes);

@@ -1,11 +1,13 @@
-import type { ByteString, Random } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import {
   type AuthenticationOptions,
   authenticate,
   identitiesOfSasl,
   identitiesOfWire,
+  type WireNames,
 } from '../local/authentication.ts';
 import { DigestMd5Exchange } from '../local/sasl.ts';
+import type { DoorSettings } from '../local/settings.ts';
 import { encodeIdentities, type Identity } from '../state/acl.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { FrameWriter } from '../wire/jute.ts';
@@ -14,26 +16,26 @@ import type { Request } from './codec.ts';
 
 /** Identities travel with each command of a connection, so they must stay small. */
 const IDENTITY_BYTES_MAX = 16 * 1024;
+const SCHEME_SHOWN_MAX = 40;
+const NO_USERS =
+  "this member has no SASL users; name ZooKeeper's JAAS file with --zookeeper-jaas-file";
 
 type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
 
 /** Who a connection is: its address first, then its certificate; identities are only ever added. */
 export class ConnectionIdentities {
   readonly #options: AuthenticationOptions;
-  readonly #random: Random;
+  readonly #settings: DoorSettings;
+  readonly #address: string;
   #list: readonly Identity[];
   #encoded: Uint8Array;
   #sasl: DigestMd5Exchange | undefined;
 
-  constructor(
-    address: string,
-    certificateName: string | undefined,
-    options: AuthenticationOptions,
-    random: Random,
-  ) {
-    this.#options = options;
-    this.#random = random;
-    this.#list = identitiesOfWire(address, certificateName, options);
+  constructor(wire: WireNames, settings: DoorSettings) {
+    this.#options = settings.authentication;
+    this.#settings = settings;
+    this.#address = wire.address;
+    this.#list = identitiesOfWire(wire, this.#options);
     this.#encoded = encodeIdentities(this.#list);
   }
 
@@ -50,7 +52,9 @@ export class ConnectionIdentities {
   allows(type: number): boolean {
     const { requiredSchemes } = this.#options;
     if (requiredSchemes === undefined || type === OpCode.Auth || type === OpCode.Sasl) return true;
-    return this.#list.some(({ scheme }) => requiredSchemes.includes(scheme));
+    if (this.#list.some(({ scheme }) => requiredSchemes.includes(scheme))) return true;
+    this.#report('request', `zoo.cfg requires a login by ${requiredSchemes.join(' or ')}`);
+    return false;
   }
 
   /**
@@ -61,6 +65,8 @@ export class ConnectionIdentities {
     frames.begin().int(xid).long(0);
     if (request.kind === 'auth') {
       const isProven = this.#authenticate(request.scheme, request.credentials);
+      const scheme = JSON.stringify(request.scheme.slice(0, SCHEME_SHOWN_MAX));
+      if (!isProven) this.#report('login', `the auth packet of scheme ${scheme} is not accepted`);
       const error = isProven ? ErrorCode.Ok : ErrorCode.AuthFailed;
       frames.int(error).end();
       return error;
@@ -72,6 +78,8 @@ export class ConnectionIdentities {
 
   #authenticate(scheme: ByteString, credentials: Uint8Array): boolean {
     if (this.#encoded.length + credentials.length > IDENTITY_BYTES_MAX) return false;
+    // The handshake has verified the certificate.
+    if (scheme === 'x509') return this.#list.some((known) => known.scheme === scheme);
     const added = authenticate(scheme, credentials, this.#options);
     if (added === undefined) return false;
     this.#add(added);
@@ -81,11 +89,20 @@ export class ConnectionIdentities {
   /** The next token of the SASL exchange. Without SASL here it changes nothing and is welcome. */
   #exchange(token: Uint8Array): { error: number; token: Uint8Array | null } {
     const { saslUsers } = this.#options;
-    if (saslUsers === undefined) return { error: ErrorCode.Ok, token: null };
-    this.#sasl ??= new DigestMd5Exchange(saslUsers, this.#random);
+    if (saslUsers === undefined) {
+      this.#report('SASL login', NO_USERS);
+      return { error: ErrorCode.Ok, token: null };
+    }
+    const { random, replica } = this.#settings;
+    this.#sasl ??= new DigestMd5Exchange(saslUsers, random);
     const step = this.#sasl.take(token);
-    if (step === undefined) return { error: this.#saslFailure(), token: null };
-    if (step.user !== undefined) this.#add(identitiesOfSasl(step.user, this.#options));
+    if ('failure' in step) {
+      this.#report('SASL login', step.failure);
+      return { error: this.#saslFailure(), token: null };
+    }
+    if (step.user !== undefined) {
+      this.#add(identitiesOfSasl(step.user, this.#options, replica.state.featureLevel));
+    }
     return { error: ErrorCode.Ok, token: step.reply };
   }
 
@@ -95,9 +112,15 @@ export class ConnectionIdentities {
     return allowsFailedSasl ? ErrorCode.Ok : ErrorCode.AuthFailed;
   }
 
+  #report(what: string, why: string): void {
+    this.#options.onFailure?.(`A ZooKeeper ${what} from ${this.#address} failed: ${why}.`);
+  }
+
   #add(identities: readonly Identity[]): void {
-    const isNew = ({ scheme: s, id }: Identity) =>
-      !this.#list.some((known) => known.scheme === s && known.id === id);
+    const isNew = ({ scheme, id, isHidden }: Identity) =>
+      !this.#list.some(
+        (one) => one.scheme === scheme && one.id === id && one.isHidden === isHidden,
+      );
     this.#list = [...this.#list, ...identities.filter(isNew)];
     this.#encoded = encodeIdentities(this.#list);
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { ascending, type ByteString, type Revision } from '@lockstep/model';
 import { encodeAdvanceRevision, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { Batches } from '../import/batches.ts';
-import { Finding, noteUnknownScheme, pathText } from '../import/findings.ts';
+import { Finding, noteSchemes, pathText } from '../import/findings.ts';
 import { QUOTA_PATH, SystemNodes } from '../import/system-nodes.ts';
 import { IMPORT_LEVEL, importNodesCommand, importTypesCommand } from '../procedures/import.ts';
 import { openSessionCommand } from '../procedures/sessions.ts';
@@ -16,7 +16,7 @@ import {
 } from '../state/imported-node.ts';
 import { parentPath } from '../wire/paths.ts';
 import { type DataDirectories, replayFiles, stampOfLogs } from './data-files.ts';
-import { ReplayedTree } from './replayed-tree.ts';
+import { NOT_ASCII, ReplayedTree } from './replayed-tree.ts';
 import { sessionPassword } from './session-password.ts';
 import { type StoredNode, ttlOfOwner } from './stored-node.ts';
 
@@ -37,6 +37,7 @@ export interface ZooKeeperData {
   /** Whether the tree was compared with the digest that ZooKeeper logged. */
   readonly verified: boolean;
   readonly unknownSchemes: Finding;
+  readonly saslNodes: Finding;
   readonly warnings: readonly string[];
 }
 
@@ -52,10 +53,14 @@ export async function readZooKeeperData(
   }
   const { sink: tree, digest, warnings } = replayed;
   const verified = digest !== undefined && !skipDigest;
-  if (verified && tree.digest() !== digest.value) {
+  if (verified && !tree.matchesDigest(digest.value)) {
+    const charset = [...tree.nodes.keys()].some((path) => NOT_ASCII.test(path))
+      ? " (with znode names outside ASCII, a rare charset of ZooKeeper's JVM can cause this too)"
+      : '';
     throw new Error(
       `the tree in ${directories.data} does not match the digest that ZooKeeper logged at ` +
-        `${formatZxid(digest.zxid)}; use another server's directories, or pass --skip-hash-check`,
+        `${formatZxid(digest.zxid)}${charset}; use another server's directories, or pass ` +
+        '--skip-hash-check',
     );
   }
   const sessions = [...tree.sessions].sort(([a], [b]) => ascending(a, b));
@@ -94,6 +99,7 @@ export async function readZooKeeperData(
     shortestSessionMs: timeouts[0],
     verified,
     unknownSchemes: encoded.unknownSchemes,
+    saslNodes: encoded.saslNodes,
     warnings,
   };
 }
@@ -102,6 +108,7 @@ export async function readZooKeeperData(
 class TreeEncoder {
   commands: Uint8Array[] = [];
   readonly unknownSchemes = new Finding();
+  readonly saslNodes = new Finding();
   nodes = 0;
   ephemerals = 0;
   orphans = 0;
@@ -159,7 +166,7 @@ class TreeEncoder {
     if (problem !== undefined) throw cannotRestore(node.path, problem);
     this.#batches.add(node);
     this.commands.push(...this.#batches.takeFull().map(importNodesCommand));
-    noteUnknownScheme(this.unknownSchemes, node.path, node.acl);
+    noteSchemes(this, node.path, node.acl);
     this.nodes++;
     this.zxid = Math.max(this.zxid, newestZxid(node));
     this.#time = Math.max(this.#time, node.mtime);

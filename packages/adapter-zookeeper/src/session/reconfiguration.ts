@@ -6,6 +6,7 @@ import {
   type MembershipChange,
   newEtcdId,
 } from '@lockstep/replica';
+import { isSuperDigest } from '../local/authentication.ts';
 import type { ReconfigRequest } from '../requests/codec.ts';
 import { planReconfig } from '../requests/reconfig-plan.ts';
 import { type Acl, permits } from '../state/acl.ts';
@@ -75,13 +76,15 @@ function callerOf({ identities, wire }: Session): string {
 
 /** Any client can claim a digest identity: only one that the operator named proves something. */
 function provedSecret({ identities, door }: Session, acl: Acl): boolean {
-  const { superDigest, everybodyIsSuper } = door.settings.authentication;
+  const { authentication } = door.settings;
+  const { everybodyIsSuper } = authentication;
   // With skipACL any client can write its own digest into the ACL.
   const named = everybodyIsSuper === true ? [] : acl.filter(({ scheme }) => scheme === 'digest');
   return identities.some(
     ({ scheme, id }) =>
       scheme === 'sasl' ||
-      (scheme === 'digest' && (id === superDigest || named.some((entry) => entry.id === id))),
+      (scheme === 'digest' &&
+        (isSuperDigest(id, authentication) || named.some((entry) => entry.id === id))),
   );
 }
 

@@ -81,9 +81,8 @@ export class Session implements Watcher, AclAuthor, Consumer {
   constructor(door: Door, wire: Wire) {
     this.door = door;
     this.wire = wire;
-    const { authentication, clock, frameBytesMax, random } = door.settings;
-    const { address, certificateName } = wire;
-    this.#identities = new ConnectionIdentities(address, certificateName, authentication, random);
+    const { clock, frameBytesMax } = door.settings;
+    this.#identities = new ConnectionIdentities(wire, door.settings);
     this.openedMs = clock.wallMs();
     this.#input = new FrameAssembler(frameBytesMax);
     this.#handshake = new Handshake(this);

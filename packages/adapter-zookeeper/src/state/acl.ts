@@ -6,7 +6,16 @@ import { Permission } from '../wire/opcodes.ts';
 export interface Identity {
   readonly scheme: ByteString;
   readonly id: ByteString;
+  /** It matches ACLs, but `auth` does not stand for it and whoAmI does not show it. */
+  readonly isHidden?: boolean;
 }
+
+/**
+ * Matches every `sasl` entry, as ZooKeeper's SASL user `super` does. Members below
+ * `ANY_SASL_LEVEL` would apply a command with it differently.
+ */
+export const ANY_SASL: Identity = { scheme: 'any-sasl', id: '', isHidden: true };
+export const ANY_SASL_LEVEL = 4;
 
 export interface AclEntry extends Identity {
   /** Bits of `Permission`; unknown bits are kept. */
@@ -27,7 +36,7 @@ export interface AclAuthor {
 }
 
 /** Schemes whose identity is proven, so that `auth` may stand for it. */
-const AUTHENTICATED: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509', 'super']);
+const AUTHENTICATED: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
 /** More than anybody keeps. Unknown permissions make entries differ, and `auth` multiplies them. */
 const ENTRIES_MAX = 1000;
@@ -64,7 +73,7 @@ export function resolveAcl(
   for (const entry of withoutDuplicates(acl)) {
     if (resolved.length > ENTRIES_MAX) return undefined;
     if (entry.scheme === 'auth') {
-      const proven = identities.filter((identity) => AUTHENTICATED.has(identity.scheme));
+      const proven = identities.filter((one) => AUTHENTICATED.has(one.scheme) && !one.isHidden);
       authBytes += identityBytes(proven);
       if (proven.length === 0 || authBytes > AUTH_BYTES_MAX) return undefined;
       for (const identity of proven) resolved.push({ perms: entry.perms, ...identity });
@@ -86,12 +95,13 @@ function withoutDuplicates(acl: readonly AclEntry[]): AclEntry[] {
 
 function isAcceptable({ scheme, id }: AclEntry): boolean {
   if (scheme === 'world') return id === 'anyone';
-  if (scheme === 'digest') return id.split(':').length === 2;
+  // Java's split drops empty parts at the end.
+  if (scheme === 'digest') return /^[^:]*:[^:]+:*$/.test(id);
   if (scheme === 'ip') return parseSubnet(id) !== undefined;
   // A distinguished name; compared with a certificate's as text.
-  if (scheme === 'x509') return /^[\w.]+=/.test(id);
-  // A Kerberos principal has one place for a realm.
-  return scheme === 'sasl' && id.split('@').length <= 2;
+  if (scheme === 'x509') return /^$|^\s*[\w.]+\s*=/.test(id);
+  // With a realm it must be a Kerberos principal: name[/host]@realm.
+  return scheme === 'sasl' && /^[^@]*$|^[^/@]*(\/[^/@]*)?@[^/@]*$/.test(id);
 }
 
 /** Up to so many entries are gone through anew each time. */
@@ -125,6 +135,7 @@ function grants(acl: Acl, permission: number, identities: () => readonly Identit
 }
 
 function matches(entry: AclEntry, identity: Identity): boolean {
+  if (identity.scheme === ANY_SASL.scheme) return entry.scheme === 'sasl';
   if (entry.scheme !== identity.scheme) return false;
   if (entry.scheme === 'ip') return isInSubnet(identity.id, entry.id);
   return entry.id === identity.id;

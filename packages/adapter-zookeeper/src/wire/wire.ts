@@ -6,6 +6,8 @@ export interface Wire {
   readonly isSecure?: boolean;
   /** Subject of the client's certificate, when it had to show one. */
   readonly certificateName?: string | undefined;
+  /** Other spellings of that subject, which stored ACLs may have. */
+  readonly certificateAliases?: readonly string[];
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
   /** Writes all chunks as one; they must not change any more. */

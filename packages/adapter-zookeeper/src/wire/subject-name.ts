@@ -1,0 +1,98 @@
+// The id of an x509 ACL is compared as text, so a subject must be spelled exactly as Java's
+// X500Principal.getName() spells it. OpenSSL has other keywords, escapes and separators.
+
+interface Element {
+  readonly tag: number;
+  readonly content: Buffer;
+  /** With tag and length. */
+  readonly whole: Buffer;
+}
+
+/** RFC 2253 names only these attributes. Any other, such as emailAddress, is written in hex. */
+const KEYWORDS: Readonly<Record<string, string>> = {
+  '2.5.4.3': 'CN',
+  '2.5.4.6': 'C',
+  '2.5.4.7': 'L',
+  '2.5.4.8': 'ST',
+  '2.5.4.9': 'STREET',
+  '2.5.4.10': 'O',
+  '2.5.4.11': 'OU',
+  '0.9.2342.19200300.100.1.1': 'UID',
+  '0.9.2342.19200300.100.1.25': 'DC',
+};
+
+const VERSION_TAG = 0xa0;
+const UTF8_STRING = 12;
+const BMP_STRING = 30;
+/** Also PrintableString, T61String, IA5String and GeneralString. */
+const STRING_TAGS: ReadonlySet<number> = new Set([UTF8_STRING, BMP_STRING, 19, 20, 22, 27]);
+
+type Decode = (value: Element) => string;
+
+const byType: Decode = ({ tag, content }) => {
+  if (tag === BMP_STRING) return new TextDecoder('utf-16be').decode(content);
+  return content.toString(tag === UTF8_STRING ? 'utf8' : 'latin1');
+};
+
+/**
+ * The subject of a certificate as Java spells it, and as older versions do that take every string
+ * for UTF-8. Empty if the certificate is not in DER.
+ */
+export function subjectNames(certificate: Buffer): string[] {
+  try {
+    const [signed] = elementsOf(elementsOf(certificate)[0]!.content);
+    const fields = elementsOf(signed!.content).filter(({ tag }) => tag !== VERSION_TAG);
+    // After the serial number, the algorithm, the issuer and the validity.
+    const parts = elementsOf(fields[4]!.content).reverse();
+    const spell = (decode: Decode): string =>
+      parts
+        .map(({ content }) => elementsOf(content).map((one) => attributeText(one, decode)))
+        .map((attributes) => attributes.join('+'))
+        .join(',');
+    return [spell(byType), spell(({ content }) => content.toString())];
+  } catch {
+    return [];
+  }
+}
+
+function elementsOf(bytes: Buffer): Element[] {
+  const elements: Element[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const first = bytes.readUInt8(at + 1);
+    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
+    const start = at + 2 + lengthBytes;
+    const end = start + (first < 0x80 ? first : bytes.readUIntBE(at + 2, lengthBytes));
+    const [content, whole] = [bytes.subarray(start, end), bytes.subarray(at, end)];
+    elements.push({ tag: bytes[at]!, content, whole });
+    at = end;
+  }
+  return elements;
+}
+
+function attributeText({ content }: Element, decode: Decode): string {
+  const [type, value] = elementsOf(content) as [Element, Element];
+  const oid = oidText(type.content);
+  const keyword = KEYWORDS[oid];
+  if (keyword === undefined || !STRING_TAGS.has(value.tag)) {
+    return `${keyword ?? oid}=#${value.whole.toString('hex')}`;
+  }
+  const escaped = decode(value)
+    .replace(/[,=+<>#;"\\]/g, '\\$&')
+    .replaceAll('\0', '\\00')
+    .replace(/^[ \r]+|[ \r]+$/g, (spaces) => spaces.replace(/[ \r]/g, '\\$&'));
+  return `${keyword}=${escaped}`;
+}
+
+function oidText(bytes: Buffer): string {
+  const numbers: bigint[] = [];
+  let number = 0n;
+  for (const byte of bytes) {
+    number = (number << 7n) | BigInt(byte & 0x7f);
+    if (byte >= 0x80) continue;
+    numbers.push(number);
+    number = 0n;
+  }
+  const [joined = 0n, ...rest] = numbers;
+  const first = joined < 80n ? joined / 40n : 2n;
+  return [first, joined - first * 40n, ...rest].join('.');
+}
