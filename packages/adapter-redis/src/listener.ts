@@ -6,6 +6,7 @@ import {
   isTrustedSocket,
   type Listener,
   listenAll,
+  type Secrets,
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
@@ -19,6 +20,7 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { ClientCounts, Replica, RequestMeter } from '@lockstep/replica';
+import type { OwnPassword } from './local/door-session.ts';
 import { RedisDoorCore } from './session/door.ts';
 import { instanceDatabase } from './state/redlock.ts';
 import type { Face, Wire } from './wire/wire.ts';
@@ -39,7 +41,7 @@ export interface RedisDoorOptions {
   readonly clock: Clock;
   readonly random: Random;
   /** Password of the default user; left out or empty: none is asked for. */
-  readonly requirepass?: string;
+  readonly requirepass?: string | Secrets;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
@@ -112,7 +114,7 @@ export function startRedisDoor(
       clock: options.clock,
       random: options.random,
       scheduler: options.scheduler ?? nodeScheduler,
-      password: toByteString(utf8Bytes(options.requirepass ?? '')),
+      password: passwordOf(options.requirepass ?? ''),
       isProtected: options.isProtected,
       audit: options.audit,
       meter: options.meter,
@@ -123,6 +125,11 @@ export function startRedisDoor(
     });
     return done(undefined, openDoor(listener, core));
   });
+}
+
+function passwordOf(given: string | Secrets): OwnPassword {
+  const bytesOf = (text: string) => toByteString(utf8Bytes(text));
+  return typeof given === 'string' ? bytesOf(given) : () => given.value.map(bytesOf);
 }
 
 function openDoor(listener: Listener, core: RedisDoorCore): RedisDoor {

@@ -1,94 +1,113 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { TLSSocket } from 'node:tls';
+import type { Secrets } from '@lockstep/listener';
 
 const LOGIN_SECONDS = 12 * 3600;
 const LOGOUTS_MAX = 10_000;
+const SWEEP_MS = 1000;
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
 /** Compares digests, so that the time shows neither the contents nor the length of a secret. */
 const isEqual = (a: string, b: string): boolean => timingSafeEqual(digest(a), digest(b));
 
+const sign = (token: string, claim: string): string =>
+  createHmac('sha256', token).update(`login ${claim}`).digest('hex');
+
+/** What a request has proven. */
+interface Proof {
+  readonly token: string;
+  /** The cookie; undefined for a bearer token. */
+  readonly login?: string;
+}
+
 /**
- * The admin token, and the logins of browsers. A login is a cookie that holds its expiry, signed
- * with the token. Every member with the same token accepts it, also after a restart.
+ * The admin tokens, and the logins of browsers. A login is a cookie that holds its expiry, signed
+ * with the token that was typed. Every member accepts it while it accepts that token, also after a
+ * restart.
  */
 export class AdminToken {
-  readonly #token: string;
+  readonly #tokens: () => readonly string[];
   readonly #wallMs: () => number;
   readonly #loggedOut = new Set<string>();
-  /** WebSockets are authenticated only once, so a logout has to close them. */
-  readonly #upgraded = new Map<Socket, string>();
+  readonly #open = new Map<IncomingMessage, Proof>();
+  #sweeper: NodeJS.Timeout | undefined;
 
-  constructor(token: string, wallMs: () => number) {
-    this.#token = token;
+  constructor(token: string | Secrets, wallMs: () => number) {
+    this.#tokens = typeof token === 'string' ? () => [token] : () => token.value;
     this.#wallMs = wallMs;
   }
 
-  matches(text: string): boolean {
-    return isEqual(text, this.#token);
-  }
-
-  /** How the request proves that its sender knows the token, if it does. */
+  /** How the request proves that its sender knows a token, if it does. */
   proofOf(request: IncomingMessage): 'bearer' | 'login' | undefined {
-    const bearer = bearerOf(request);
-    if (bearer !== undefined && this.matches(bearer)) return 'bearer';
-    const login = this.#loginOf(request);
-    if (login === undefined) return undefined;
-    if (request.headers.upgrade !== undefined) this.#closeWithLogin(request.socket, login);
-    return 'login';
+    const proof = this.#proofOf(request);
+    return proof && (proof.login === undefined ? 'bearer' : 'login');
   }
 
-  /** Returns the Set-Cookie header. */
-  logIn(request: IncomingMessage): string {
+  /** WebSockets and watches are authenticated only once, so they must close when the proof ends. */
+  closeWithProof(request: IncomingMessage, response: ServerResponse): void {
+    const proof = this.#proofOf(request);
+    if (proof === undefined) return;
+    this.#open.set(request, proof);
+    response.once('finish', () => this.#open.delete(request));
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+  }
+
+  /** Returns the Set-Cookie header; undefined if `typed` is no valid token. */
+  logIn(request: IncomingMessage, typed: string): string | undefined {
+    const token = this.#find(typed);
+    if (token === undefined) return undefined;
     const claim = `${this.#wallMs() + LOGIN_SECONDS * 1000}.${randomBytes(16).toString('hex')}`;
-    return cookie(request, `${claim}.${this.#sign(claim)}`, LOGIN_SECONDS);
+    return cookie(request, `${claim}.${sign(token, claim)}`, LOGIN_SECONDS);
   }
 
   /** Returns the Set-Cookie header. Only this member refuses a copy of the cookie afterwards. */
   logOut(request: IncomingMessage): string {
-    const login = this.#loginOf(request);
+    const login = this.#loginOf(request)?.login;
     if (login !== undefined) this.#loggedOut.add(login);
     if (this.#loggedOut.size > LOGOUTS_MAX) {
       this.#loggedOut.delete(this.#loggedOut.values().next().value!);
     }
-    for (const [socket, its] of this.#upgraded) if (its === login) socket.destroy();
+    this.#sweep();
     return cookie(request, '', 0);
   }
 
-  #sign(claim: string): string {
-    return createHmac('sha256', this.#token).update(`login ${claim}`).digest('hex');
+  #proofOf(request: IncomingMessage): Proof | undefined {
+    const token = this.#find(bearerOf(request));
+    return token === undefined ? this.#loginOf(request) : { token };
   }
 
-  #loginOf(request: IncomingMessage): string | undefined {
+  #find(text: string | undefined): string | undefined {
+    return text === undefined ? undefined : this.#tokens().find((token) => isEqual(text, token));
+  }
+
+  #loginOf(request: IncomingMessage): Proof | undefined {
     const prefix = `${cookieName(request)}=`;
-    return (request.headers.cookie ?? '')
-      .split(/; */)
-      .filter((pair) => pair.startsWith(prefix))
-      .map((pair) => pair.slice(prefix.length))
-      .find((login) => this.#isValid(login));
+    for (const pair of (request.headers.cookie ?? '').split(/; */)) {
+      if (!pair.startsWith(prefix)) continue;
+      const login = pair.slice(prefix.length);
+      const claim = login.split('.', 2).join('.');
+      const token = this.#tokens().find((one) => isEqual(login, `${claim}.${sign(one, claim)}`));
+      if (token !== undefined && !this.#hasEnded(login)) return { token, login };
+    }
+    return undefined;
   }
 
-  #isValid(login: string): boolean {
-    const claim = login.split('.', 2).join('.');
-    const isSigned = isEqual(login, `${claim}.${this.#sign(claim)}`);
-    return isSigned && this.#msLeft(login) > 0 && !this.#loggedOut.has(login);
+  #hasEnded(login: string): boolean {
+    return Number.parseInt(login, 10) <= this.#wallMs() || this.#loggedOut.has(login);
   }
 
-  #msLeft(login: string): number {
-    return Number.parseInt(login, 10) - this.#wallMs();
-  }
-
-  #closeWithLogin(socket: Socket, login: string): void {
-    if (this.#upgraded.has(socket) || socket.destroyed) return;
-    this.#upgraded.set(socket, login);
-    const expiry = setTimeout(() => socket.destroy(), this.#msLeft(login)).unref();
-    socket.once('close', () => {
-      clearTimeout(expiry);
-      this.#upgraded.delete(socket);
-    });
+  #sweep(): void {
+    const tokens = this.#tokens();
+    for (const [request, { token, login }] of this.#open) {
+      const isOver = !tokens.includes(token) || (login !== undefined && this.#hasEnded(login));
+      if (isOver) request.socket.destroy();
+      if (request.socket.destroyed) this.#open.delete(request);
+    }
+    if (this.#open.size > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
   }
 }
 

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { bind, createHttpServer } from '@lockstep/listener';
+import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
-import { type AccessRules, refusalOf, requireToken } from './guard.ts';
+import { type AccessRules, refusalOf, requireToken, tokenOf } from './guard.ts';
 import { LockListing } from './locks.ts';
 import { answerLogin } from './login.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
@@ -30,7 +30,7 @@ export interface AdminOptions extends AccessRules {
   readonly host: string;
   readonly port: number;
   /** The admin token. With one, loopback and ordinary client certificates are not trusted. */
-  readonly token?: string | undefined;
+  readonly token?: string | Secrets | undefined;
   /** Whether members show each other certificates. */
   readonly peersSecured?: boolean;
   readonly ports: MemberPorts;
@@ -99,6 +99,7 @@ function answer(
     return;
   }
   if (answerLogin(options, path, request, response)) return;
+  tokenOf(request)?.closeWithProof(request, response);
   const route = options.routes?.find((one) => one.path === path && one.method === request.method);
   if (route !== undefined) {
     callRoute(route, request, response, options.audit);

@@ -46,11 +46,13 @@ function logIn(options: LoginOptions, request: IncomingMessage, response: Server
     if (token === undefined) {
       const hint = 'start the members with --admin-token-file';
       reply(409, { error: 'this member has no admin token', hint });
-    } else if (typeof body.token !== 'string' || !token.matches(body.token.trim())) {
+      return;
+    }
+    const cookie = typeof body.token === 'string' && token.logIn(request, body.token.trim());
+    if (!cookie) {
       options.onWrongToken?.(callerOf(request));
       reply(401, { error: 'the admin token is wrong' });
     } else {
-      const cookie = token.logIn(request);
       response.setHeader('set-cookie', cookie);
       // The answer describes the caller as its next request will find it.
       request.headers.cookie = cookie.split(';')[0];

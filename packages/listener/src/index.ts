@@ -13,12 +13,13 @@ export {
   type ListenOptions,
   listen,
   listenAll,
+  placeOf as listenPlaceOf,
   type SecureAddress,
 } from './listener.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { parseCertificates } from './pem.ts';
 export { RefusalLog } from './refusal-log.ts';
-export { Reloaded } from './reloaded.ts';
+export { Reloaded, type Secrets } from './reloaded.ts';
 export { SocketOutput } from './socket-output.ts';
 export { TimeSlicer } from './time-slicer.ts';
 export {

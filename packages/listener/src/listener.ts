@@ -90,7 +90,9 @@ export function bind(
 }
 
 /** An address as Node takes it, or what is wrong with it. */
-function placeOf(address: string): { path: string } | { host: string; port: number } | Error {
+export function placeOf(
+  address: string,
+): { path: string } | { host: string; port: number } | Error {
   const path = socketPathOf(address);
   if (path !== undefined) {
     if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return { path };

@@ -9,6 +9,9 @@ export interface ReloadOptions<T> {
   readonly failed: (error: Error) => void;
 }
 
+/** Passwords or tokens that are all valid, and that may change at any time. */
+export type Secrets = Pick<Reloaded<readonly string[]>, 'value' | 'latest'>;
+
 /** What some files hold, read again when one of them has changed. */
 export class Reloaded<T> {
   readonly #options: ReloadOptions<T>;
@@ -34,6 +37,11 @@ export class Reloaded<T> {
       return this.#value;
     }
     this.#options.reloaded(this.#value);
+    return this.#value;
+  }
+
+  /** The value as of the last look at the files. */
+  get latest(): T {
     return this.#value;
   }
 

@@ -1,11 +1,11 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
+import { FOREIGN_ORIGIN, HttpRules, type Secrets, UNKNOWN_HOST } from '@lockstep/listener';
 import { type Query, type Reply, TOKEN_HEADER, textReply } from '../wire/call.ts';
 
 export interface AccessOptions {
   /** Grants all keys and sessions of this port. Left out: none is needed, and any is ignored. */
-  readonly token?: string | undefined;
+  readonly token?: string | Secrets | undefined;
   readonly corsOrigins?: readonly string[];
   /** Host names accepted over plain HTTP. Left out: all. */
   readonly hosts?: readonly string[];
@@ -21,11 +21,13 @@ const NO_HEADERS: readonly string[] = [];
 /** Who may use the port. No request on it affects the whole cluster. */
 export class Access {
   readonly #rules: HttpRules;
-  readonly #digest: Buffer | undefined;
+  readonly #tokens: Secrets | undefined;
+  #hashed: readonly string[] = [];
+  #digests: readonly Buffer[] = [];
 
   constructor({ token, corsOrigins = [], hosts = ['*'] }: AccessOptions) {
     this.#rules = new HttpRules({ corsOrigins, hosts });
-    this.#digest = token === undefined ? undefined : digestOf(token);
+    this.#tokens = typeof token === 'string' ? { value: [token], latest: [token] } : token;
   }
 
   refusal(request: IncomingMessage, path: string, query: Query): Reply | undefined {
@@ -33,11 +35,19 @@ export class Access {
     if (!this.#rules.knowsHost(request)) return textReply(421, UNKNOWN_HOST);
     // As in Consul, probes need no token. Browsers send none with a preflight.
     const isOpen = OPEN_PATHS.test(path) || request.method === 'OPTIONS';
-    if (this.#digest === undefined || isOpen) return undefined;
+    if (this.#tokens === undefined || isOpen) return undefined;
     const token = tokenOf(request, query);
     if (token === '') return textReply(403, 'Permission denied');
-    if (timingSafeEqual(digestOf(token), this.#digest)) return undefined;
-    return textReply(403, 'ACL not found');
+    // Only a request with an unknown token pays for a look at the file.
+    if (this.#isAmong(this.#tokens.latest, token)) return undefined;
+    return this.#isAmong(this.#tokens.value, token) ? undefined : textReply(403, 'ACL not found');
+  }
+
+  #isAmong(tokens: readonly string[], token: string): boolean {
+    if (tokens !== this.#hashed) this.#digests = tokens.map(digestOf);
+    this.#hashed = tokens;
+    const digest = digestOf(token);
+    return this.#digests.some((one) => timingSafeEqual(digest, one));
   }
 
   /** For a page whose origin `--cors` lists. */

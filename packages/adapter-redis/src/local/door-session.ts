@@ -185,11 +185,14 @@ export interface DoorStatistics {
 }
 
 /** What all connections of a door share. */
+/** The default user's password on this member, or a function that returns the valid ones. */
+export type OwnPassword = ByteString | (() => readonly ByteString[]);
+
 export interface Door {
   readonly replica: Replica;
   readonly clock: Clock;
   /** Empty: no password is asked for. */
-  readonly password: ByteString;
+  readonly password: OwnPassword;
   /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly meter?: RequestMeter | undefined;

@@ -1,7 +1,7 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import { hashPassword } from '../acl/password.ts';
 import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
-import type { Door } from './door-session.ts';
+import type { Door, OwnPassword } from './door-session.ts';
 
 /** What commands of that user carry; undefined when he is not let in. */
 export function logIn(door: Door, name: ByteString, password: ByteString): Principal | undefined {
@@ -10,9 +10,14 @@ export function logIn(door: Door, name: ByteString, password: ByteString): Princ
   if (user === undefined || !user.enabled) return undefined;
   // The member's own password stands before what the cluster says of the default user.
   const isOwn = name === DEFAULT_NAME && expected !== '';
-  const known = isOwn ? sameSecret(expected, password) : user.nopass;
+  const known = isOwn ? isAmong(expected, password) : user.nopass;
   if (!known && !user.passwords.includes(hashPassword(password))) return undefined;
   return principalOf(replica.state, name);
+}
+
+function isAmong(expected: OwnPassword, password: ByteString): boolean {
+  const valid = typeof expected === 'string' ? [expected] : expected();
+  return valid.some((one) => sameSecret(one, password));
 }
 
 /** Compares all of it, so that the time tells nothing of where they differ. */

@@ -54,7 +54,7 @@ export interface DoorCoreOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;
-  readonly password: ByteString;
+  readonly password: Door['password'];
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;

@@ -7,7 +7,7 @@ import { type Done, rpcError } from '../../wire/call.ts';
 import { type EtcdErrorName, StatusCode } from '../../wire/errors.ts';
 import type { Holder, Tokens } from './tokens.ts';
 
-/** How tokens are signed, the same on every member. */
+/** How tokens are signed, the same on every member. The keys may change at any time. */
 export interface JwtOptions {
   /** `RS256`, `ES384`, `HS512`, `EdDSA` … */
   readonly method: string;
@@ -23,6 +23,8 @@ interface Claims {
   /** Auth revision at which it was issued. */
   readonly revision: number;
   readonly expiresMs: number;
+  /** The key that verified the signature. */
+  readonly key: KeyObject;
 }
 
 /** Tokens whose signature is known to be good; beyond that the oldest are checked again. */
@@ -72,7 +74,8 @@ export class JwtTokens implements Tokens {
 
   settle(token: string, settled: () => void): boolean {
     const claims = this.#checked.get(token);
-    if (claims !== undefined) return this.#catchUp(claims, settled);
+    if (claims?.key === this.#options.checkingKey) return this.#catchUp(claims, settled);
+    this.#checked.delete(token);
     this.#check(token).then(
       (checked) => {
         if (this.#checked.size >= CHECKED_MAX) {
@@ -101,7 +104,8 @@ export class JwtTokens implements Tokens {
     const { payload } = await jwtVerify(token, checkingKey, { algorithms: [method], currentDate });
     const { username, revision, exp } = payload;
     if (typeof username !== 'string' || typeof revision !== 'number') throw new Error('claims');
-    return { username, revision, expiresMs: (exp ?? Number.POSITIVE_INFINITY) * 1000 };
+    const expiresMs = (exp ?? Number.POSITIVE_INFINITY) * 1000;
+    return { username, revision, expiresMs, key: checkingKey };
   }
 
   holderOf(token: string): Principal | EtcdErrorName {

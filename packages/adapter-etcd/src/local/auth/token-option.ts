@@ -51,6 +51,7 @@ function keys(
     if (privateFile === undefined)
       throw new Error('needs the secret in priv-key for the HS sign methods');
     const secret = createSecretKey(readFileSync(privateFile));
+    if (secret.symmetricKeySize === 0) throw new Error('the priv-key file is empty');
     return { signingKey: secret, checkingKey: secret };
   }
   const signingKey = privateFile && createPrivateKey(readFileSync(privateFile));
