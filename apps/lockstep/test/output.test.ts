@@ -92,7 +92,7 @@ it('config names the source of each value, and hides secrets', async ({ onTestFi
   const file = join(directory, 'member.yaml');
   writeFileSync(file, 'name: file\ndata-dir: /file\nlisten-etcd: none\nredis-password: s3cret\n');
   vi.stubEnv('LOCKSTEP_NAME', 'variable');
-  vi.stubEnv('ETCD_DATA_DIR', '/variable');
+  vi.stubEnv('ETCD_DATA_DIR', `${directory}/variable`);
   vi.stubEnv('LOCKSTEP_ADMIN_TOKEN', 's3cret-and-long-enough');
   const words = ['config', '--config', file, '--name', 'flag'];
   const { settings } = await lockstepJson(...words);
@@ -100,13 +100,13 @@ it('config names the source of each value, and hides secrets', async ({ onTestFi
     Object.fromEntries(settings.map(({ name, value, source }) => [name, [value, source]])),
   ).toMatchObject({
     name: ['flag', '--name'],
-    'data-dir': ['/variable', 'ETCD_DATA_DIR'],
+    'data-dir': [`${directory}/variable`, 'ETCD_DATA_DIR'],
     'listen-etcd': ['none', `${file}:3: listen-etcd`],
     'listen-admin': ['127.0.0.1:7070', 'default'],
     'redis-password': ['(hidden)', `${file}:4: redis-password`],
     'admin-token': ['(hidden)', 'LOCKSTEP_ADMIN_TOKEN'],
   });
   const { out, err } = await lockstep(...words);
-  expect(out).toMatch(/data-dir .* \/variable .* ETCD_DATA_DIR/);
+  expect(out).toMatch(/data-dir .*\/variable .* ETCD_DATA_DIR/);
   expect(out + err).not.toContain('s3cret');
 });

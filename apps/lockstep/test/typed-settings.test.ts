@@ -162,7 +162,7 @@ describe('a password', () => {
     expect(read({ 'redis-password': 'a' }, { LOCKSTEP_REDIS_PASSWORD_FILE: path })).toBe('a');
     expect(() => read({ 'redis-password': 'a', 'redis-password-file': path })).toThrow('only one');
     expect(() => read({ 'redis-password-file': file('empty', '\n') })).toThrow('has 0 lines');
-    expect(() => read({ 'redis-password-file': file('two', 'a\nb\n') })).toThrow('has 2 lines');
+    expect(() => read({ 'redis-password-file': file('three', 'a\nb\nc') })).toThrow('has 3 lines');
   });
 });
 

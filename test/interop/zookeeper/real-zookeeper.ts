@@ -43,6 +43,7 @@ export interface ServerOptions {
   readonly lines?: readonly string[];
   /** Jars that take precedence over those of the version. */
   readonly jars?: string | undefined;
+  readonly jvmOptions?: readonly string[];
 }
 
 /** An Apache ZooKeeper on loopback, its data in a temporary directory. */
@@ -106,7 +107,8 @@ export class RealZooKeeper {
     ];
     writeFileSync(configuration, `${lines.join('\n')}\n`);
     const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
-    const args = [`-Xmx${heap}`, `-Dzookeeper.log.dir=${directory}`, '-cp'];
+    const jvm = [`-Xmx${heap}`, `-Dzookeeper.log.dir=${directory}`, ...(options.jvmOptions ?? [])];
+    const args = [...jvm, '-cp'];
     const classPath = [options.jars ?? [], CLASS_PATHS[version]].flat().join(':');
     const what = [classPath, main, configuration];
     const server = new RealZooKeeper(`127.0.0.1:${port}`, directory, [...args, ...what]);

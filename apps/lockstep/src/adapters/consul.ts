@@ -1,5 +1,5 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
-import { readTokenFile } from '../settings/admin-token.ts';
+import { followTokenFile } from '../settings/admin-token.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
 import { publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
@@ -10,9 +10,9 @@ export const consul: Registration = {
     publishedPortOf(settings, 'consul', (address) => speaksTls(settings, 'listen-consul', address)),
   ],
   requiresAuthentication: (settings) => settings['consul-token-file'] !== '',
-  prepare({ settings, meter }) {
+  prepare({ settings, meter, log }) {
     const path = settings['consul-token-file'];
-    const token = path === '' ? undefined : readTokenFile('--consul-token-file', path);
+    const token = path === '' ? undefined : followTokenFile('--consul-token-file', path, log);
     return {
       async open({ security, replica }) {
         const [place] = placesOf(settings, 'listen-consul', security);

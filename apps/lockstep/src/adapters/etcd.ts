@@ -7,6 +7,7 @@ import {
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
+import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { placesOf, speaksTls } from '../settings/security.ts';
 import { portOf, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
@@ -18,15 +19,40 @@ export const etcd: Registration = {
     { ...portOf(settings, 'metrics'), servesNoData: true },
   ],
   requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),
-  prepare: ({ meter }) => ({
-    open: (member) => open(member, meter),
-    startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock }),
-  }),
+  prepare({ settings, meter, log }) {
+    const jwt = followTokenKeys(settings['auth-token'], log);
+    return {
+      open: (member) => open(member, meter, jwt),
+      startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock }),
+    };
+  },
 };
+
+type Jwt = ReturnType<typeof parseTokenOption>;
+
+/** Undefined for simple tokens. Throws INVALID_OPTION. */
+function followTokenKeys(option: string, log: SettingsLog): Jwt {
+  const read = (): Jwt => parseTokenOption(option);
+  const files = [...option.matchAll(/,(?:priv|pub)-key=([^,]+)/g)].map(([, file]) => file!);
+  if (files.length === 0) return read();
+  const name = `--auth-token ${files.join(', ')}`;
+  const describe = (): string => 'tokens of another key are no longer valid';
+  const keys = followFiles({ name, files, read, describe }, log);
+  return {
+    ...keys.latest!,
+    get signingKey() {
+      return keys.latest!.signingKey;
+    },
+    get checkingKey() {
+      return keys.latest!.checkingKey;
+    },
+  };
+}
 
 async function open(
   { settings, security, replica, metrics, log, isProtected, audit }: MemberContext,
   meter: RequestMeter,
+  jwt: Jwt,
 ): Promise<OpenAdapter | undefined> {
   const [first, ...others] = placesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
@@ -43,7 +69,7 @@ async function open(
     ports: ADAPTER_PORTS,
     ...first,
     others,
-    jwt: parseTokenOption(settings['auth-token']),
+    jwt,
     metricsAddresses: placesOf(settings, 'listen-metrics', security),
     settings: {
       isProtected,

@@ -1,7 +1,9 @@
 import { isRedisOpen, REDLOCK_INSTANCES_MAX, redisAdapter } from '@lockstep/adapter-redis';
+import type { Secrets } from '@lockstep/listener';
 import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
+import { followPasswordFile } from '../settings/password.ts';
 import { secureAddress } from '../settings/security.ts';
 import { plainAddress, portOf, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
@@ -17,7 +19,12 @@ export const redis: Registration = {
   ],
   requiresAuthentication: (settings, state) =>
     settings['redis-password'] !== '' || !isRedisOpen(state),
-  prepare: ({ meter }) => ({ open: (member) => open(member, meter) }),
+  prepare({ settings, meter, log }) {
+    const path = settings['redis-password-file'];
+    const requirepass = path === '' ? settings['redis-password'] : followPasswordFile(path, log);
+    const instances = redlockAddresses(settings['listen-redis-redlock']);
+    return { open: (member) => open(member, meter, requirepass, instances) };
+  },
 };
 
 /** Levels of redis.log. */
@@ -26,6 +33,8 @@ const SCRIPT_LOG_LEVELS = ['debug', 'debug', 'info', 'warn'] as const;
 async function open(
   { settings, security, replica, log, isProtected, audit }: MemberContext,
   meter: RequestMeter,
+  requirepass: string | Secrets,
+  instances: readonly string[],
 ): Promise<OpenAdapter | undefined> {
   const places = {
     address: plainAddress(settings['listen-redis']),
@@ -33,7 +42,6 @@ async function open(
     sentinelAddress: plainAddress(settings['listen-redis-sentinel']),
     clusterAddress: plainAddress(settings['listen-redis-cluster']),
   };
-  const instances = redlockAddresses(settings['listen-redis-redlock']);
   if (instances.length === 0 && Object.values(places).every((place) => place === undefined)) {
     return undefined;
   }
@@ -49,7 +57,7 @@ async function open(
     isProtected,
     audit,
     meter,
-    requirepass: settings['redis-password'],
+    requirepass,
   });
 }
 

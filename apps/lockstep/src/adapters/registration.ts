@@ -11,6 +11,7 @@ import type { StateView } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import { doorScheduler, nodeClock, nodeRandom } from '../member/node-ports.ts';
 import type { Closable } from '../member/shutdown.ts';
+import type { SettingsLog } from '../settings/secret-file.ts';
 import type { Security } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -25,7 +26,10 @@ export interface Registration {
   requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
   /** Its own routes on the admin port. */
   routes?(member: MemberContext): ApiRoute[];
-  /** Called once, before the member opens its data. */
+  /**
+   * Called once, before the member opens its data, and by `lockstep config`. It reads the adapter's
+   * files and throws INVALID_OPTION, but opens no port.
+   */
   prepare(start: StartContext): PreparedAdapter;
 }
 
@@ -35,6 +39,7 @@ export interface StartContext {
   /** Count each request with it. Metrics and the console show it under the adapter's name. */
   readonly meter: RequestMeter;
   readonly zoo: ZooCfg | undefined;
+  readonly log: SettingsLog;
 }
 
 export interface PreparedAdapter {

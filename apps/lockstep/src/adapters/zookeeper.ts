@@ -1,10 +1,14 @@
 import {
+  type AuthenticationOptions,
   type ClientAuth,
   Distribution,
   ReplicationMeasures,
   zookeeperAdapter,
 } from '@lockstep/adapter-zookeeper';
+import { RefusalLog } from '@lockstep/listener';
+import { readJaasUsers } from '../settings/jaas.ts';
 import { parseDuration } from '../settings/option-value.ts';
+import { followFiles } from '../settings/secret-file.ts';
 import { secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { type Port, plainAddress, portOf, publishedPortOf } from './port.ts';
@@ -27,8 +31,33 @@ function securePort(settings: Settings): Port {
   return isNeeded ? port : { ...port, requiresCertificate: false };
 }
 
+function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationOptions {
+  const warn = (text: string): void => log.warn(text);
+  const failures = new RefusalLog(warn, () => performance.now());
+  const options = { ...zoo?.door.authentication, onFailure: (text: string) => failures.add(text) };
+  const [flag, path] = ['--zookeeper-jaas-file', settings['zookeeper-jaas-file']];
+  if (path === '') return options;
+  const users = followFiles(
+    {
+      name: `the JAAS file ${path}`,
+      files: [path],
+      read: () => readJaasUsers(flag, path, zoo?.jaasRules ?? {}, warn),
+      describe: ({ size }) => (size === 1 ? '1 user' : `${size} users`),
+    },
+    log,
+  );
+  return {
+    ...options,
+    get saslUsers() {
+      return users.value;
+    },
+  };
+}
+
 /** ZooKeeper's monitoring commands report on the member, so measuring starts before it does. */
-function prepare({ instruments, meter, zoo }: StartContext): PreparedAdapter {
+function prepare(start: StartContext): PreparedAdapter {
+  const { instruments, meter, zoo } = start;
+  const authentication = authenticationOf(start);
   const logSyncs = new Distribution();
   instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
   const imageWrites = new Distribution();
@@ -45,6 +74,7 @@ function prepare({ instruments, meter, zoo }: StartContext): PreparedAdapter {
       return openWith(zookeeperAdapter, {
         ...zoo?.door,
         ...ADAPTER_PORTS,
+        authentication,
         replica,
         isProtected,
         audit,

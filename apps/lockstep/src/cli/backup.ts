@@ -44,11 +44,13 @@ export function declareSnapshot(program: Command): void {
     .description(
       "Verify a Lockstep or etcd snapshot, or ZooKeeper's dataDir, and show what it contains.",
     )
+    .option('--skip-hash-check', 'Accept ZooKeeper data that does not match its digest.')
     .addOption(sourceLogOption())
     .addOption(outputOption())
-    .action(async (file: string, { json, sourceLogDir }: RestoreFlags) => {
+    .action(async (file: string, { json, sourceLogDir, skipHashCheck }: RestoreFlags) => {
       const { isDirectory, printZooKeeperData } = await import('../commands/restore-zookeeper.ts');
-      if (isDirectory(file)) return printZooKeeperData(file, sourceLogDir, json === true);
+      if (isDirectory(file))
+        return printZooKeeperData(file, sourceLogDir, json === true, skipHashCheck);
       const { printSnapshot } = await import('../commands/snapshot.ts');
       printSnapshot(file, json === true);
     });

@@ -39,8 +39,11 @@ configuration file work too. Settings that have no effect are logged at startup.
 export function declareConfig(program: Command): void {
   const showing = program
     .command('config')
-    .description('Show the settings that `serve` would use, each with its source. Hides secrets.')
-    .addHelpText('after', '\nIt takes the same flags, variables and files as `lockstep serve`.');
+    .description('Check the settings of `serve`, and show each with its source. Hides secrets.')
+    .addHelpText(
+      'after',
+      '\nIt takes the flags, variables and files of `lockstep serve`, and fails where that would.',
+    );
   addMemberFlags(showing);
   for (const option of showing.options) {
     if (option.long !== '--config' && option.long !== '--zoo-cfg') option.hideHelp();
@@ -48,7 +51,7 @@ export function declareConfig(program: Command): void {
   showing.addOption(outputOption()).action(async ({ json }: OutputFlags, command: Command) => {
     const { printConfig } = await import('../commands/config.ts');
     const { json: _, output: __, ...flags } = givenFlags(command);
-    printConfig(flags, json === true);
+    await printConfig(flags, json === true);
   });
 }
 

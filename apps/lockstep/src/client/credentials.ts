@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import { LockstepError } from '@lockstep/model';
-import { expandHome, readTextFile } from '../settings/text-file.ts';
+import { readSecretLines } from '../settings/secret-file.ts';
+import { expandHome } from '../settings/text-file.ts';
 
 export type Credentials = Partial<
   Record<'cacert' | 'cert' | 'key' | 'adminToken' | 'adminTokenFile', string | undefined>
@@ -44,7 +45,7 @@ let tokenNeedsTls = false;
 /** Takes the token for the admin `addresses` that the user named. Throws INVALID_OPTION. */
 export function useAdminToken(given: Credentials, addresses: readonly string[]): void {
   const { adminTokenFile: file, adminToken } = given;
-  const text = file === undefined ? adminToken : readTextFile('--admin-token-file', file);
+  const text = file === undefined ? adminToken : readSecretLines('--admin-token-file', file)[0];
   token = text?.trim();
   tokenNeedsTls = addresses.every((address) => address.startsWith('https://'));
   if (token === undefined || /^[ -~]+$/.test(token)) return;

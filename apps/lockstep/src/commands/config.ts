@@ -1,16 +1,25 @@
 import { printable } from '@lockstep/model';
 import { printJson } from '../client/output.ts';
 import { printTable } from '../client/table.ts';
-import { readAdminToken } from '../settings/admin-token.ts';
 import { OPTIONS, type Option } from '../settings/options.ts';
 import { readServeSettings } from '../settings/sources.ts';
+import { checkStart } from './start-check.ts';
 
 const SECRET = /(password|secret|digests?)$/;
 
-/** Prints the settings that `lockstep serve` would have with these flags, and their sources. */
-export function printConfig(flags: Readonly<Record<string, string>>, json: boolean): void {
-  const { settings, origins, ...read } = readServeSettings(flags, process.env);
+/**
+ * Prints the settings that `lockstep serve` would have with these flags, and their sources. Then
+ * rejects if `serve` would refuse them.
+ */
+export async function printConfig(
+  flags: Readonly<Record<string, string>>,
+  json: boolean,
+): Promise<void> {
+  const read = readServeSettings(flags, process.env);
+  const { settings, origins, zoo } = read;
   const warnings = [...read.warnings];
+  const log = { info() {}, warn: (text: string) => void warnings.push(text) };
+  const refusal = await checkStart(read, log).catch((error: Error) => error);
   const values: Readonly<Record<string, string>> = settings;
   const rows = (OPTIONS as readonly Option[]).map(({ name, scope }) => ({
     name,
@@ -18,22 +27,24 @@ export function printConfig(flags: Readonly<Record<string, string>>, json: boole
     source: origins.get(name) ?? 'default',
     scope,
   }));
-  if (readAdminToken(settings, process.env, (text) => warnings.push(text)) !== undefined) {
+  if (settings['admin-token-file'] || process.env.LOCKSTEP_ADMIN_TOKEN?.trim()) {
     const source = settings['admin-token-file'] || 'LOCKSTEP_ADMIN_TOKEN';
     rows.push({ name: 'admin-token', value: '(hidden)', source, scope: 'member' });
   }
-  if (json) {
-    printJson({ settings: rows, warnings });
-    return;
+  if (json) printJson({ settings: rows, warnings, ...(refusal && { error: refusal.message }) });
+  else {
+    printTable(
+      ['setting', 'value', 'source'],
+      rows.map(({ name, value, source, scope }) => [
+        scope === 'cluster' ? `${name} *` : name,
+        value,
+        source,
+      ]),
+    );
+    console.log('* Used when the cluster is created. `lockstep option` shows the current value.');
+    for (const warning of warnings) {
+      if (!zoo?.mistakes.includes(warning)) console.error(printable(`warning: ${warning}`));
+    }
   }
-  printTable(
-    ['setting', 'value', 'source'],
-    rows.map(({ name, value, source, scope }) => [
-      scope === 'cluster' ? `${name} *` : name,
-      value,
-      source,
-    ]),
-  );
-  console.log('* Used when the cluster is created. `lockstep option` shows the current value.');
-  for (const warning of warnings) console.error(printable(`warning: ${warning}`));
+  if (refusal) throw refusal;
 }

@@ -3,7 +3,7 @@ import { type ConsulAddress, ConsulClient, fitsInPath } from '../client/consul-c
 import { memberSecurity } from '../client/credentials.ts';
 import { EXIT_CODES } from '../exit-code.ts';
 import { formatAddress } from '../settings/option-value.ts';
-import { readTextFile } from '../settings/text-file.ts';
+import { readSecretLines } from '../settings/secret-file.ts';
 import { ConsulSource } from './consul-source.ts';
 import { ConsulTarget, type Written } from './consul-target.ts';
 import { ImportReport, keysOf } from './import-report.ts';
@@ -115,7 +115,7 @@ function clientsOf(
 }
 
 const readToken = (flag: string, file: string | undefined): string | undefined =>
-  file === undefined ? undefined : checkedToken(`${flag} ${file}`, readTextFile(flag, file));
+  file === undefined ? undefined : checkedToken(`${flag} ${file}`, readSecretLines(flag, file)[0]!);
 
 function checkedToken(place: string, text: string): string {
   if (/^[ -~]+$/.test(text.trim())) return text.trim();

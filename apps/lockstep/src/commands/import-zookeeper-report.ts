@@ -3,6 +3,8 @@ import { printable } from '@lockstep/model';
 import { REVISION_PRINTABLE_MAX } from '@lockstep/state-machine';
 
 export const UNKNOWN_SCHEMES = 'ACLs name a scheme that no Lockstep client can authenticate with';
+export const SASL_NODES =
+  "Every member needs ZooKeeper's JAAS file (--zookeeper-jaas-file), because ACLs name SASL users";
 
 /** One sentence with the count and the first paths; none if nothing was found. */
 export function describeFinding(what: string, { count, examples }: Finding): string[] {
@@ -17,6 +19,7 @@ export function describeCopy(report: CopyReport, knowsTypes: boolean): string {
   const warnings = [
     ...(knowsTypes ? [] : [TYPES_UNKNOWN]),
     ...describeFinding(UNKNOWN_SCHEMES, report.unknownSchemes),
+    ...describeFinding(SASL_NODES, report.saslNodes),
     ...(revision < REVISION_PRINTABLE_MAX
       ? []
       : ['Lua scripts print tokens of 15 digits rounded.']),

@@ -11,7 +11,7 @@ import type { Founding } from '@lockstep/replica';
 import { printJson, shellWord } from '../client/output.ts';
 import type { Progress } from '../client/progress.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
-import { describeFinding, UNKNOWN_SCHEMES } from './import-zookeeper-report.ts';
+import { describeFinding, SASL_NODES, UNKNOWN_SCHEMES } from './import-zookeeper-report.ts';
 import type { RestoreSource } from './restore-source.ts';
 
 export interface ZooKeeperSettings {
@@ -37,7 +37,9 @@ export async function openZooKeeperData(
     sizeBytes: data.commands.reduce((bytes, { length }) => bytes + length, 0),
     fill: (founding, progress) => fill(founding, data, progress),
     close: () => undefined,
-    summary: describe(data).map((line) => `  ${line}`),
+    summary: describe(data, zoo?.options['zookeeper-jaas-file'] !== undefined).map(
+      (line) => `  ${line}`,
+    ),
     json: { zookeeper: jsonOf(data) },
     noun: 'ZooKeeper data',
     serveFlags: zooCfg && `--zoo-cfg ${shellWord(zooCfg)}`,
@@ -76,8 +78,9 @@ export async function printZooKeeperData(
   path: string,
   log: string | undefined,
   json: boolean,
+  skipDigest = false,
 ): Promise<void> {
-  const data = await readZooKeeperData({ data: path, log });
+  const data = await readZooKeeperData({ data: path, log }, { skipDigest });
   if (json) printJson({ format: 'zookeeper', ...jsonOf(data) });
   else console.log(describe(data).join('\n'));
 }
@@ -86,7 +89,7 @@ function jsonOf({ commands: _, lastZxid, ...rest }: ZooKeeperData): object {
   return { ...rest, lastZxid: formatZxid(lastZxid) };
 }
 
-function describe(data: ZooKeeperData): string[] {
+function describe(data: ZooKeeperData, hasJaasFile = false): string[] {
   const { nodes, ephemerals, sessions, shortestSessionMs, snapshot, transactions } = data;
   const timeout = sessions === 0 ? '' : ` (shortest timeout ${shortestSessionMs! / 1000} s)`;
   return [
@@ -95,8 +98,10 @@ function describe(data: ZooKeeperData): string[] {
     `Znodes: ${nodes} (ephemeral: ${ephemerals}). Open sessions: ${sessions}${timeout}.`,
     `Read ${snapshot ?? 'no snapshot'} and ${transactions} later transactions.`,
     ...(data.verified ? ["The tree matches ZooKeeper's own digest."] : []),
-    ...[...data.warnings, ...describeFinding(UNKNOWN_SCHEMES, data.unknownSchemes)].map(
-      (warning) => `Warning: ${warning}`,
-    ),
+    ...[
+      ...data.warnings,
+      ...describeFinding(UNKNOWN_SCHEMES, data.unknownSchemes),
+      ...(hasJaasFile ? [] : describeFinding(SASL_NODES, data.saslNodes)),
+    ].map((warning) => `Warning: ${warning}`),
   ].map((line) => printable(line));
 }

@@ -57,6 +57,7 @@ import type { Door } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
 import { memoryLimitOf, SpaceMonitor } from '../member/space-monitor.ts';
 import { watchStanding } from '../member/standing.ts';
+import { checkZooCfg } from '../member/zoo-mistakes.ts';
 import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
 import { formatAddress, parseAddress, parseDuration } from '../settings/option-value.ts';
 import { openSecurity, placesOf } from '../settings/security.ts';
@@ -79,6 +80,7 @@ export async function serve(
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
+  await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, (text) => log.warn(text));
   const security = openSecurity(settings, log);
@@ -87,7 +89,7 @@ export async function serve(
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
   const prepared = adapters.map((one) =>
-    one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo }),
+    one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),
   );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);

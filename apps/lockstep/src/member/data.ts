@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
@@ -9,7 +9,7 @@ import {
   type DataIdentity,
   type LevelImageDirectory,
   lockDirectory,
-  type NodeFileSystem,
+  NodeFileSystem,
 } from '@lockstep/storage';
 import type { Settings } from '../settings/settings.ts';
 import {
@@ -25,7 +25,7 @@ import { formOrJoin, joinedFormation } from './joining.ts';
 import { MeasuredFileSystem, MeasuredImages } from './measured-files.ts';
 import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
-import { retireFormerClusters } from './retired-clusters.ts';
+import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
 
 /** An operating error of the data directory, with its path. */
 class DataError extends Error {
@@ -87,6 +87,40 @@ export async function openMemberData(
   }
 }
 
+/** Throws what `openMemberData` would, as far as reading shows it. The member may be running. */
+export async function checkMemberData(settings: Settings): Promise<void> {
+  const path = settings['data-dir'];
+  if (existsSync(path)) checkAccess(path, ['lock', 'identity.json']);
+  let step = resolve(path, 'images');
+  while (!existsSync(dirname(step))) step = dirname(step);
+  try {
+    statSync(`${dirname(step)}/.`);
+    accessSync(dirname(step), constants.W_OK);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new LockstepError('DATA_DIRECTORY_UNUSABLE', path, whyNot(code, step));
+  }
+  const found = await readDirectory(new NodeFileSystem(path));
+  if (found instanceof DataDirectory) {
+    knownFormation(path, found.identity, settings);
+    checkAccess(path, [found.identity.log ?? 'wal', join('images', found.image ?? '')]);
+    refuseRejected(path, found.identity);
+    refuseRetired(path, found.identity.cluster);
+  } else if (found.code === 'ENOENT') formationOf(settings);
+  else throw new DataError(`${path}: ${found.message}`);
+}
+
+/** False for a new directory, and for a restored one before its first start. */
+export async function hasServed(path: string): Promise<boolean> {
+  const found = await readDirectory(new NodeFileSystem(path));
+  return found instanceof DataDirectory && found.incarnation > 0;
+}
+
+const readDirectory = (fileSystem: NodeFileSystem): Promise<DataDirectory | FileError> =>
+  new Promise((resolve) =>
+    DataDirectory.open(fileSystem, (error, directory) => resolve(error ?? directory)),
+  );
+
 /**
  * Creates a directory and its parents one by one. Node's recursive mkdir loops forever where mkdir
  * fails with ENOENT although the parent exists, as in /proc.
@@ -128,9 +162,7 @@ async function openOrCreate(
   settings: Settings,
   begin: (settings: Settings) => Promise<Formation>,
 ): Promise<{ directory: DataDirectory; formation: Formation }> {
-  const found = await new Promise<DataDirectory | FileError>((resolve) =>
-    DataDirectory.open(fileSystem, (error, directory) => resolve(error ?? directory)),
-  );
+  const found = await readDirectory(fileSystem);
   if (found instanceof DataDirectory) {
     const known = knownFormation(path, found.identity, settings);
     return { directory: found, formation: withOwnAddresses(known, settings) };

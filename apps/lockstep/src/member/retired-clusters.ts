@@ -9,17 +9,23 @@ const BEFORE = 'identity.json.before-';
 
 export const formerIdentityFile = (cluster: string): string => BEFORE + cluster;
 
+const markOf = (path: string, cluster: string): string => join(path, `retired-${cluster}`);
+
+export function refuseRetired(path: string, cluster: string): void {
+  const mark = markOf(path, cluster);
+  if (!existsSync(mark)) return;
+  throw new LockstepError('CLUSTER_RETIRED', cluster, shellWord(resolve(path)), mark);
+}
+
 /**
  * Throws CLUSTER_RETIRED, or else retires the directory's former clusters. The caller syncs the
  * directory before the member serves.
  */
 export function retireFormerClusters(path: string, cluster: string): void {
-  const markOf = (id: string): string => join(path, `retired-${id}`);
-  if (existsSync(markOf(cluster))) {
-    throw new LockstepError('CLUSTER_RETIRED', cluster, shellWord(resolve(path)), markOf(cluster));
-  }
+  refuseRetired(path, cluster);
   for (const name of readdirSync(path).filter((one) => one.startsWith(BEFORE))) {
     const former = name.slice(BEFORE.length);
-    if (former !== cluster && !existsSync(markOf(former))) writeFileSync(markOf(former), '');
+    if (former !== cluster && !existsSync(markOf(path, former)))
+      writeFileSync(markOf(path, former), '');
   }
 }

@@ -1,6 +1,7 @@
+import type { Secrets } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
+import { followSecrets, readSecretLines, type SettingsLog } from './secret-file.ts';
 import type { Settings } from './settings.ts';
-import { readTextFile } from './text-file.ts';
 
 const VARIABLE = 'LOCKSTEP_ADMIN_TOKEN';
 /** Wrong guesses are not slowed down, so the token itself has to withstand them. */
@@ -10,25 +11,29 @@ const LENGTH_MIN = 16;
  * The admin token: from the file, or else from the variable. It is kept out of `Settings`, which
  * commands print. Throws INVALID_OPTION, and never shows the token.
  */
-export function readAdminToken(
+export function openAdminToken(
   settings: Settings,
   environment: Readonly<Record<string, string | undefined>>,
-  warn: (text: string) => void,
-): string | undefined {
+  log: SettingsLog,
+): string | Secrets | undefined {
   const path = settings['admin-token-file'];
   const variable = environment[VARIABLE]?.trim();
   if (path === '') {
-    if (variable === '') warn(`${VARIABLE} is empty, so this member has no admin token.`);
+    if (variable === '') log.warn(`${VARIABLE} is empty, so this member has no admin token.`);
     return variable ? checked(VARIABLE, variable) : undefined;
   }
-  const text = readTextFile('--admin-token-file', path).trim();
-  if (variable && variable !== text) warn(`${VARIABLE} is ignored: --admin-token-file is set.`);
-  return checked(`--admin-token-file ${path}`, text);
+  const tokens = followTokenFile('--admin-token-file', path, log);
+  if (variable && !tokens.latest.includes(variable)) {
+    log.warn(`${VARIABLE} is ignored: --admin-token-file is set.`);
+  }
+  return tokens;
 }
 
-/** The token of another port, by the same rules. */
-export function readTokenFile(flag: string, path: string): string {
-  return checked(`${flag} ${path}`, readTextFile(flag, path).trim());
+/** The tokens of any port, by the same rules. */
+export function followTokenFile(flag: string, path: string, log: SettingsLog): Secrets {
+  const read = (): string[] =>
+    readSecretLines(flag, path).map((line) => checked(`${flag} ${path}`, line.trim()));
+  return followSecrets(flag, path, read, log);
 }
 
 function checked(place: string, token: string): string {

@@ -1,5 +1,4 @@
 import { LockstepError } from '@lockstep/model';
-import { suggestion } from './suggestion.ts';
 
 interface Property {
   readonly value: string;
@@ -24,6 +23,7 @@ export class JavaProperties {
   readonly path: string;
   readonly #properties = new Map<string, Property>();
   readonly #asked = new Set<string>();
+  readonly #secrets = new Set<string>();
   /** Values that Java reads as something else than they seem to say, by key. */
   readonly #misread = new Map<string, string>();
 
@@ -61,6 +61,26 @@ export class JavaProperties {
   text(key: string): string | undefined {
     this.#asked.add(key);
     return this.#properties.get(key)?.value;
+  }
+
+  /** The value of a key that is never shown, whatever it is called. */
+  secret(key: string): string | undefined {
+    this.#secrets.add(key);
+    return this.text(key);
+  }
+
+  /** The value, without counting the key as read. */
+  peek(key: string): string | undefined {
+    return this.#properties.get(key)?.value;
+  }
+
+  /** The keys that were read, without secrets. Comments and unknown keys may hold anything. */
+  publicText(): string {
+    const isSecret = (key: string) => this.#secrets.has(key) || /pass|secret|digest/i.test(key);
+    return this.keys()
+      .filter((key) => this.#asked.has(key))
+      .map((key) => `${key}=${isSecret(key) ? '(hidden)' : this.peek(key)}\n`)
+      .join('');
   }
 
   number(key: string): number | undefined {
@@ -113,9 +133,9 @@ export class JavaProperties {
     return this.keys().filter((key) => !this.#asked.has(key));
   }
 
-  /** The key that was asked for and that `key` is probably a misspelling of. */
-  suggestionFor(key: string): string | undefined {
-    return suggestion(key, [...this.#asked]);
+  /** Those that the file lacks too. */
+  keysAsked(): string[] {
+    return [...this.#asked];
   }
 
   /** Warnings about values that Java, and so this reader, takes with what looks like decoration. */

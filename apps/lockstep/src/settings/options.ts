@@ -356,11 +356,18 @@ export const OPTIONS = [
       'Password of the default Redis user. Other local users can read ' +
       'flags, so prefer --redis-password-file.',
   },
-  file('redis-password-file', 'File that contains the password of the default Redis user.'),
-  file('consul-token-file', 'File that contains the token that Consul clients must send.'),
+  file(
+    'redis-password-file',
+    'File with the password of the default Redis user. Reloaded when it changes.',
+  ),
+  file('zookeeper-jaas-file', "JAAS file with ZooKeeper's SASL users. Reloaded when it changes."),
+  file(
+    'consul-token-file',
+    'File with the token that Consul clients must send. Reloaded when it changes.',
+  ),
   file(
     'admin-token-file',
-    'File that contains the admin token. Alternatively, set LOCKSTEP_ADMIN_TOKEN to the token.',
+    'File with the admin token, reloaded when it changes. Or set LOCKSTEP_ADMIN_TOKEN.',
   ),
   file('admin-ca-file', 'CA that issues admin certificates (PEM). Other clients are not admins.'),
   list('admin-names', 'Common names of the client certificates that may administer the cluster.'),

@@ -1,14 +1,19 @@
-import { LockstepError } from '@lockstep/model';
-import { readTextFile } from './text-file.ts';
+import type { Secrets } from '@lockstep/listener';
+import { followSecrets, readSecretLines, type SettingsLog } from './secret-file.ts';
 
-/** The one line of a password file, without its line end. Throws INVALID_OPTION. */
-export function readPasswordFile(place: string, path: string): string {
-  const lines = readTextFile(place, path)
-    .split('\n')
-    .filter((line) => line.trim() !== '');
-  if (lines.length === 1) return lines[0]!;
-  const why = `the file has ${lines.length} lines of text; it must hold only the password`;
-  throw new LockstepError('INVALID_OPTION', place, `'${path}'`, why);
+const FLAG = '--redis-password-file';
+
+/** Throws INVALID_OPTION. */
+export function followPasswordFile(path: string, log: SettingsLog): Secrets {
+  const read = (): string[] => {
+    const passwords = readSecretLines(FLAG, path);
+    for (const password of passwords) {
+      const warning = passwordWarning(`The password in ${path}`, password);
+      if (warning !== undefined) log.warn(warning);
+    }
+    return passwords;
+  };
+  return followSecrets(FLAG, path, read, log);
 }
 
 /** Why a password is probably not the one that was meant. The warning never shows it. */

@@ -2,13 +2,13 @@ import type { SecureVersion } from 'node:tls';
 import {
   type CredentialOptions,
   Credentials,
+  type Secrets,
   type SecureAddress,
   type TlsFile,
   TlsFileError,
 } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
-import type { Logger } from 'pino';
-import { readAdminToken } from './admin-token.ts';
+import { openAdminToken } from './admin-token.ts';
 import { cipherSuites } from './cipher-suites.ts';
 import {
   addressesOf,
@@ -19,6 +19,7 @@ import {
   parseList,
 } from './option-value.ts';
 import type { OptionName } from './options.ts';
+import type { SettingsLog } from './secret-file.ts';
 import type { Settings } from './settings.ts';
 
 /** The options of one certificate. */
@@ -66,14 +67,14 @@ export interface Security {
   readonly peers: Credentials | undefined;
   /** `clients` for the admin port, if that must admit callers without a client certificate. */
   readonly admin?: Credentials | undefined;
-  readonly adminToken?: string | undefined;
+  readonly adminToken?: string | Secrets | undefined;
   /** Whether there is an admin token, CA or name list. */
   readonly namesAdministrators?: boolean;
 }
 
 /** Reads the certificates that the options name. Throws INVALID_OPTION. */
-export function openSecurity(settings: Settings, log: Logger): Security {
-  const adminToken = readAdminToken(settings, process.env, (text) => log.warn(text));
+export function openSecurity(settings: Settings, log: SettingsLog): Security {
+  const adminToken = openAdminToken(settings, process.env, log);
   const administrators = adminCertificates(settings);
   const hasCertificates =
     administrators.adminCaFile !== undefined || settings['admin-names'] !== '';
@@ -130,7 +131,7 @@ function adminCertificates(settings: Settings): AdminCertificates {
 function open(
   settings: Settings,
   names: Names,
-  log: Logger,
+  log: SettingsLog,
   more: Partial<CredentialOptions>,
 ): Credentials | undefined {
   const given = (name: OptionName | undefined): string | undefined =>

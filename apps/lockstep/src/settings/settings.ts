@@ -2,7 +2,8 @@ import { LockstepError } from '@lockstep/model';
 import { ETCD_NAMES, ownName } from './etcd-flags.ts';
 import { checkValue, parseDuration } from './option-value.ts';
 import { OPTIONS, type Option, type OptionName, variableOf } from './options.ts';
-import { passwordWarning, readPasswordFile } from './password.ts';
+import { passwordWarning } from './password.ts';
+import { readSecretLines } from './secret-file.ts';
 import { suggestion } from './suggestion.ts';
 
 /** Every option by name, as checked text. */
@@ -62,18 +63,23 @@ export function resolveSettings(
       say(`${place}: using the existing directory ./${value}, not the home directory.`);
     }
   }
-  settings['redis-password'] = redisPassword(sources, say, origins);
+  [settings['redis-password'], settings['redis-password-file']] = redisPassword(
+    sources,
+    say,
+    origins,
+  );
   checkTiming(settings as Settings);
   checkSentinel(settings as Settings);
   return settings as Settings;
 }
 
-/** From the first source that gives a password or a password file. */
+/** From the first source that gives a password or a password file; the file only if it applies. */
 function redisPassword(
   sources: readonly Given[],
   say: (text: string) => void,
   origins: Map<string, string>,
-): string {
+): [password: string, file: string] {
+  origins.delete('redis-password-file');
   for (const source of sources) {
     const typed = source.get('redis-password');
     const [path = '', filePlace = ''] = source.get('redis-password-file') ?? [];
@@ -82,14 +88,18 @@ function redisPassword(
       const why = `${typed[1]} is set too; give only one of them`;
       throw new LockstepError('INVALID_OPTION', filePlace, `'${path}'`, why);
     }
-    const [password, place] =
-      path === '' ? typed! : [readPasswordFile(filePlace, path), `The password in ${path}`];
+    if (path !== '') {
+      origins.set('redis-password', filePlace).set('redis-password-file', filePlace);
+      const file = checkValue(filePlace, { kind: 'file' }, path);
+      return [readSecretLines(filePlace, file)[0]!, file];
+    }
+    const [password, place] = typed!;
     const warning = passwordWarning(place, password);
     if (warning !== undefined) say(warning);
-    origins.set('redis-password', path === '' ? place : filePlace);
-    return password;
+    origins.set('redis-password', place);
+    return [password, ''];
   }
-  return '';
+  return ['', ''];
 }
 
 function given(

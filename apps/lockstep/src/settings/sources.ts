@@ -1,4 +1,5 @@
 import { readConfigFile } from './config-file.ts';
+import { variableOf } from './options.ts';
 import { resolveSettings, type Settings } from './settings.ts';
 import { expandHome } from './text-file.ts';
 import { describeUnknownVariables } from './variables.ts';
@@ -28,7 +29,9 @@ export function readServeSettings(
   const path = config ?? configFile ?? LOCKSTEP_CONFIG ?? (ETCD_CONFIG_FILE || undefined);
   const file = path === undefined ? undefined : readConfigFile(path);
   const zooPath = zooCfg ?? LOCKSTEP_ZOO_CFG;
-  const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath);
+  const isGiven = (name: string): boolean =>
+    Boolean(given[name] ?? environment[variableOf(name)] ?? file?.values[name]);
+  const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath, { environment, isGiven });
   const warnings = [
     ...describeUnknownVariables(environment),
     ...(file?.warnings ?? []),

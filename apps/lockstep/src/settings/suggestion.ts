@@ -6,6 +6,7 @@ export function nearest(name: string, known: readonly string[]): string {
 
 /** The same, but undefined when no known name is close enough to have been meant. */
 export function suggestion(name: string, known: readonly string[]): string | undefined {
+  if (known.length === 0) return undefined;
   const best = nearest(name, known);
   const isClose = distance(plain(name), plain(best)) <= Math.min(3, name.length / 4);
   return isClose ? best : undefined;

@@ -1,13 +1,10 @@
 // The keys of a zoo.cfg that say how the ZooKeeper port behaves.
 import {
-  type AuthenticationOptions,
   FOUR_LETTER_WORDS,
   type HostPort,
   type ZooKeeperDoorOptions,
 } from '@lockstep/adapter-zookeeper';
-import { jaasUsers } from './jaas.ts';
 import type { JavaProperties } from './java-properties.ts';
-import { readTextFile } from './text-file.ts';
 
 /** ZooKeeper's tick when the file gives none. */
 const TICK_MS = 3000;
@@ -39,7 +36,6 @@ export function doorOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions>
     readOnlyMode: file.flag('readonlymode.enabled'),
     watchBytesMax: file.systemNumber('lockstep.maxWatchBytes'),
     linearizableReads: file.flag('lockstep.linearizableReads'),
-    authentication: authenticationOptions(file),
     adminAddresses: adminAddresses(file),
   });
 }
@@ -62,26 +58,8 @@ function outstandingMax(file: JavaProperties): number | undefined {
   return limits.length === 0 ? undefined : Math.min(...limits);
 }
 
-function authenticationOptions(file: JavaProperties): AuthenticationOptions {
-  const jaas = file.text('java.security.auth.login.config');
-  const requiresSasl = file.flag('sessionRequireClientSASLAuth') ?? false;
-  const enforced = file.flag('enforce.auth.enabled') ?? false;
-  const schemes = (file.text('enforce.auth.schemes') ?? '').split(',').map((name) => name.trim());
-  const required = [...(requiresSasl ? ['sasl'] : []), ...(enforced ? schemes : [])];
-  return present({
-    superDigest: file.text('DigestAuthenticationProvider.superDigest'),
-    digestAlgorithm: file.text('DigestAuthenticationProvider.digestAlg')?.toLowerCase(),
-    saslUsers: jaas === undefined ? undefined : jaasUsers(readTextFile('JAAS file', jaas)),
-    saslSuperUser: file.text('superUser'),
-    x509SuperUser: file.text('X509AuthenticationProvider.superUser'),
-    requiredSchemes: required.length === 0 ? undefined : required,
-    allowsFailedSasl: file.systemFlag('allowSaslFailedClients', /^true$/i, 'true'),
-    everybodyIsSuper: file.systemFlag('skipACL', /^yes$/, 'yes'),
-  });
-}
-
 /** Without the keys that the file does not have, so that defaults hold. */
-function present<T extends object>(values: T): { [K in keyof T]?: NonNullable<T[K]> } {
+export function present<T extends object>(values: T): { [K in keyof T]?: NonNullable<T[K]> } {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
   return Object.fromEntries(given) as { [K in keyof T]?: NonNullable<T[K]> };
 }

@@ -1,10 +1,14 @@
 import { join } from 'node:path';
 import { enforceQuota, type ZooKeeperDoorOptions } from '@lockstep/adapter-zookeeper';
+import type { JaasRules } from './jaas.ts';
 import { JavaProperties } from './java-properties.ts';
 import type { Seeds } from './option-seeds.ts';
 import type { OptionName } from './options.ts';
 import { expandHome, readTextFile } from './text-file.ts';
+import { JAAS_KEY, NAME_JAAS, readAuthentication } from './zoo-authentication.ts';
 import { doorOptions, FRAME_BYTES_MAX } from './zoo-behaviour.ts';
+import { type Environment, findJvmOptions } from './zoo-jvm-options.ts';
+import { unreadKeys } from './zoo-keys.ts';
 import { readServers } from './zoo-servers.ts';
 import { readTls } from './zoo-tls.ts';
 
@@ -19,50 +23,70 @@ export interface ZooCfg {
   readonly dataDirectories: readonly string[];
   /** For cluster options that nobody has set yet. */
   readonly seeds: Seeds;
+  readonly jaasRules: JaasRules;
   /** What is not done as the file asks, one line each. */
   readonly notes: readonly string[];
+  /** Those of `notes` with which a member would not do what the operator means. */
+  readonly mistakes: readonly string[];
 }
 
-/** Keys that nobody will miss: how ZooKeeper keeps its own files, sessions, threads and votes. */
-const MEANINGLESS = new RegExp(
-  `^(${[
-    ...['autopurge', 'snap', 'preAllocSize', 'fsync', 'forceSync', 'digest', 'dataLogDir'],
-    ...['initLimit', 'syncLimit', 'electionAlg', 'peerType', 'leaderServes', 'syncEnabled'],
-    ...['observerMasterPort', 'connectToLearnerMasterLimit', 'quorum.cnxn', 'localSessions'],
-    ...['serverCnxnFactory', 'nio', 'commitProcessor', 'clientPortListenBacklog'],
-    ...['closeSessionTxn', 'audit', 'extendedTypesEnabled', 'maxResponseCacheSize'],
-    ...['admin.commandURL', 'metricsProvider', 'authProvider'],
-  ].join('|')})`,
-);
+/** The settings beside zoo.cfg. */
+export interface Surroundings {
+  readonly environment: Environment;
+  /** Whether a flag, a variable or the YAML file sets an option. */
+  readonly isGiven: (option: OptionName) => boolean;
+}
+
+const ALONE: Surroundings = { environment: {}, isGiven: () => false };
 
 /** Reads `zoo.cfg`, with the `myid` file of its data directory when it lists servers. */
-export function readZooCfg(path: string): ZooCfg {
+export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   const file = new JavaProperties(path, readTextFile('--zoo-cfg', path), 'zookeeper.');
   const dataDir = directoryOf(file, 'dataDir');
   const servers = readServers(file, dataDir ?? '.');
   const tls = readTls(file);
+  const authentication = readAuthentication(file, surroundings.isGiven('zookeeper-jaas-file'));
+  const { jaasFile, jaasRules } = authentication;
   const options = {
     ...(dataDir !== undefined && { 'data-dir': join(dataDir, 'lockstep') }),
     ...servers.options,
     ...tls.options,
+    ...(jaasFile && { 'zookeeper-jaas-file': jaasFile }),
   };
   const enforcesQuota = file.systemFlag('enforceQuota', /^true$/i, 'true') === true;
   const seeds = new Map(enforcesQuota ? [[enforceQuota.name, true]] : []);
   const door = {
     ...doorOptions(file),
     ensemble: servers.ensemble,
-    initialConfiguration: withoutSecrets(file),
+    authentication: authentication.options,
+    // AdminServer shows it to any client.
+    initialConfiguration: file.publicText(),
   };
   const dataDirectories = [dataDir, directoryOf(file, 'dataLogDir')].filter(
     (one) => one !== undefined,
   );
-  const notes = [...notesOn(file, options), ...servers.notes, ...tls.notes];
+  const unread = unreadKeys(file);
+  const lost = lostOptions(file, surroundings);
+  const mistakes = [
+    ...unread.misspelt.map(
+      ({ key, meant }) =>
+        `${file.placeOf(key)} is ignored; did you mean ${meant}?${inUse(meant, options)}`,
+    ),
+    ...lost.mistakes,
+    ...authentication.mistakes,
+    ...servers.mistakes,
+  ];
+  const notes = [...mistakes, ...file.warnings()];
+  if ((file.systemNumber('jute.maxbuffer') ?? 0) > FRAME_BYTES_MAX) {
+    notes.push(`${file.placeOf('jute.maxbuffer')} is limited to ${FRAME_BYTES_MAX} bytes.`);
+  }
+  notes.push(...[unread, lost, authentication, servers, tls].flatMap((part) => part.notes));
   const placeOf = (name: string): string => {
     const key = SOURCE_KEYS[name];
     return key === undefined ? (servers.own?.place ?? path) : file.placeOf(key);
   };
   const places = Object.fromEntries(Object.keys(options).map((name) => [name, placeOf(name)]));
-  return { options, places, door, seeds, dataDirectories, notes };
+  return { options, places, door, seeds, dataDirectories, jaasRules, notes, mistakes };
 }
 
 /** The key behind each option that a bad value can reach; the others come from `server.N`. */
@@ -71,6 +95,7 @@ const SOURCE_KEYS: Readonly<Record<string, string>> = {
   'listen-zookeeper': 'clientPortAddress',
   'listen-zookeeper-tls': 'secureClientPortAddress',
   'zookeeper-client-auth': 'ssl.clientAuth',
+  'zookeeper-jaas-file': JAAS_KEY,
 };
 
 function directoryOf(file: JavaProperties, key: string): string | undefined {
@@ -78,55 +103,42 @@ function directoryOf(file: JavaProperties, key: string): string | undefined {
   return text === undefined ? undefined : expandHome(text);
 }
 
-/** AdminServer shows it to whoever asks: comments and unknown keys may hold anything. */
-function withoutSecrets(file: JavaProperties): string {
-  const shown = (key: string) => (/pass|secret|digest/i.test(key) ? '(hidden)' : file.text(key));
-  const unknown = new Set(file.keysNotAsked());
-  const known = file.keys().filter((key) => !unknown.has(key));
-  return known.map((key) => `${key}=${shown(key)}\n`).join('');
-}
-
-/** Features that Lockstep lacks, by the `key=value` that turns one on, and what happens instead. */
-const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
-  [/^(group|weight)\./, 'hierarchical quorums are not supported; a simple majority decides'],
-  [/^oraclePath=/, 'an oracle is not supported; a simple majority decides'],
-  [
-    /^quorum\.auth\.enableSasl=true$/i,
-    'SASL between servers is not supported; authenticate peers with --peer-cert-file',
-  ],
-  [
-    /^client\.portUnification=true$/i,
-    'one port for plain and TLS clients is not supported; TLS clients need secureClientPort',
-  ],
-  [
-    /^authProvider\.[^=]*=(?!org\.apache\.zookeeper\.server\.auth\.(SASL|X509|Digest|IP))/,
-    'custom authentication providers are not supported',
-  ],
-];
-
-function notesOn(file: JavaProperties, options: ZooCfg['options']): string[] {
-  const notes = file.warnings();
-  if ((file.systemNumber('jute.maxbuffer') ?? 0) > FRAME_BYTES_MAX) {
-    notes.push(`${file.placeOf('jute.maxbuffer')} is limited to ${FRAME_BYTES_MAX} bytes.`);
-  }
-  const unknown: string[] = [];
-  const unread = file.keysNotAsked().map((key) => ({ key, meant: file.suggestionFor(key) }));
-  for (const { key, meant } of unread) {
-    const lacking = LACKING.find(([setting]) => setting.test(`${key}=${file.text(key)}`));
-    if (lacking !== undefined) notes.push(`${file.placeOf(key)}: ${lacking[1]}.`);
-    else if (MEANINGLESS.test(key)) continue;
-    else if (meant === undefined) unknown.push(key);
-    else
-      notes.push(`${file.placeOf(key)} is ignored; did you mean ${meant}?${inUse(meant, options)}`);
-  }
-  if (unknown.length > 0)
-    notes.push(`${file.path}: these keys have no effect: ${unknown.join(', ')}`);
-  return notes;
-}
-
 /** A mistyped address key opens the port to every network, which the warning has to say. */
 function inUse(key: string, options: ZooCfg['options']): string {
   const option = Object.keys(SOURCE_KEYS).find((name) => SOURCE_KEYS[name] === key);
   const value = options[option as OptionName];
   return value === undefined ? '' : ` Without it this file sets --${option} ${value}.`;
+}
+
+/** The keys that decide who may connect, and with which rights. */
+const SECURITY_KEY = /auth|sasl|^(superUser|skipACL|4lw\.commands|ssl)/i;
+/** Flags that stand in for a key. */
+const FLAGS: Readonly<Record<string, OptionName>> = {
+  [JAAS_KEY]: 'zookeeper-jaas-file',
+  'ssl.keyStore.location': 'cert-file',
+  'ssl.trustStore.location': 'trusted-ca-file',
+  'ssl.clientAuth': 'zookeeper-client-auth',
+  'ssl.enabledProtocols': 'tls-min-version',
+};
+
+/** JVM options that neither zoo.cfg nor a flag repeats. */
+function lostOptions(
+  file: JavaProperties,
+  { environment, isGiven }: Surroundings,
+): Pick<ZooCfg, 'notes' | 'mistakes'> {
+  const [notes, mistakes]: [string[], string[]] = [[], []];
+  const usesTls = file.peek('secureClientPort') !== undefined;
+  for (const { place, key } of findJvmOptions(file.path, environment)) {
+    const flag = FLAGS[key];
+    if (file.peek(key) !== undefined || (flag !== undefined && isGiven(flag))) continue;
+    if (key.startsWith('ssl.') && (!usesTls || /\.(type|password\w*)$/.test(key))) continue;
+    const lost = `${place} gives ZooKeeper the JVM option ${key}, which Lockstep does not read.`;
+    if (!file.keysAsked().includes(key) && !key.startsWith('superUser.')) {
+      if (/^(ssl\.|authProvider\.|quorum\.auth\.|kerberos\.)/.test(key)) notes.push(lost);
+      continue;
+    }
+    const remedy = key === JAAS_KEY ? NAME_JAAS : `Set ${key} in zoo.cfg.`;
+    (SECURITY_KEY.test(key) ? mistakes : notes).push(`${lost} ${remedy}`);
+  }
+  return { notes, mistakes };
 }

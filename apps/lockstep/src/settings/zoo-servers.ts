@@ -13,6 +13,7 @@ import { JavaProperties } from './java-properties.ts';
 import { formatAddress } from './option-value.ts';
 import type { OptionName } from './options.ts';
 import { readTextFile } from './text-file.ts';
+import { unreadKeys } from './zoo-keys.ts';
 
 export type ZooOptions = Partial<Record<OptionName, string>>;
 
@@ -29,6 +30,7 @@ export interface ZooServers {
   readonly own: Server | undefined;
   readonly options: ZooOptions;
   readonly notes: readonly string[];
+  readonly mistakes: readonly string[];
 }
 
 /** Reads the `server.N` lines, also of the dynamic file, and the `myid` file in `dataDir`. */
@@ -56,7 +58,12 @@ export function readServers(file: JavaProperties, dataDir: string): ZooServers {
   const ensemble =
     own === undefined ? { servers: [], standaloneEnabled: true } : { servers, standaloneEnabled };
   const notes = [...files.flatMap(notesOnServers), ...dynamic.flatMap(notesOnDynamicFile)];
-  return { ensemble, own, options, notes };
+  const mistakes = dynamic.flatMap((one) =>
+    unreadKeys(one).misspelt.map(
+      ({ key, meant }) => `${one.placeOf(key)} is ignored; did you mean ${meant}?`,
+    ),
+  );
+  return { ensemble, own, options, notes, mistakes };
 }
 
 const serverKeys = (file: JavaProperties): string[] =>

@@ -1,0 +1,96 @@
+// What `lockstep serve` would refuse, found without changing a file or taking a member's port.
+import { existsSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { dirname } from 'node:path';
+import { Instruments } from '@lockstep/admin';
+import { bind, listenPlaceOf } from '@lockstep/listener';
+import { LockstepError } from '@lockstep/model';
+import { portOf } from '../adapters/port.ts';
+import { ADAPTERS, portsOf } from '../adapters/registry.ts';
+import { checkMemberData } from '../member/data.ts';
+import { checkForForeignData } from '../member/foreign-data.ts';
+import { isUnspecified } from '../member/formation.ts';
+import { checkOverriddenData } from '../member/overridden-data.ts';
+import { refuseZooMistakes } from '../member/zoo-mistakes.ts';
+import { optionSeeds } from '../settings/option-seeds.ts';
+import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
+import type { SettingsLog } from '../settings/secret-file.ts';
+import { openSecurity, placesOf, secureAddress } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { ServeSettings } from '../settings/sources.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+
+/** Rejects with the error that `serve` would stop with. */
+export async function checkStart(read: ServeSettings, log: SettingsLog): Promise<void> {
+  const { settings, zoo } = read;
+  refuseZooMistakes(zoo);
+  optionSeeds(settings);
+  const security = openSecurity(settings, log);
+  for (const name of ['etcd', 'consul', 'metrics', 'admin'] as const) {
+    placesOf(settings, `listen-${name}`, security);
+  }
+  for (const name of ['zookeeper', 'redis'] as const) {
+    secureAddress(settings, `listen-${name}-tls`, security);
+  }
+  const instruments = new Instruments();
+  for (const one of ADAPTERS) {
+    one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log });
+  }
+  await checkMemberData(settings);
+  await checkAddresses(listenersOf(settings, zoo));
+  // Last, so that the other checks also run before a migration.
+  for (const warning of checkOverriddenData(read)) log.warn(warning);
+  checkForForeignData(settings, zoo, (text) => log.warn(text));
+}
+
+interface Listener {
+  readonly flag: string;
+  readonly address: string;
+}
+
+function listenersOf(settings: Settings, zoo: ZooCfg | undefined): Listener[] {
+  const own = [portOf(settings, 'peer'), ...portsOf(settings)].flatMap(({ name, listen }) =>
+    addressesOf(listen).map((text) => ({
+      flag: `--listen-${name}`,
+      address: isSocket(text) ? text : formatAddress(parseAddress(text)!),
+    })),
+  );
+  const servesZooKeeper = own.some(({ flag }) => flag.startsWith('--listen-zookeeper'));
+  const http = (servesZooKeeper && zoo?.door.adminAddresses) || [];
+  return [...own, ...http.map((one) => ({ flag: '--zoo-cfg', address: formatAddress(one) }))];
+}
+
+/** A port that another process holds is no error: that may be this very member. */
+async function checkAddresses(listeners: readonly Listener[]): Promise<void> {
+  for (const [at, { flag, address }] of listeners.entries()) {
+    const refusal = (why: string) => new LockstepError('INVALID_OPTION', flag, address, why);
+    const rival = listeners.slice(0, at).find((other) => collide(other.address, address));
+    if (rival !== undefined) throw refusal(`${rival.flag} listens at ${rival.address} too`);
+    const place = listenPlaceOf(address);
+    if (place instanceof Error) throw refusal(place.message);
+    if ('path' in place) {
+      if (!existsSync(dirname(place.path))) throw refusal('its directory does not exist');
+    } else if (!isUnspecified(address) && !(await isOwnHost(place.host))) {
+      throw refusal(`${place.host} is not an address of this machine`);
+    }
+  }
+}
+
+function collide(a: string, b: string): boolean {
+  if (isSocket(a) || isSocket(b)) return a === b;
+  const [one, other] = [parseAddress(a)!, parseAddress(b)!];
+  if (one.port !== other.port || one.port === 0) return false;
+  // 0.0.0.0 leaves the IPv6 addresses free.
+  const covers = (all: string, host: string): boolean =>
+    all === '::' || (all === '0.0.0.0' && !host.includes(':'));
+  return one.host === other.host || covers(one.host, other.host) || covers(other.host, one.host);
+}
+
+function isOwnHost(host: string): Promise<boolean> {
+  const place = { address: formatAddress({ host, port: 0 }), flag: '' };
+  return new Promise((resolve) => {
+    bind(createServer(), place, (_, listener) =>
+      listener === undefined ? resolve(false) : listener.close(() => resolve(true)),
+    );
+  });
+}

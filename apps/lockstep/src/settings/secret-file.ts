@@ -1,0 +1,85 @@
+// Files with passwords, tokens and keys, which an operator replaces while the member runs.
+import { statSync } from 'node:fs';
+import { Reloaded } from '@lockstep/listener';
+import { LockstepError } from '@lockstep/model';
+import { expandHome, readTextFile } from './text-file.ts';
+
+export interface SettingsLog {
+  info(text: string): void;
+  warn(text: string): void;
+}
+
+/** The old secret and the new one. With more lines, it is probably another kind of file. */
+const LINES_MAX = 2;
+const COMMENT = /^\s*(#|(\/\/|;)\s)/;
+const LOOK_MS = 1000;
+
+/** A pipe, such as `<(command)`, can be read only once. */
+const piped = new Map<string, string>();
+
+function isPipe(path: string): boolean {
+  try {
+    return !statSync(expandHome(path)).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/** The secrets of a file, one to a line. Throws INVALID_OPTION, and never shows a line. */
+export function readSecretLines(place: string, path: string): string[] {
+  const refusal = (why: string) => new LockstepError('INVALID_OPTION', place, `'${path}'`, why);
+  const text = piped.get(path) ?? readTextFile(place, path);
+  if (isPipe(path)) piped.set(path, text);
+  const lines = text.split('\n');
+  const secrets = lines.filter((line) => line.trim() !== '');
+  if (secrets.length === 0 || secrets.length > LINES_MAX) {
+    throw refusal(
+      `the file has ${secrets.length} lines of text; ` +
+        'it must hold only the secret, or the old and the new one during a rotation',
+    );
+  }
+  const comment = secrets.length === 1 ? -1 : lines.findIndex((line) => COMMENT.test(line));
+  if (comment === -1) return secrets;
+  throw refusal(`line ${comment + 1} looks like a comment, but would be a valid secret; remove it`);
+}
+
+export interface FollowedFiles<T> {
+  /** For the log, such as `--admin-token-file token`. */
+  readonly name: string;
+  readonly files: readonly string[];
+  readonly read: () => T;
+  /** What the log says about the contents after a reload. */
+  readonly describe: (value: T) => string;
+}
+
+/** Looks at the files once a second too, so that the log reports a change without any request. */
+export function followFiles<T>(followed: FollowedFiles<T>, log: SettingsLog): Reloaded<T> {
+  const { name, files, read, describe } = followed;
+  const reloaded = new Reloaded({
+    files: files.some(isPipe) ? [] : files.map(expandHome),
+    read,
+    reloaded: (value) => log.info(`Reloaded ${name}: ${describe(value)}.`),
+    failed: (error) => log.warn(`Keeping the previous secret: ${error.message}`),
+  });
+  setInterval(() => reloaded.value, LOOK_MS).unref();
+  return reloaded;
+}
+
+/** Follows a password or token file. `read` throws INVALID_OPTION. */
+export function followSecrets(
+  flag: string,
+  path: string,
+  read: () => string[],
+  log: SettingsLog,
+): Reloaded<readonly string[]> {
+  const name = `${flag} ${path}`;
+  const describe = ({ length }: readonly string[]): string =>
+    length === 1 ? '1 secret' : `${length} secrets`;
+  const secrets = followFiles<readonly string[]>({ name, files: [path], read, describe }, log);
+  if (secrets.latest.length > 1) {
+    log.warn(
+      `${name} has two lines, and both are accepted. Remove the old one after the rotation.`,
+    );
+  }
+  return secrets;
+}

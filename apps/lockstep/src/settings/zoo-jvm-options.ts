@@ -1,0 +1,71 @@
+// Settings that ZooKeeper got as JVM options, and that a migration by zoo.cfg alone would lose.
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface JvmOption {
+  /** The variable, or the file and line. */
+  readonly place: string;
+  /** Without the prefix `zookeeper.`. The value is left out: it may be a secret. */
+  readonly key: string;
+}
+
+/** What the start scripts of ZooKeeper, Kafka and Debian, and the JVM itself, read. */
+const VARIABLES = [
+  ...['SERVER_JVMFLAGS', 'JVMFLAGS', 'KAFKA_OPTS', 'EXTRA_ARGS', 'JAVA_OPTS'],
+  ...['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'],
+];
+const SCRIPTS = ['java.env', 'zookeeper-env.sh', 'environment'];
+const DEBIAN = { directory: '/etc/zookeeper/', script: '/etc/default/zookeeper' };
+const FILE_BYTES_MAX = 1024 * 1024;
+
+const keysIn = (text: string): string[] =>
+  [...text.matchAll(/(?<![\w-])-D(?:zookeeper\.)?([\w.]+)/g)].map(([, key]) => key!);
+
+/** The `-D` options in the environment and in the scripts beside zoo.cfg, which are not run. */
+export function findJvmOptions(zooCfg: string, environment: Environment): JvmOption[] {
+  const scripts = SCRIPTS.map((name) => join(dirname(zooCfg), name));
+  if (resolve(zooCfg).startsWith(DEBIAN.directory)) scripts.push(DEBIAN.script);
+  return [
+    ...VARIABLES.flatMap((place) =>
+      keysIn(environment[place] ?? '').map((key) => ({ place, key })),
+    ),
+    ...scripts.flatMap(optionsInScript),
+  ];
+}
+
+function optionsInScript(path: string): JvmOption[] {
+  let variable = '';
+  return peek(path)
+    .split(/\r\n?|\n/)
+    .flatMap((whole, at) => {
+      const line = whole.replace(/(^|\s)#.*/, '');
+      variable = /^\s*(?:export\s+)?(\w+)\+?=/.exec(line)?.[1] ?? variable;
+      if (variable.includes('CLIENT')) return [];
+      return keysIn(line).map((key) => ({ place: `${path}:${at + 1}`, key }));
+    });
+}
+
+/** Files beside zoo.cfg that look like a ZooKeeper server's JAAS file. */
+export function findJaasFiles(zooCfg: string): string[] {
+  try {
+    return readdirSync(dirname(zooCfg))
+      .filter((name) => /jaas/i.test(name))
+      .map((name) => join(dirname(zooCfg), name))
+      .filter((path) => /(^|[\s;])Server\s*\{/.test(peek(path)));
+  } catch {
+    return [];
+  }
+}
+
+/** Nobody has named these files, so one that cannot be read is no error. */
+function peek(path: string): string {
+  try {
+    const found = statSync(path);
+    const isText = found.isFile() && found.size <= FILE_BYTES_MAX;
+    return isText ? readFileSync(path, 'utf8').replace(/^\ufeff/, '') : '';
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,92 @@
+// What the operator has to know about the keys of a zoo.cfg that Lockstep does not read.
+import type { JavaProperties } from './java-properties.ts';
+import { suggestion } from './suggestion.ts';
+
+/** Keys that nobody will miss: how ZooKeeper keeps its own files, sessions, threads and votes. */
+const MEANINGLESS = new RegExp(
+  `^(${[
+    ...['autopurge', 'snap', 'preAllocSize', 'fsync', 'forceSync', 'digest\\.', 'dataLogDir'],
+    ...['initLimit', 'syncLimit', 'electionAlg', 'peerType', 'leaderServes', 'syncEnabled'],
+    ...['observerMasterPort', 'connectToLearnerMasterLimit', 'quorum.cnxn', 'localSessions'],
+    ...['serverCnxnFactory', 'nio', 'commitProcessor', 'clientPortListenBacklog'],
+    ...['closeSessionTxn', 'audit', 'extendedTypesEnabled', 'maxResponseCacheSize'],
+    ...['admin.commandURL', 'metricsProvider', 'authProvider'],
+  ].join('|')})`,
+);
+
+/** Features that Lockstep lacks, by the `key=value` that turns one on, and what happens instead. */
+const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
+  [/^(group|weight)\./, 'hierarchical quorums are not supported; a simple majority decides'],
+  [/^oraclePath=/, 'an oracle is not supported; a simple majority decides'],
+  [
+    /^quorum\.auth\.enableSasl=true$/i,
+    'SASL between servers is not supported; authenticate peers with --peer-cert-file',
+  ],
+  [
+    /^client\.portUnification=true$/i,
+    'one port for plain and TLS clients is not supported; TLS clients need secureClientPort',
+  ],
+  [
+    /^authProvider\.[^=]*=(?!org\.apache\.zookeeper\.server\.auth\.(SASL|X509|Digest|IP))/,
+    'custom authentication providers are not supported',
+  ],
+  [/^ssl\.authProvider=(?!x509$)/, 'custom authentication providers are not supported'],
+  [
+    /^ssl\.(crl|ocsp)=true$/i,
+    'revocation is not checked online; name a revocation list with --client-crl-file',
+  ],
+  [/^ssl\.ciphersuites=/, 'it has no effect; use --cipher-suites'],
+  [
+    /^ssl\.clientHostnameVerification=true$/i,
+    "a client's certificate is not compared with its address; see --client-cert-allowed-hostname",
+  ],
+  [
+    /^admin\.(needClientAuth|forceHttps)=true$/i,
+    'AdminServer has no TLS and asks for no certificate; remove admin.serverPort to close it',
+  ],
+  [
+    /^(kerberos\.remove|security\.auth_to_local=)/,
+    'Kerberos is not supported, and SASL user names are not rewritten',
+  ],
+  [
+    /^requireClientAuthScheme=/,
+    'ZooKeeper ignores it too; to require a login, set sessionRequireClientSASLAuth=true',
+  ],
+];
+
+/** Keys that end in a number or name of the operator's choice. */
+const FAMILIES = ['server', 'authProvider', 'superUser'];
+
+/** The key that `key` is probably a misspelling of. */
+function meantBy(key: string, known: readonly string[]): string | undefined {
+  const bare = key.replace(/^(-D)?(zookeeper\.)?/i, '');
+  const [, family = '', member] =
+    /^([a-z]+)[._-]?(\d+)$/i.exec(bare) ?? /^(\w+)\.(\w+)$/.exec(bare) ?? [];
+  const meantFamily = suggestion(family, FAMILIES);
+  const meant = suggestion(bare, known);
+  const best = meantFamily === undefined ? meant : `${meantFamily}.${member}`;
+  return best === key ? undefined : best;
+}
+
+export interface UnreadKeys {
+  readonly notes: readonly string[];
+  readonly misspelt: readonly { readonly key: string; readonly meant: string }[];
+}
+
+/** Call it after all keys have been read. */
+export function unreadKeys(file: JavaProperties): UnreadKeys {
+  const notes: string[] = [];
+  const misspelt: { key: string; meant: string }[] = [];
+  const unknown: string[] = [];
+  for (const key of file.keysNotAsked()) {
+    const lacking = LACKING.find(([setting]) => setting.test(`${key}=${file.peek(key)}`));
+    const meant = meantBy(key, file.keysAsked());
+    if (lacking !== undefined) notes.push(`${file.placeOf(key)}: ${lacking[1]}.`);
+    else if (meant !== undefined) misspelt.push({ key, meant });
+    else if (!MEANINGLESS.test(key)) unknown.push(key);
+  }
+  if (unknown.length > 0) {
+    notes.push(`${file.path}: these keys have no effect: ${unknown.join(', ')}`);
+  }
+  return { notes, misspelt };
+}
