@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RangeRequest } from '../../packages/adapter-etcd/src/gen/rpc.ts';
@@ -10,12 +9,21 @@ import {
   PREFACE,
   uint32,
 } from '../../packages/adapter-etcd/src/http2/protocol.ts';
+import { Random } from '../chaos/random.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
-const DOORS = ['etcd', 'zookeeper', 'redis', 'peer', 'admin'] as const;
+const BAD_REQUEST = /^HTTP\/1\.1 400 /;
+/** All that each port may send before it closes the connection. ZooKeeper sends nothing. */
+const PORTS = [
+  ['etcd', BAD_REQUEST],
+  ['zookeeper', /^$/],
+  ['redis', /^(-ERR [^\r\n]*\r\n)+$/],
+  ['peer', BAD_REQUEST],
+  ['admin', BAD_REQUEST],
+] as const;
 
 function raw(port: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
@@ -50,14 +58,14 @@ function etcdRanges(key: string, count: number): Buffer {
   return Buffer.concat(frames);
 }
 
-describe('bad input at every door', () => {
+describe('bad input at every port', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     cluster = await Cluster.start();
   });
   afterAll(() => cluster?.stop());
 
-  /** Every door still does its work for others, with answers in bounded time. */
+  /** Every port still does its work for others, with answers in bounded time. */
   const othersDoNotNotice = async (): Promise<void> => {
     const [member] = cluster.members;
     if (member === undefined) throw new Error('no member');
@@ -73,20 +81,26 @@ describe('bad input at every door', () => {
     zookeeper.close();
   };
 
-  it.each(DOORS)('%s: random bytes end in an error or a closed connection', async (door) => {
-    const port = cluster.members[0]?.ports[door] ?? 0;
-    for (let round = 0; round < 20; round++) {
+  it.each(PORTS)('%s: random bytes end in an error or a closed connection', async (name, error) => {
+    const port = cluster.members[0]?.ports[name] ?? 0;
+    const random = new Random(1, name);
+    const replyTo = async (bytes: Buffer): Promise<string> => {
       const socket = await raw(port);
-      const over = new Promise((resolve) => {
-        socket.once('close', resolve);
-        socket.once('data', resolve);
+      let reply = '';
+      socket.on('data', (chunk: Buffer) => {
+        reply += chunk.toString('latin1');
       });
-      socket.write(randomBytes(1 + ((round * 997) % 5000)));
       // What looks like half a frame may wait for the rest; that ends when we half-close.
-      socket.end();
-      await over;
-      socket.destroy();
+      socket.end(bytes);
+      await new Promise((resolve) => socket.once('close', resolve));
+      return reply;
+    };
+    for (let round = 0; round < 20; round++) {
+      const length = 1 + ((round * 997) % 5000);
+      const reply = await replyTo(Buffer.from(Array.from({ length }, () => random.below(256))));
+      if (reply !== '') expect(reply, `round ${round}`).toMatch(error);
     }
+    expect(cluster.members[0]?.failures).toBe(0);
     await othersDoNotNotice();
   });
 
@@ -154,7 +168,7 @@ describe('bad input at every door', () => {
     );
     zookeeper.write(Buffer.concat(frames.map(({ frame }) => frame)));
 
-    // The doors stop reading these sockets once replies pile up; others go on.
+    // The adapters stop reading these sockets once replies pile up; others go on.
     await othersDoNotNotice();
     const after = await residentBytes(member.ports.admin);
     expect((after - before) / 1024 / 1024).toBeLessThan(500);
@@ -172,7 +186,7 @@ describe('bad input at every door', () => {
     const before = await residentBytes(ports.admin);
     const socket = await raw(ports.etcd);
     socket.pause();
-    // Ends when the door has read all that the kernel does not hold, or has hung up.
+    // Ends when the server has read all that the kernel does not hold, or has hung up.
     const sent = new Promise((resolve) => socket.write(etcdRanges('unread', 100_000), resolve));
     await Promise.all([sent, othersDoNotNotice()]);
     await othersDoNotNotice();

@@ -1,0 +1,53 @@
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+export interface Declaration {
+  readonly name: string;
+  readonly isValue: boolean;
+  readonly isType: boolean;
+  /** Type parameters without a default. */
+  readonly parameters: number;
+}
+
+const DECLARED =
+  /^(export )?(?:declare )?(?:abstract )?(const|let|function|class|interface|type) (\w+)(<.*)?/gm;
+const LISTED = /^export (type )?(?:\*|\{([^}]*)\})(?: from '(\.[^']*)')?;/gm;
+
+function requiredParameters(text = ''): number {
+  let depth = 0;
+  let outer = '';
+  for (const character of text.replaceAll('=>', '')) {
+    if ('>])}'.includes(character) && --depth === 0) break;
+    if (depth === 1) outer += character;
+    if ('<[({'.includes(character)) depth++;
+  }
+  return outer.split(',').filter((one) => one !== '' && !one.includes('=')).length;
+}
+
+/** What a declaration file exports, as tsc writes such files. */
+export function exportsOf(file: string): Declaration[] {
+  const text = readFileSync(file, 'utf8');
+  const found: Declaration[] = [];
+  for (const [, isExported, kind, name, rest] of text.matchAll(DECLARED)) {
+    if (!isExported) continue;
+    const isValue = kind !== 'interface' && kind !== 'type';
+    const isType = !isValue || kind === 'class';
+    found.push({ name, isValue, isType, parameters: isType ? requiredParameters(rest) : 0 });
+  }
+  for (const [, typesOnly, list, from] of text.matchAll(LISTED)) {
+    if (from === undefined) continue;
+    const all = exportsOf(join(dirname(file), from.replace(/\.[jt]s$/, '.d.ts')));
+    const items = list?.split(',').map((item) => item.trim()) ?? all.map(({ name }) => name);
+    for (const item of new Set(items.filter(Boolean))) {
+      const [, typeOnly, name, alias = name] = /^(type )?(\w+)(?: as (\w+))?$/.exec(item)!;
+      const declared = all.filter((one) => one.name === name);
+      // Declared in another package, or exported apart from its declaration.
+      if (declared.length === 0)
+        declared.push({ name, isValue: false, isType: false, parameters: 0 });
+      for (const one of declared) {
+        found.push({ ...one, name: alias, isValue: one.isValue && !typeOnly && !typesOnly });
+      }
+    }
+  }
+  return found;
+}
