@@ -243,6 +243,8 @@ describe('an operator of bridges', () => {
       expect.stringMatching(reason),
     ]);
     expect((await operator.alarm('bridge-refused'))?.reason).toMatch(reason);
+    await operator.remove('vote');
+    expect(await operator.alarm('bridge-refused')).toBeUndefined();
   });
 
   it('is refused a bridge past the ACL of a ZooKeeper node', async () => {
@@ -437,6 +439,10 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     expect((await operatorAt(members[1]).lockstep('bridge', 'list')).stdout).toMatch(
       / new .* --cross-authentication /,
     );
+    const spelling = async () => (await operator.doctor())('bridge-spelling');
+    const { command } = (await spelling()).find(({ reason }) => reason.includes('tasks'))!;
+    expect(await paste(command)).toMatchObject({ code: 0, stdout: 'tasks/* has --literal\n' });
+    expect(await spelling()).toHaveLength(3);
     expect(new Set(await cluster.stateHashes()).size).toBe(1);
   });
 });

@@ -32,7 +32,10 @@ export {
   spotAtKey,
 } from './bridge/queue.ts';
 export { BRIDGED_OWNER_BYTES_MAX, TURN_MS_OPTION } from './bridge/queue-writes.ts';
-export { Cause as BridgeCause } from './bridge/refusals.ts';
+export {
+  Cause as BridgeCause,
+  NAME_BYTES_MAX as REFUSED_NAME_BYTES_MAX,
+} from './bridge/refusals.ts';
 export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
 export { useLastsMs, useLeftMs } from './bridge/users.ts';
 export * from './contract.ts';

@@ -3,6 +3,8 @@ import type { ByteString } from '@lockstep/model';
 import {
   Allowance,
   allowancesOf,
+  bridgedLock,
+  REFUSED_NAME_BYTES_MAX,
   type RefusedClaims,
   STRICT_BRIDGE_LEVEL,
   type StateView,
@@ -10,7 +12,7 @@ import {
 } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { excerpt, quoted } from './places.ts';
-import type { SpellingFault } from './spelling.ts';
+import { combined, type SpellingFault } from './spelling.ts';
 
 export const warning = (
   id: string,
@@ -25,33 +27,41 @@ export const mayCross = (state: StateView, name: ByteString): boolean =>
 export const isLiteral = (state: StateView, name: ByteString): boolean =>
   (allowancesOf(state, name) & Allowance.Literal) !== 0;
 
-export function crossingAlarm(state: StateView, name: ByteString, crossing: string): Alarm {
-  const reason =
-    `The bridge ${quoted(name)} crosses authentication: ${crossing}. ` +
-    'A client of any of its places can read, take and break the lock.';
-  const remedy =
-    'Remove the bridge and add it again with --without PROTOCOL, or protect all ports alike ' +
-    '(docs/operations/security.md#bridges). If this is intended, ';
+/** An alarm that the operator can end with `command`. */
+function allowable(alarm: Alarm, state: StateView, command: string): Alarm {
   const isStored = state.featureLevel >= STRICT_BRIDGE_LEVEL;
-  return warning(
-    'bridge-authentication',
-    reason,
-    remedy + (isStored ? 'allow it with this command.' : 'allow it once all members are upgraded.'),
-    isStored ? `lockstep bridge allow ${quoted(name)} --cross-authentication` : 'lockstep status',
-  );
+  const how = isStored ? 'with this command' : 'once all members are upgraded';
+  return {
+    ...alarm,
+    remedy: `${alarm.remedy} If it is intended, allow it ${how}.`,
+    command: isStored ? command : alarm.command,
+  };
 }
 
-export function spellingAlarm(name: ByteString, faults: readonly SpellingFault[]): Alarm {
-  const causes = faults.map(({ cause }) => cause).join('; ');
-  const fixes = faults.map(({ fix }) => fix).join(', and ');
-  const literal = faults.every(({ mayBeMeant }) => mayBeMeant)
-    ? ` If clients use it as written, run: lockstep bridge allow ${quoted(name)} --literal`
-    : '';
-  return warning(
-    'bridge-spelling',
-    `The bridge ${quoted(name)} may not bind the keys that its clients use: ${causes}.`,
-    `It keeps its places until you remove it. To add it again, ${fixes}.${literal}`,
+export function crossingAlarm(state: StateView, name: ByteString, crossing: string): Alarm {
+  const alarm = warning(
+    'bridge-authentication',
+    `The bridge ${quoted(name)} crosses authentication: ${crossing}. ` +
+      'A client of any of its places can read, take and break the lock.',
+    'Remove the bridge and add it again with --without PROTOCOL, or protect all ports alike ' +
+      '(docs/operations/security.md#bridges).',
   );
+  return allowable(alarm, state, `lockstep bridge allow ${quoted(name)} --cross-authentication`);
+}
+
+export function spellingAlarm(
+  state: StateView,
+  name: ByteString,
+  faults: readonly SpellingFault[],
+): Alarm {
+  const { cause, fix, mayBeMeant } = combined(faults);
+  const alarm = warning(
+    'bridge-spelling',
+    `The bridge ${quoted(name)} may not bind the keys that its clients use: ${cause}.`,
+    `It keeps its places until you remove it. To add it again, ${fix}.`,
+  );
+  if (!mayBeMeant) return alarm;
+  return allowable(alarm, state, `lockstep bridge allow ${quoted(name)} --literal`);
 }
 
 const OTHER_CLIENT =
@@ -62,7 +72,11 @@ const claimText = ({ place, key, lock }: UnservedClaim): string =>
 
 const sentence = (text: string): string => text.replace(/\.?$/, '.');
 
-/** The latest first. */
+/** A long name was cut when it was noted. */
+const mayBeBridged = (state: StateView, lock: ByteString): boolean =>
+  lock.length >= REFUSED_NAME_BYTES_MAX || bridgedLock(state, lock) !== undefined;
+
+/** The latest first. Removing a bridge ends its refusals. */
 export function refusalAlarms(state: StateView, withinMs: number, limit: number): Alarm[] {
   const describe = (refused: RefusedClaims): Alarm => {
     const { count, lastAt, cause } = refused;
@@ -73,7 +87,7 @@ export function refusalAlarms(state: StateView, withinMs: number, limit: number)
     return warning('bridge-refused', reason, OTHER_CLIENT);
   };
   return (state.refusedClaims?.() ?? [])
-    .filter(({ lastAt }) => state.time - lastAt < withinMs)
+    .filter(({ lock, lastAt }) => state.time - lastAt < withinMs && mayBeBridged(state, lock))
     .reverse()
     .slice(0, limit)
     .map(describe);

@@ -76,7 +76,7 @@ function* storedFindings(
     const faults = spellingFaults(kinds, binding, isLiteral(replica.state, name));
     faults.push(...[nesting.faultOf(binding) ?? []].flat());
     if (faults.length > 0 && misspelled.length <= FINDINGS_MAX) {
-      misspelled.push(spellingAlarm(name, faults));
+      misspelled.push(spellingAlarm(replica.state, name, faults));
     }
     if (!mayCross(replica.state, name) && crossing.length <= FINDINGS_MAX) {
       const text = yield* fullCrossingOf(replica.state, kinds, cluster, binding);

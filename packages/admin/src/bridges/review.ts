@@ -15,7 +15,7 @@ import { crossingAlarm, spellingAlarm } from './alarms.ts';
 import { fullCrossingOf } from './authentication.ts';
 import type { BridgeMonitor } from './bridge-monitor.ts';
 import type { PlaceKinds } from './places.ts';
-import { Nesting, type SpellingFault, spellingFaults } from './spelling.ts';
+import { combined, Nesting, type SpellingFault, spellingFaults } from './spelling.ts';
 
 interface Review {
   readonly replica: Replica;
@@ -42,15 +42,11 @@ function reviewSpelling(binding: Binding, review: Review): string[] {
     faults.push(...nestingFaults(kinds, binding, bindingsOf(replica.state)));
   }
   if (faults.length === 0) return [];
-  if (isStored) {
-    const { reason, remedy } = spellingAlarm(binding.name, faults);
-    return [`${reason} ${remedy}`];
-  }
-  const literal = faults.every(({ mayBeMeant }) => mayBeMeant)
-    ? ', or pass --literal if clients use it as written'
-    : '';
-  const fixes = faults.map(({ fix }) => fix).join(', and ');
-  throw new ApiError(400, faults.map(({ cause }) => cause).join('; '), fixes + literal);
+  const { cause, fix, mayBeMeant } = combined(faults);
+  const hint = fix + (mayBeMeant ? ', or pass --literal if clients use it as written' : '');
+  if (!isStored) throw new ApiError(400, cause, hint);
+  const { reason } = spellingAlarm(replica.state, binding.name, faults);
+  return [`${reason} Remove it and ${hint}.`];
 }
 
 function nestingFaults(kinds: PlaceKinds, binding: Binding, others: Binding[]): SpellingFault[] {

@@ -25,6 +25,12 @@ export interface SpellingFault {
   readonly mayBeMeant: boolean;
 }
 
+export const combined = (faults: readonly SpellingFault[]): SpellingFault => ({
+  cause: faults.map(({ cause }) => cause).join('; '),
+  fix: faults.map(({ fix }) => fix).join(', and '),
+  mayBeMeant: faults.every(({ mayBeMeant }) => mayBeMeant),
+});
+
 /** Globs and placeholders. Braces alone are a hash tag of Redis. */
 const WILDCARD = /\?|\[[^[\]]*\]|\{[^{}]*(,|\.\.)[^{}]*\}|\$\{/;
 const INVISIBLE = /(?! )[\p{Cc}\p{Cf}\p{Z}\ufffd]/gu;

@@ -3,7 +3,7 @@ import type { ByteString, ClusterTimeMs } from '@lockstep/model';
 import type { PlaceKind, RefusedClaims, UnservedClaim } from '../contract.ts';
 
 const REFUSALS_MAX = 100;
-const NAME_BYTES_MAX = 200;
+export const NAME_BYTES_MAX = 200;
 
 /** The causes that all protocols have. */
 export const Cause = {
