@@ -171,3 +171,9 @@ it.runIf(isLong)("ZooKeeper's own client takes the settings of `run`", async () 
   writeFileSync(join(root, 'bin/zkCli.sh'), `#!/bin/sh\nexec ${main} "$@"\n`, { mode: 0o755 });
   expect(await shell(`${SHOP} zkCli.sh whoami`)).toContain('x509: CN=shop');
 });
+
+it('bridges a lock without a flag, since every port requires a certificate', async () => {
+  expect(await shell(`${ADMIN} lockstep bridge add bridged 2>&1`)).toMatch(
+    /^bridged is bridged: etcd .*consul key +bridged\/\.lock$/s,
+  );
+});
