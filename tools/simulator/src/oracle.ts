@@ -72,7 +72,9 @@ export class Oracle implements Observer {
     new Attachments(world, this.history);
     this.promises = new Promises(world, this.history);
     const bridged = settings.bridgedClients ? BRIDGED_LOCKS : [];
-    this.bridgedLocks = bridged.map((lock) => new BridgedLock(world, this.history, lock));
+    this.bridgedLocks = bridged.map(
+      (lock) => new BridgedLock(world, this.history, lock, settings.hasVariedBridges === true),
+    );
     this.consul = settings.consulClients
       ? { keys: new ConsulKeys(world, this.history), locks: new ConsulLocks(world, this.history) }
       : undefined;

@@ -50,6 +50,8 @@ export interface Settings {
   readonly observers?: number;
   /** Clients of each protocol that contend for bridged locks; left out: none. */
   readonly bridgedClients?: number;
+  /** Bridged locks have two Redis keys, slow pollers and unknown recipes, and are often removed. */
+  readonly hasVariedBridges?: boolean;
   /** Members say that they are idle even while clients watch, so that much is deferred. */
   readonly isAlwaysIdle?: boolean;
   /** Share of all commands that are submitted as unhurried; left out: as the adapters decide. */
@@ -103,6 +105,7 @@ export function drawSettings(world: World): Settings {
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
     bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
+    hasVariedBridges: world.seed >= VARIED_BRIDGES_FROM,
     consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
   };
 }
@@ -127,6 +130,8 @@ function drawDeferral(
 const BRIDGED_FROM = 1_000_000;
 /** Likewise. The bridge's mutants name seeds between the two. */
 const CONSUL_FROM = 2_000_000;
+/** Likewise. Consul's mutants name seeds between the two. */
+const VARIED_BRIDGES_FROM = 3_000_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);

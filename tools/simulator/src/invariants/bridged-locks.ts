@@ -3,8 +3,16 @@ import { type Revision, type Token, toByteString } from '@lockstep/model';
 import type { AppliedTransaction, StateMachine } from '@lockstep/state-machine';
 import { bridgedLock, hasBindings } from '@lockstep/state-machine';
 import type { World } from '../world.ts';
-import { BRIDGED_LOCKS, BridgedPlaces, type Holder, type Queued, TURN } from './bridged-places.ts';
-import { BridgedTurns } from './bridged-turns.ts';
+import { BridgedBeliefs } from './bridged-beliefs.ts';
+import {
+  BRIDGED_LOCKS,
+  BridgedPlaces,
+  type Holder,
+  type Queued,
+  secondKey,
+  TURN,
+} from './bridged-places.ts';
+import { BridgedTurns, isForcing, pollerIn } from './bridged-turns.ts';
 import type { History } from './history.ts';
 import { REDIS } from './registers.ts';
 
@@ -12,11 +20,13 @@ import { REDIS } from './registers.ts';
 export class BridgedLock {
   readonly name: string;
   readonly binding: string;
+  readonly redisKeys: readonly string[];
   isBound = false;
   grants = 0;
   readonly #world: World;
   readonly #places: BridgedPlaces;
   readonly #turns: BridgedTurns;
+  readonly #beliefs: BridgedBeliefs;
   /** The token of each client that has held the lock by its recipe. */
   readonly #held = new Map<string, Token>();
   #last: Holder | undefined;
@@ -24,11 +34,18 @@ export class BridgedLock {
   #revision: Revision = 0;
   #boundAtUs = 0;
 
-  constructor(world: World, history: History, { name, binding }: (typeof BRIDGED_LOCKS)[number]) {
+  constructor(
+    world: World,
+    history: History,
+    { name, binding }: (typeof BRIDGED_LOCKS)[number],
+    hasTwoKeys: boolean,
+  ) {
     this.name = name;
     this.binding = binding;
     this.#world = world;
-    this.#places = new BridgedPlaces(name);
+    this.redisKeys = hasTwoKeys ? [name, secondKey(name)] : [name];
+    this.#places = new BridgedPlaces(name, this.redisKeys);
+    this.#beliefs = new BridgedBeliefs(world, name);
     this.#turns = new BridgedTurns(world, name);
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
   }
@@ -36,6 +53,11 @@ export class BridgedLock {
   /** Labels of the contenders, while the lock is bound. */
   get contenders(): string[] {
     return this.#queue.map(({ label }) => label);
+  }
+
+  /** `bridge-turn-ms` has been set. */
+  turnsLast(ms: number): void {
+    this.#turns.turnMs = ms;
   }
 
   isBoundSince(atUs: number): boolean {
@@ -65,14 +87,23 @@ export class BridgedLock {
       this.isBound = event.record !== undefined;
       this.#boundAtUs = this.#world.nowUs;
     }
+    if (isTouched && isForcing(args, this.redisKeys)) this.#turns.forced();
+    if (wasBound && !this.isBound) {
+      const waiters = this.contenders.map((label) => label.replace('redis ', ''));
+      this.#beliefs.removed(this.#places, waiters, this.#queue.length > 0, time);
+    }
     if (isTouched || wasBound !== this.isBound) {
+      this.#beliefs.check(this.#places, this.isBound);
       const holders = this.#places.holders();
       for (const { id, token } of holders) this.#held.set(id, token);
       if (this.isBound) this.#checkBound(holders, wasBound, time);
       else this.#checkUnbound();
     }
     this.#revision = Math.max(this.#revision, revision);
-    if (this.isBound) this.#turns.applied(args, this.#places, this.#revision, time);
+    const poller = this.isBound ? pollerIn(args, this.redisKeys) : undefined;
+    if (poller === undefined || this.#places.holders()[0]?.id === poller) return;
+    this.#turns.refused(poller, this.#revision, time);
+    this.#beliefs.refused(poller, time);
   }
 
   #checkUnbound(): void {
@@ -83,8 +114,7 @@ export class BridgedLock {
   }
 
   #checkBound(holders: readonly Holder[], wasBound: boolean, time: number): void {
-    const [holder, second] = holders;
-    if (second !== undefined) this.#fail('OneHolder', `${holder!.id} and ${second.id} hold`);
+    const [holder] = holders;
     if (holder !== undefined) this.#checkToken(holder, time);
     const mismatch = this.#places.mismatch();
     if (mismatch !== undefined) this.#fail('MirrorsMatch', mismatch);
@@ -131,7 +161,7 @@ export function checkBridgedWaiters(world: World, who: string, machine: StateMac
     // The head never waits.
     const waiting = shown.sort((a, b) => a.ticket - b.ticket).slice(1);
     const mirrors = waiting.filter(({ label }) => label.startsWith('redis ') && label !== TURN);
-    const waiters = machine.waiterCount(REDIS, name);
+    const waiters = machine.waiterCount(REDIS, name) + machine.waiterCount(REDIS, secondKey(name));
     if (waiters === mirrors.length) continue;
     const what = `${waiters} waiters have ${mirrors.length} mirrors at ${machine.appliedIndex}`;
     world.fail('MirrorsMatch', `${who}: ${name}: ${what}`);

@@ -13,6 +13,13 @@ export const BRIDGED_LOCKS = [
   { name: `${BRIDGED_PREFIX}w1`, binding: `${BRIDGED_PREFIX}w*` },
 ] as const;
 
+/** The second Redis key of a lock, or the second Redis place of a binding. */
+export const secondKey = (name: string): string =>
+  name.replace(BRIDGED_PREFIX, `${BRIDGED_PREFIX}second-`);
+
+/** In the names of the records of clients that ignore the queue. */
+export const STRANGER = 'stranger';
+
 /** What the mirrors of a turn contain. */
 export const TURN = 'redis turn';
 
@@ -27,8 +34,10 @@ export function predecessorOf(own: string, children: readonly string[]): string 
   // kazoo sees only its own kind of name. Curator sorts a name without "lock-" as a whole.
   const seen = isKazoo ? children.filter((child) => /__lock__\d{10}$/.test(child)) : children;
   const rank = (child: string): string => (isKazoo ? numberOf(child) : child.split('lock-').pop()!);
-  const earlier = seen.filter((child) => rank(child) < rank(own));
-  return earlier.sort((a, b) => (rank(a) < rank(b) ? -1 : 1)).pop();
+  // Both sorts keep the order of the listing for equal ranks.
+  const place = (child: string): string => `${rank(child)}\0${child}`;
+  const earlier = seen.filter((child) => place(child) < place(own));
+  return earlier.sort((a, b) => (place(a) < place(b) ? -1 : 1)).pop();
 }
 
 export interface Holder {
@@ -50,6 +59,14 @@ function nodeText({ value }: LiveRecord): string {
   return (node.kind === 'node' && node.data) || '';
 }
 
+/** Undefined if the key is free, and empty if the lock is closed. */
+function redisOwner(record: LiveRecord | undefined): string | undefined {
+  const value = record?.value as RedisValue | undefined;
+  return value?.kind === 'string' ? value.text : value?.elements?.[0]?.name;
+}
+
+const isRedisMirror = (record: LiveRecord): boolean => redisOwner(record)!.startsWith('bridge ');
+
 /**
  * The records that clients can see of one bridged lock, and what their recipes conclude from them.
  * It never reads the bridge's own queue.
@@ -58,10 +75,13 @@ export class BridgedPlaces {
   readonly #name: string;
   readonly #keys = new Map<string, LiveRecord>();
   readonly #children = new Map<string, LiveRecord>();
-  #redis: LiveRecord | undefined;
+  readonly #redisKeys: readonly string[];
+  readonly #redis = new Map<string, LiveRecord>();
+  readonly #strangers = new Map<string, LiveRecord>();
 
-  constructor(name: string) {
+  constructor(name: string, redisKeys: readonly string[]) {
     this.#name = name;
+    this.#redisKeys = redisKeys;
   }
 
   /** False if the change is at none of the lock's places. */
@@ -71,7 +91,9 @@ export class BridgedPlaces {
       if (record === undefined) records.delete(id);
       else records.set(id, record);
     };
-    if (keyspace === REDIS && key === this.#name) this.#redis = record;
+    const isStranger = key.includes(STRANGER) && [prefix, parent].some((at) => key.startsWith(at));
+    if (keyspace === REDIS && this.#redisKeys.includes(key)) store(this.#redis, key);
+    else if (isStranger || (keyspace === ETCD && key === this.#name)) store(this.#strangers, key);
     else if (keyspace === ETCD && key.startsWith(prefix)) store(this.#keys, key);
     else if (keyspace === ZOOKEEPER_KEYSPACE && key.startsWith(parent)) {
       store(this.#children, key.slice(parent.length));
@@ -79,22 +101,35 @@ export class BridgedPlaces {
     return true;
   }
 
-  /** Undefined if the key is free, and empty if the lock is closed. */
-  get #redisOwner(): string | undefined {
-    const value = this.#redis?.value as RedisValue | undefined;
-    return value?.kind === 'string' ? value.text : value?.elements?.[0]?.name;
-  }
-
-  get #hasRedisMirror(): boolean {
-    return this.#redisOwner?.startsWith('bridge ') === true;
-  }
-
+  /** Whether any of the Redis keys is. */
   get isRedisFree(): boolean {
-    return this.#redis === undefined;
+    return this.#redis.size < this.#redisKeys.length;
   }
 
   get isClosed(): boolean {
-    return this.#redisOwner === '';
+    return [...this.#redis.values()].some((record) => redisOwner(record) === '');
+  }
+
+  #redisHolders(): Holder[] {
+    return [...this.#redis.values()].flatMap((record) => {
+      const id = redisOwner(record);
+      return id && !isRedisMirror(record) ? { id, token: record.token } : [];
+    });
+  }
+
+  /** The clients that hold as soon as they have a record. */
+  strangers(): string[] {
+    return [...this.#strangers.keys()];
+  }
+
+  /** All clients that have a record. */
+  claimants(): string[] {
+    return [
+      ...[...this.#keys.keys()].filter((key) => !isEtcdMirror(key)),
+      ...[...this.#children.keys()].filter((child) => !isZooKeeperMirror(child)),
+      ...this.#redisHolders().map(({ id }) => id),
+      ...this.strangers(),
+    ];
   }
 
   /** All clients that would conclude now that they hold the lock. */
@@ -108,9 +143,7 @@ export class BridgedPlaces {
     for (const [id, { createRevision: token }] of this.#children) {
       if (!isZooKeeperMirror(id) && !predecessorOf(id, children)) holders.push({ id, token });
     }
-    const id = this.#redisOwner;
-    if (id && !this.#hasRedisMirror) holders.push({ id, token: this.#redis!.token });
-    return holders;
+    return [...holders, ...this.#redisHolders()];
   }
 
   /** The queue as the etcd place shows it. */
@@ -126,7 +159,8 @@ export class BridgedPlaces {
   mirrors(): string[] {
     const keys = [...this.#keys.keys()].filter(isEtcdMirror);
     const children = [...this.#children.keys()].filter(isZooKeeperMirror);
-    return [...keys, ...children, ...(this.#hasRedisMirror ? [this.#name] : [])];
+    const inRedis = [...this.#redis].flatMap(([key, record]) => (isRedisMirror(record) ? key : []));
+    return [...keys, ...children, ...inRedis];
   }
 
   /** How the places disagree about the contenders, if they do. */
@@ -139,24 +173,29 @@ export class BridgedPlaces {
     if (shown !== labels) return `etcd shows [${labels}], ZooKeeper shows [${shown}]`;
     const nodes = children.filter(([child]) => !isZooKeeperMirror(child));
     const own = nodes.map(([child, { createRevision }]) => `${numberOf(child)}@${createRevision}`);
+    // The mirrors of a lost holder stay while the lock is closed.
     const mirrored = queue.flatMap(({ label, ticket }, at) =>
-      label.startsWith('zookeeper ') ? `${numberOf(mirrors[at]![0])}@${ticket}` : [],
+      label.startsWith('zookeeper ') && (at > 0 || !this.isClosed)
+        ? `${numberOf(mirrors[at]![0])}@${ticket}`
+        : [],
     );
     if (own.join() !== mirrored.join()) return `nodes [${own}] have the mirrors of [${mirrored}]`;
-    return this.#showsInRedis(queue[0])
-      ? undefined
-      : `the queue is [${labels}], Redis shows ${this.#redisOwner} under ${this.#redis?.token}`;
+    if (this.#showsInRedis(queue[0])) return undefined;
+    const inRedis = [...this.#redis.values()].map((one) => `${redisOwner(one)} under ${one.token}`);
+    return `the queue is [${labels}], Redis shows [${inRedis}]`;
   }
 
+  /** A Redis head has one key, and its turn leaves one or all free. The others are mirrors. */
   #showsInRedis(head: Queued | undefined): boolean {
-    const record = this.#redis;
-    if (head === undefined || record === undefined) {
-      return record === undefined && (head === undefined || head.label === TURN);
-    }
-    if (head.label.startsWith('redis ')) {
-      return this.isClosed || (!this.#hasRedisMirror && record.token === head.ticket);
-    }
-    const isIntact = record.deadline === 0 && this.#redisOwner === `bridge ${head.label}`;
-    return isIntact && record.token === head.ticket;
+    const records = [...this.#redis.values()];
+    if (head === undefined) return records.length === 0;
+    const mirrors = records.filter(isRedisMirror);
+    const own = records.length - mirrors.length;
+    const isOfRedis = head.label.startsWith('redis ') || this.isClosed;
+    const isIntact = (mirror: LiveRecord): boolean =>
+      mirror.deadline === 0 && (isOfRedis || redisOwner(mirror) === `bridge ${head.label}`);
+    if (!mirrors.every(isIntact)) return false;
+    if (records.some((one) => redisOwner(one) !== '' && one.token !== head.ticket)) return false;
+    return this.isRedisFree ? head.label === TURN && own === 0 : own === (isOfRedis ? 1 : 0);
   }
 }

@@ -1,6 +1,7 @@
 import type { Revision, Token } from '@lockstep/model';
+import { TURN_MS_OPTION } from '@lockstep/state-machine';
 import type { World } from '../world.ts';
-import { type BridgedPlaces, type Holder, type Queued, TURN } from './bridged-places.ts';
+import { type Holder, type Queued, TURN } from './bridged-places.ts';
 
 /** The workload never sets `bridge-turn-ms` lower. */
 export const TURN_MS_MIN = 100;
@@ -11,16 +12,25 @@ interface Poller {
   readonly since: Revision | undefined;
 }
 
+const argvOf = (args: unknown): readonly string[] =>
+  (args as { argv?: readonly string[] } | undefined)?.argv ?? [];
+
 /** The owner in an attempt of the workload that does not queue. */
-function pollerIn(args: unknown, name: string): string | undefined {
-  const argv = (args as { argv?: readonly string[] } | undefined)?.argv ?? [];
-  if (argv[0] === 'SET') return argv[1] === name && argv[3] === 'NX' ? argv[2] : undefined;
-  if (argv[0] === 'EVAL') return argv[3] === name && argv.length === 6 ? argv[4] : undefined;
+export function pollerIn(args: unknown, keys: readonly string[]): string | undefined {
+  const argv = argvOf(args);
+  const isKey = (at: number): boolean => keys.includes(argv[at]!);
+  if (argv[0] === 'SET') return isKey(1) && argv[3] === 'NX' ? argv[2] : undefined;
+  if (argv[0] === 'EVAL') return isKey(3) && argv.length === 6 ? argv[4] : undefined;
   const isTry = argv[0] === 'LOCK' && argv[1] === 'ACQUIRE' && !argv.includes('BLOCK');
-  return isTry && argv[2] === name ? argv[3] : undefined;
+  return isTry && isKey(2) ? argv[3] : undefined;
 }
 
-/** PollersGetTurns for one bridged lock, judged by the clients' commands and the mirrors. */
+export function isForcing(args: unknown, keys: readonly string[]): boolean {
+  const [command, verb, key] = argvOf(args);
+  return command === 'LOCK' && verb === 'FORCE' && keys.includes(key!);
+}
+
+/** PollersGetTurns and FreeLockGranted, judged by the clients' commands and the mirrors. */
 export class BridgedTurns {
   readonly #world: World;
   readonly #name: string;
@@ -29,6 +39,10 @@ export class BridgedTurns {
   #turns: Token[] = [];
   #head: { readonly ticket: Token; readonly since: number } | undefined;
   #endedAtUs = -1;
+  /** While nobody holds the lock: the time at which its first turn has run out. */
+  #dueAt: number | undefined;
+  /** No turn that begins now lasts longer. */
+  turnMs = TURN_MS_OPTION.default;
 
   constructor(world: World, name: string) {
     this.#world = world;
@@ -36,7 +50,7 @@ export class BridgedTurns {
   }
 
   clear(): void {
-    [this.#turns, this.#head] = [[], undefined];
+    [this.#turns, this.#head, this.#dueAt] = [[], undefined, undefined];
     this.#pollers.clear();
   }
 
@@ -44,10 +58,19 @@ export class BridgedTurns {
     return this.#turns.length > 0 || this.#endedAtUs >= atUs;
   }
 
-  /** Notes the command of a transaction, if it was a refused attempt. */
-  applied(args: unknown, places: BridgedPlaces, revision: Revision, time: number): void {
-    const owner = pollerIn(args, this.#name);
-    if (owner === undefined || places.holders()[0]?.id === owner) return;
+  /** A forced release ends the turn at the head, and its claimant loses its place. */
+  forced(): void {
+    if (this.#head === undefined) return;
+    this.#endedAtUs = this.#world.nowUs;
+    this.clear();
+  }
+
+  /** A lock that has been free for a whole turn goes to the next client that asks. */
+  refused(owner: string, revision: Revision, time: number): void {
+    if (this.#dueAt !== undefined && time > this.#dueAt) {
+      const what = `${owner} is refused ${time - this.#dueAt} ms after an unused turn`;
+      this.#world.fail('FreeLockGranted', `${this.#name}: ${what}`);
+    }
     const former = this.#pollers.get(owner);
     const isRepeat = former !== undefined && time - former.askedAt < TURN_MS_MIN;
     const since = isRepeat ? (former.since ?? revision) : undefined;
@@ -57,6 +80,7 @@ export class BridgedTurns {
   /** A poller that keeps asking is not passed by a contender that joined after it. */
   granted({ id, token }: Holder, time: number): void {
     this.#pollers.delete(id);
+    this.#dueAt = undefined;
     for (const [owner, { askedAt, since }] of this.#pollers) {
       if (time - askedAt >= TURN_MS_MIN) this.#pollers.delete(owner);
       else if (since !== undefined && token > since) {
@@ -73,10 +97,11 @@ export class BridgedTurns {
     const [ticket, first] = [this.#turns[0], queue[0]?.ticket];
     if (ticket === undefined || ticket !== first) this.#head = undefined;
     else if (ticket !== head?.ticket) this.#head = { ticket, since: time };
+    this.#dueAt = this.#head === undefined ? undefined : (this.#dueAt ?? time + this.turnMs);
     const ended = before.find((one) => !this.#turns.includes(one));
     if (ended === undefined) return;
     this.#endedAtUs = this.#world.nowUs;
-    const lastedMs = ended === head?.ticket ? time - head.since : 0;
+    const lastedMs = head === undefined ? 0 : time - head.since;
     if (first === ended || lastedMs >= TURN_MS_MIN) return;
     this.#fail(`turn ${ended} ends unused after ${lastedMs} ms`);
   }

@@ -9,14 +9,32 @@ import {
   TURN_MS_OPTION,
 } from '@lockstep/state-machine';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
+import { secondKey } from '../invariants/bridged-places.ts';
 import { TURN_MS_MIN } from '../invariants/bridged-turns.ts';
 import { REDIS } from '../invariants/registers.ts';
 import { DoorClient, type DoorContext } from './door-client.ts';
 
+/** For so long the same kinds of client come to a lock. */
+const SEASON_US = 2_500_000;
+/** Slow pollers must meet a lock that nobody else takes, and a removal one that few use. */
+const SEASONS: readonly (readonly Visitor[])[] = [
+  ['queueing', 'redis', 'slow'],
+  ['slow'],
+  ['queueing', 'redis', 'slow'],
+  ['queueing', 'slow'],
+];
+
+type Visitor = 'queueing' | 'redis' | 'slow';
+
 /** A lock to contend for. Clients mostly avoid an unbound one, or it could never be bound. */
-export function pickBridgedLock({ oracle, stream }: DoorContext): BridgedLock | undefined {
+export function pickBridgedLock(
+  { oracle, stream, settings, world }: DoorContext,
+  visitor: Visitor = 'queueing',
+): BridgedLock | undefined {
   const lock = stream.pick(oracle.bridgedLocks);
-  return lock.isBound || stream.chance(0.15) ? lock : undefined;
+  const season = Math.floor(world.nowUs / SEASON_US) + oracle.bridgedLocks.indexOf(lock);
+  const comes = !settings.hasVariedBridges || SEASONS[season % SEASONS.length]!.includes(visitor);
+  return comes && (lock.isBound || stream.chance(0.15)) ? lock : undefined;
 }
 
 /** Binds the bridged locks, and now and then unbinds one, whoever contends for it. */
@@ -24,7 +42,7 @@ export class BridgeOperator extends DoorClient {
   #hasSetTurn = false;
 
   protected act(): void {
-    const { doorways, oracle, stream } = this.context;
+    const { doorways, oracle, settings, stream } = this.context;
     const node = doorways.pick(stream, false)?.node;
     const replica = node?.replica;
     this.done(150);
@@ -37,22 +55,28 @@ export class BridgeOperator extends DoorClient {
     };
     if (!this.#hasSetTurn) {
       this.#hasSetTurn = true;
-      const command = encodeSetOption(TURN_MS_OPTION.name, stream.pick([1, 3, 10]) * TURN_MS_MIN);
-      oracle.commands.submit(node, replica, command, () => {});
+      const ms = stream.pick([1, 3, 10]) * TURN_MS_MIN;
+      oracle.commands.submit(node, replica, encodeSetOption(TURN_MS_OPTION.name, ms), (outcome) => {
+        if (outcome?.kind === 'done') for (const lock of oracle.bridgedLocks) lock.turnsLast(ms);
+      });
     }
+    const isVaried = settings.hasVariedBridges === true;
     for (const { binding, isBound } of oracle.bridgedLocks) {
-      if (!isBound) submit('bind', bindCommand(binding));
-      else if (stream.chance(0.04)) submit('unbind', encodeUnbind(binding));
+      // A removed bridge stays away for a while, so that its former users meet without it.
+      if (!isBound && (!isVaried || stream.chance(0.4)))
+        submit('bind', bindCommand(binding, isVaried));
+      if (isBound && stream.chance(isVaried ? 0.12 : 0.04)) submit('unbind', encodeUnbind(binding));
     }
   }
 }
 
-function bindCommand(name: string): Uint8Array {
+function bindCommand(name: string, hasTwoKeys: boolean): Uint8Array {
   const location = name.replace('*', '');
   const places = [
     { keyspace: ETCD.id, location },
     { keyspace: ZOOKEEPER_KEYSPACE.id, location: `/${location}` },
     { keyspace: REDIS.id, location },
   ];
+  if (hasTwoKeys) places.push({ keyspace: REDIS.id, location: secondKey(location) });
   return encodeBind({ name, places });
 }

@@ -1,6 +1,7 @@
 import { BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
+import type { DoorContext } from './door-client.ts';
 import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
 import { isOperating, RedisDoorClient } from './redis-door-client.ts';
 
@@ -15,10 +16,12 @@ const HASH_ACQUIRE = `
 const HASH_RELEASE =
   "if redis.call('hexists',KEYS[1],ARGV[1])==1 then return redis.call('del',KEYS[1]) end return 0";
 
-const RECIPES = ['SET NX', 'hash script', 'LOCK ACQUIRE', 'LOCK ACQUIRE BLOCK'] as const;
+const POLLING = ['SET NX', 'hash script', 'LOCK ACQUIRE'] as const;
+const RECIPES = [...POLLING, 'LOCK ACQUIRE BLOCK'] as const;
 
 interface Contender {
   readonly lock: BridgedLock;
+  readonly key: string;
   readonly recipe: (typeof RECIPES)[number];
   /** Undefined if each attempt has a new owner. */
   readonly owner: string | undefined;
@@ -29,11 +32,20 @@ interface Contender {
 /** Polls or queues for a bridged lock in each way that Redis clients do, and disturbs others. */
 export class BridgedRedisClient extends RedisDoorClient {
   #contender: Contender | undefined;
-  readonly #pollMs = this.context.stream.pick([20, 40, 80]);
+  readonly #pollMs: number;
+  readonly #isSlow: boolean;
+
+  /** A slow client only polls, and often misses its turn. */
+  constructor(context: DoorContext, isSlow = false) {
+    super(context);
+    this.#isSlow = isSlow;
+    this.#pollMs = context.stream.pick(isSlow ? [150, 400] : [20, 40, 80]);
+  }
 
   protected use(connection: RedisConnection): void {
     const { stream } = this.context;
-    const lock = this.#contender?.lock ?? pickBridgedLock(this.context);
+    const visitor = this.#isSlow ? 'slow' : 'redis';
+    const lock = this.#contender?.lock ?? pickBridgedLock(this.context, visitor);
     // A young cluster does not know all of these commands yet.
     const level = connection.doors.node.replica?.state.featureLevel ?? 0;
     if (lock === undefined || level < BRIDGE_LEVEL) {
@@ -42,13 +54,14 @@ export class BridgedRedisClient extends RedisDoorClient {
     }
     this.#contender ??= {
       lock,
-      recipe: stream.pick(RECIPES),
+      key: lock.redisKeys.length > 1 ? stream.pick(lock.redisKeys) : lock.name,
+      recipe: stream.pick(this.#isSlow ? POLLING : RECIPES),
       owner: stream.chance(0.8) ? this.unique() : undefined,
       release: undefined,
     };
     const contender = this.#contender;
     if (stream.chance(0.04)) this.#vanish();
-    else if (stream.chance(0.06)) this.#disturb(connection, lock);
+    else if (!this.#isSlow && stream.chance(0.06)) this.#disturb(connection, contender);
     else if (contender.release === undefined) this.#acquire(connection, contender);
     else {
       this.#contender = undefined;
@@ -64,18 +77,18 @@ export class BridgedRedisClient extends RedisDoorClient {
 
   #acquire(connection: RedisConnection, contender: Contender): void {
     const { stream, world } = this.context;
-    const { lock, recipe } = contender;
+    const { lock, key, recipe } = contender;
     const blocks = recipe === 'LOCK ACQUIRE BLOCK';
     const owner = (blocks ? undefined : contender.owner) ?? this.unique();
     const ttl = String(stream.between(200, 1500));
-    let words = ['LOCK', 'ACQUIRE', lock.name, owner, 'PX', ttl];
-    let release = ['LOCK', 'RELEASE', lock.name, owner];
+    let words = ['LOCK', 'ACQUIRE', key, owner, 'PX', ttl];
+    let release = ['LOCK', 'RELEASE', key, owner];
     if (recipe === 'SET NX') {
-      words = ['SET', lock.name, owner, 'NX', 'PX', ttl, ...stream.pick([[], ['FENCE']])];
-      release = ['EVAL', STRING_RELEASE, '1', lock.name, owner];
+      words = ['SET', key, owner, 'NX', 'PX', ttl, ...stream.pick([[], ['FENCE']])];
+      release = ['EVAL', STRING_RELEASE, '1', key, owner];
     } else if (recipe === 'hash script') {
-      words = ['EVAL', HASH_ACQUIRE, '1', lock.name, owner, ttl];
-      release = ['EVAL', HASH_RELEASE, '1', lock.name, owner];
+      words = ['EVAL', HASH_ACQUIRE, '1', key, owner, ttl];
+      release = ['EVAL', HASH_RELEASE, '1', key, owner];
     } else if (stream.chance(0.4)) words.push('SESSION');
     if (blocks) words.push('BLOCK', String(stream.between(20, 3000)));
     const sentUs = world.nowUs;
@@ -102,13 +115,13 @@ export class BridgedRedisClient extends RedisDoorClient {
   }
 
   /** Each of these may hit a mirror, a Redis holder or a free key. */
-  #disturb(connection: RedisConnection, lock: BridgedLock): void {
+  #disturb(connection: RedisConnection, { lock, key }: Contender): void {
     const words = this.context.stream.pick([
-      ['DEL', lock.name],
-      ['PEXPIRE', lock.name, '300'],
-      ['SET', lock.name, this.unique(), 'PX', '300'],
-      ['LOCK', 'FORCE', lock.name],
-      ['LOCK', 'FORCE', lock.name, 'DELAY', '200'],
+      ['DEL', key],
+      ['PEXPIRE', key, '300'],
+      ['SET', key, this.unique(), 'PX', '300'],
+      ['LOCK', 'FORCE', key],
+      ['LOCK', 'FORCE', key, 'DELAY', '200'],
     ]);
     this.#ask(connection, lock, words, () => {}, true);
   }

@@ -46,7 +46,11 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
       return;
     }
     const owner = this.unique();
-    const prefix = stream.pick([`_c_${owner}-lock-`, `${owner}__lock__`]);
+    const prefixes = [`_c_${owner}-lock-`, `${owner}__lock__`];
+    // Go's names make the bridge rename its mirrors back.
+    const inHex = Buffer.from(owner).toString('hex').padStart(32, '0');
+    if (this.context.settings.hasVariedBridges) prefixes.push(`_c_${inHex}-lock-`);
+    const prefix = stream.pick(prefixes);
     this.#contender = { lock, prefix, leaving: undefined, watched: undefined };
     const created = ({ error }: ZooKeeperReply): void => {
       if (error === ErrorCode.NoAuth) world.fail('ExpectedReply', `${name} may not contend`);

@@ -8,6 +8,7 @@ import type { World } from '../world.ts';
 import { BridgeOperator } from './bridge-operator.ts';
 import { BridgedEtcdClient } from './bridged-etcd-client.ts';
 import { BridgedRedisClient } from './bridged-redis-client.ts';
+import { EtcdStranger, ZooKeeperStranger } from './bridged-strangers.ts';
 import { BridgedZooKeeperClient } from './bridged-zookeeper-client.ts';
 import { type Client, type ClientContext, WaitTable } from './client.ts';
 import { ConsulBridgeClient } from './consul-bridge-client.ts';
@@ -128,6 +129,10 @@ export class Workload {
     if (bridged > 0) {
       clients.push(new BridgedRedisClient(context(`br${bridged}`)));
       clients.push(new BridgeOperator(context('operator')));
+    }
+    if (bridged > 0 && settings.hasVariedBridges) {
+      clients.push(new EtcdStranger(context('es')), new ZooKeeperStranger(context('zs')));
+      for (const name of ['bs0', 'bs1']) clients.push(new BridgedRedisClient(context(name), true));
     }
     const consul = settings.consulClients ?? 0;
     for (let i = 0; i < consul; i++) clients.push(new ConsulDataClient(context(`cd${i}`)));
