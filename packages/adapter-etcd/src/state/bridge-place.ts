@@ -22,7 +22,7 @@ export const etcdPlace: QueuePlace = {
     return toByteString(value) || key.slice(key.lastIndexOf('/') + 1);
   },
   addMirror(tx, location, { ticket, owner, ownKey, isLost }) {
-    if (isOccupied(tx, location)) return undefined;
+    if (!isLost && isOccupied(tx, location)) return undefined;
     if (ownKey !== undefined && !isLost) return '';
     const key = `${location}/${MIRROR}${ticket}`;
     tx.put(ETCD, key, fromByteString(owner), {
