@@ -3,10 +3,14 @@ import type { Mutant } from '../mutant.ts';
 const WRITES = 'packages/state-machine/src/bridge/bridge-writes.ts';
 const PROCEDURES = 'packages/state-machine/src/bridge/procedures.ts';
 const TURNS = 'packages/state-machine/src/bridge/turns.ts';
+const ETCD_CLAIMS = 'packages/adapter-etcd/src/state/bridge-claims.ts';
+const ZOOKEEPER_CLAIMS = 'packages/adapter-zookeeper/src/state/bridge-claims.ts';
 const ZOOKEEPER_RECIPES = 'packages/adapter-zookeeper/src/state/bridge-recipes.ts';
 
 /** The simulator's first seed that can have bridged locks. */
 const firstSeed = 1_000_000;
+/** The first with slow pollers and unknown recipes. */
+const VARIED = { firstSeed: 3_000_000 } as const;
 
 /** Locks that clients of several protocols share. */
 export const BRIDGE: readonly Mutant[] = [
@@ -74,5 +78,77 @@ export const BRIDGE: readonly Mutant[] = [
     title: 'a lock is bridged while clients of two protocols hold it',
     firstSeed,
     edits: [{ file: PROCEDURES, find: 'former.place !== one.place ||', replace: '' }],
+  },
+  {
+    name: 'removed-under-a-poller',
+    title: 'a bridge is removed while a client polls for the held lock',
+    ...VARIED,
+    killedBy: ['OneHolder'],
+    edits: [
+      {
+        file: PROCEDURES,
+        find: 'if (used.length < 2) continue;',
+        replace: 'if (used.length > 0) continue;',
+      },
+    ],
+  },
+  {
+    name: 'missed-turn-stays-closed',
+    title: 'slow pollers miss one turn after another, and the lock stays free',
+    ...VARIED,
+    killedBy: ['FreeLockGranted'],
+    edits: [
+      {
+        file: TURNS,
+        find: 'if (headOf(tx, lock.name)?.role !== Role.Turn) { dequeue(tx, lock, turn);',
+        replace: 'if (!turn.isOpen) { dequeue(tx, lock, turn);',
+      },
+    ],
+  },
+  {
+    name: 'unknown-node-ignored',
+    title: 'a ZooKeeper node with an unknown name holds beside the queue',
+    ...VARIED,
+    killedBy: ['OneHolder'],
+    edits: [
+      {
+        file: ZOOKEEPER_CLAIMS,
+        find: 'if (unserved !== undefined) tx.bridge!.reject!(unserved);',
+        replace: 'if (unserved !== undefined) return operation;',
+      },
+    ],
+  },
+  {
+    name: 'single-etcd-key-ignored',
+    title: 'a lock in the etcd key of the bridged name holds beside the queue',
+    ...VARIED,
+    killedBy: ['OneHolder'],
+    edits: [
+      {
+        file: ETCD_CLAIMS,
+        find: 'isContender ? undefined : claimOf(own, key, CAUSE.atName)',
+        replace: 'undefined',
+      },
+    ],
+  },
+  {
+    name: 'bound-over-two-recipes',
+    title: 'a lock is bridged while Curator and kazoo both hold it',
+    ...VARIED,
+    killedBy: ['OneHolder'],
+    edits: [{ file: PROCEDURES, find: 'former.recipe !== one.recipe', replace: 'false' }],
+  },
+  {
+    name: 'kazoo-waits-for-its-mirror',
+    title: "kazoo's own mirror gets the name that kazoo 2.8 waits for",
+    ...VARIED,
+    killedBy: ['FirstComeFirstServed'],
+    edits: [
+      {
+        file: ZOOKEEPER_RECIPES,
+        find: 'number < lastKazoo && !seenByKazoo.has(number)',
+        replace: 'number <= lastKazoo',
+      },
+    ],
   },
 ];

@@ -95,6 +95,8 @@ export class Tokens {
     // Its token is the revision at which it joined the queue: see `BridgedLock`, `ConsulLocks`.
     if (key.startsWith(BRIDGED_PREFIX) && /^redis\/|^consul\/.*holds$/.test(keyspace.name)) return;
     const { token } = record;
+    // The mirror of a lost holder takes its place in the queue, and so its token.
+    if (key.startsWith(BRIDGED_PREFIX) && key.endsWith(`/bridge-${token}`)) return;
     const name = `${keyspace.id} ${key}`;
     const isGrant = previous === undefined || previous.token !== token;
     const before = this.#tokens.get(name) ?? 0;
