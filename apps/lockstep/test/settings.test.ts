@@ -176,8 +176,11 @@ describe('cipher suites', () => {
     const given = 'TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, TLS_RSA_WITH_AES_128_CBC_SHA';
     expect(cipherSuites(given)).toBe(`${always}:ECDHE-ECDSA-CHACHA20-POLY1305:AES128-SHA`);
     expect(cipherSuites('')).toBeUndefined();
-    expect(messageOf(() => cipherSuites('TLS_RSA_WITH_RC4_128_SHA'))).toBe(
-      "--cipher-suites: 'TLS_RSA_WITH_RC4_128_SHA' is not accepted; no such suite",
+    const warnings: string[] = [];
+    expect(cipherSuites('TLS_RSA_WITH_RC4_128_SHA', (text) => warnings.push(text))).toBe(always);
+    expect(warnings.join()).toContain('ignores TLS_RSA_WITH_RC4_128_SHA');
+    expect(messageOf(() => cipherSuites('TLS_RSA_WITH_RC4_128_MD5'))).toBe(
+      "--cipher-suites: 'TLS_RSA_WITH_RC4_128_MD5' is not accepted; no such suite",
     );
   });
 });

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Credentials } from '@lockstep/listener';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
+import { issue, Scratch } from '../../../test/support/pki.ts';
 import { AUTH } from '../../adapter-etcd/src/wire/api.ts';
 import { RefusedError, UnreachableError } from '../src/index.ts';
 import { aborted, b, LONG, useMember } from './harness.ts';
@@ -38,6 +39,29 @@ describe('TLS', () => {
     for (const error of errors) expect(error).toBeInstanceOf(UnreachableError);
     expect(errors[0].message).toMatch(/certificate/);
     expect(errors[1].message).toMatch(/does not match/);
+  });
+});
+
+describe('TLS with a CA that is no root', async () => {
+  const scratch = new Scratch();
+  const issuer = await issue('issuing', {
+    isCa: true,
+    issuer: await issue('root', { isCa: true }),
+  });
+  const { cert, key } = await issue('m', { issuer, hosts: ['127.0.0.1'] });
+  const files = { certFile: scratch.file(cert), keyFile: scratch.file(key) };
+  const credentials = new Credentials({ ...files, log() {} });
+  afterAll(() => scratch.remove());
+  const member = useMember(() => ({ credentials }));
+
+  it('trusts the member', async () => {
+    const client = await member.connect({ tls: { ca: issuer.pem } });
+    expect(await client.withLock('secure', () => 'held')).toBe('held');
+  });
+
+  it('refuses a key of another type', async () => {
+    const tls = { cert, key: (await issue('other', { keyType: 'Ed25519' })).key };
+    await expect(async () => member.connect({ tls })).rejects.toThrow('tls.key is invalid');
   });
 });
 

@@ -1,5 +1,6 @@
 // What a certificate is for, and who issued it.
 import { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls';
 
 const CHAIN_LENGTH_MAX = 16;
@@ -10,11 +11,27 @@ export function allows(certificate: PeerCertificate, usage: keyof typeof USAGES)
   return certificate.ext_key_usage?.includes(USAGES[usage]) ?? true;
 }
 
+/** The key usage extension in DER, up to its first eight bits. */
+const KEY_USAGE = /^(?:..)*?0603551d0f(?:0101ff)?040[45]030[23]0[0-7](..)/;
+const SIGNATURE_OR_AGREEMENT = 0x88;
+
+/** Why OpenSSL does not take the certificate from a client, although etcd may. */
+export function clientUsageFault(certificate: PeerCertificate): string | undefined {
+  if (!allows(certificate, 'clientAuth')) return 'its extended key usage lacks clientAuth';
+  const [, bits = 'ff'] = KEY_USAGE.exec(certificate.raw.toString('hex')) ?? [];
+  const maySign = (Number.parseInt(bits, 16) & SIGNATURE_OR_AGREEMENT) !== 0;
+  return maySign ? undefined : 'its key usage lacks digitalSignature';
+}
+
 /**
  * Without DNS names, Node.js takes the common name for a host. That holds for a server's
  * certificate only: a client may be called like a host.
  */
 export function namesHost(certificate: PeerCertificate, host: string): boolean {
+  // Node.js ignores a wildcard above a single label, such as `*.lockstep` for a Kubernetes service.
+  const wildcard = isIP(host) ? undefined : /^[^.]+(\.[^.]+)$/.exec(host.toLowerCase())?.[1];
+  const names = certificate.subjectaltname?.toLowerCase().split(', ');
+  if (wildcard !== undefined && names?.includes(`dns:*${wildcard}`)) return true;
   const named = allows(certificate, 'serverAuth') ? certificate : { ...certificate, subject: {} };
   return checkServerIdentity(host, named as PeerCertificate) === undefined;
 }

@@ -7,7 +7,14 @@ import {
   type SecureContextOptions,
 } from 'node:tls';
 import { commonNameOf } from './certificate-name.ts';
-import { allows, hasSameKey, isIssuedBy, namesHost, provenChain } from './chain.ts';
+import {
+  allows,
+  clientUsageFault,
+  hasSameKey,
+  isIssuedBy,
+  namesHost,
+  provenChain,
+} from './chain.ts';
 import { Reloaded } from './reloaded.ts';
 import { isRevoked } from './revocation-list.ts';
 import {
@@ -126,7 +133,10 @@ export class Credentials {
       checkServerIdentity: (host, certificate) => {
         const refusal = this.revocation(certificate) ?? this.refusal(certificate);
         const refused = refusal === undefined ? undefined : new Error(refusal);
-        return checkServerIdentity(host, certificate) ?? refused;
+        return namesHost(certificate, host)
+          ? refused
+          : (checkServerIdentity(host, certificate) ??
+              new Error(`the certificate does not name ${host}`));
       },
     };
   }
@@ -146,7 +156,9 @@ export class Credentials {
   /** Why a member with the same settings refuses a connection from this one with that pair. */
   objectionTo({ chain }: KeyPair): string | undefined {
     const certificate = chain[0]!.toLegacyObject();
-    if (!allows(certificate, 'clientAuth')) return 'its extended key usage lacks clientAuth';
+    const fault = clientUsageFault(certificate);
+    if (fault !== undefined) return fault;
+    if (chain.some((one) => isRevoked(one, this.#loaded.revoked ?? []))) return 'it is revoked';
     if (this.#hasAllowedList) return this.refusal(certificate) && 'it is not in the allowed list';
     const host = this.options.member?.host;
     if (host === undefined || namesHost(certificate, host)) return undefined;

@@ -1,7 +1,7 @@
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
-export { allows, namesAnyHost, namesHost } from './chain.ts';
+export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
 export { keepFilesFree } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { endSocket } from './end-socket.ts';
@@ -17,13 +17,12 @@ export {
   type SecureAddress,
 } from './listener.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
-export { parseCertificates } from './pem.ts';
 export { RefusalLog } from './refusal-log.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
 export { SocketOutput } from './socket-output.ts';
 export { TimeSlicer } from './time-slicer.ts';
 export {
-  type KeyPair,
+  readCertificates,
   readKeyPair,
   type TlsFile,
   TlsFileError,

@@ -2,11 +2,12 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 
 /** A block that is commented out does not start its line. */
-const BLOCK =
-  /(?<=^[ \t]*|-----)-----BEGIN ([A-Z\d ]+)-----(.*?)(-----END \1-----|(?=-----BEGIN )|$(?!.))/gms;
+const BEGIN = /(?<=(?:^|-----)[ \t\xc2\xa0]{0,80})-----BEGIN ([A-Z\d ]+)-----/;
+const BLOCK = new RegExp(`${BEGIN.source}(.*?)(-----END \\1-----|(?=-----BEGIN )|$(?!.))`, 'gms');
 const BYTE_ORDER_MARKS = /\xef\xbb\xbf|\xff\xfe|\xfe\xff|\0/g;
 const BASE64 = /^[A-Za-z\d+/]+={0,2}$/;
 const SEQUENCE = 0x30;
+const JAVA_KEY_STORE = Buffer.from('feedfeed', 'hex');
 
 export interface PemBlock {
   readonly label: string;
@@ -72,6 +73,9 @@ export function parsePrivateKey(bytes: Buffer): KeyObject {
 }
 
 function advice(bytes: Buffer, command: string): string {
+  if (bytes.subarray(0, 4).equals(JAVA_KEY_STORE)) {
+    return ' (convert a Java key store with keytool and `openssl pkcs12`)';
+  }
   if (!isDer(bytes)) return '';
   return ` (convert DER with \`openssl ${command} -inform der\`, PKCS #12 with \`openssl pkcs12\`)`;
 }

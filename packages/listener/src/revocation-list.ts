@@ -57,6 +57,7 @@ function serialOf(element: Element | undefined): string {
 
 /** A serial number is unique only among the certificates of one issuer. */
 export function isRevoked(certificate: X509Certificate, lists: readonly RevocationList[]): boolean {
+  if (lists.length === 0) return false;
   try {
     const fields = sequenceOf(sequenceOf(elementsOf(certificate.raw)[0])[0]);
     const [serial, , issuer] = fields[0]?.tag === TAG.firstOptional ? fields.slice(1) : fields;

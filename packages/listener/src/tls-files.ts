@@ -80,10 +80,15 @@ export function readTlsFiles(paths: TlsPaths): TlsFiles {
   };
 }
 
+/** Throws TlsFileError only when the file cannot be read. */
+export function readCertificates(paths: TlsPaths, file: TlsFile): Certificates {
+  return read(paths, file, parseCertificates);
+}
+
 /** Throws TlsFileError. */
 export function readKeyPair(paths: TlsPaths, certFile: TlsFile, keyFile: TlsFile): KeyPair {
   const refusal = (problem: string): Error => new TlsFileError(paths, certFile, problem);
-  const { certificates: chain, pem: cert, problem } = read(paths, certFile, parseCertificates);
+  const { certificates: chain, pem: cert, problem } = readCertificates(paths, certFile);
   if (problem !== undefined) throw refusal(problem);
   const key = read(paths, keyFile, parsePrivateKey);
   // The TLS library does not notice a key of another type.

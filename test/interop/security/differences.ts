@@ -4,8 +4,36 @@
  * a listed one that no longer differs.
  */
 
+const NOT_A_MEMBER =
+  "A certificate that may be a client's must name a member's host. etcd takes it for a member's.";
+
 /** Rows of the table of certificate situations, which runs against etcd. */
-export const CERTIFICATES: Readonly<Record<string, string>> = {};
+export const CERTIFICATES: Readonly<Record<string, string>> = {
+  // Lockstep is stricter. docs/operations/security.md says so.
+  'name: no host': NOT_A_MEMBER,
+  "peer CA of its own: a client's certificate": NOT_A_MEMBER,
+  '--peer-skip-client-san-verification': NOT_A_MEMBER,
+  'usage: anyExtendedKeyUsage only': 'OpenSSL requires clientAuth by name.',
+  'usage: no digitalSignature': 'OpenSSL checks the key usage. Go ignores it.',
+  'outgoing: revoked': 'A revoked member gets no data. etcd checks incoming connections only.',
+  'handshake: one byte a second': "On etcd's peer port, each byte extends the deadline.",
+  'resumption: TLS 1.3': 'The peer port needs the whole chain, which a resumed session lacks.',
+  '--peer-cert-file without a CA file': 'etcd then takes anyone for a member.',
+  '--auto-tls': 'Certificates that nobody can verify authenticate nobody.',
+  '--client-cert-auth without a CA file': "etcd starts, and trusts the system's CAs.",
+  'revocation: file without a list': 'etcd starts, and refuses everyone.',
+
+  // Lockstep accepts more.
+  'peer CA of its own: another host':
+    'A CA for members only is proof enough. etcd compares the source address, which NAT changes.',
+  "allowed host: a server's common name": 'Node.js takes it for a host if there is no DNS name.',
+  'allowed name and allowed host': 'A certificate must pass both lists. etcd takes only one.',
+  'revocation: same serial number from another CA': 'etcd ignores who issued the list.',
+  'revocation: two lists in PEM, valid client': 'etcd reads one list in DER, or refuses everyone.',
+  'CA file: byte order mark': 'Editors on Windows write one. etcd skips the first certificate.',
+  'CA file: replaced while running': 'etcd reads CA files only at the start.',
+  'server: emptied while running': 'The previous certificate stays in use. etcd refuses everyone.',
+};
 
 /** Rows of the table of identities and JAAS files, which runs against ZooKeeper. */
 export const ZOOKEEPER_IDENTITIES: Readonly<Record<string, string>> = {

@@ -1,5 +1,6 @@
 // Node.js reports a failed connection as a code such as ECONNRESET. Users need the likely cause.
 import { X509Certificate } from 'node:crypto';
+import { clientUsageFault } from '@lockstep/listener';
 import { memberSecurity } from './credentials.ts';
 
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|CERT_SIGNATURE_FAILURE/;
@@ -47,11 +48,13 @@ function adviceFor(code: string, message: string, secure: boolean, scheme: strin
 function explainRefusal(): string {
   const { ca, cert } = memberSecurity();
   if (cert === undefined) return 'it may require a client certificate: pass --cert and --key';
-  const own = new X509Certificate(cert as Buffer);
+  const own = new X509Certificate(cert);
   if (Date.parse(own.validTo) < Date.now())
     return `it refused --cert, which expired on ${own.validTo}`;
   if (Date.parse(own.validFrom) > Date.now())
     return `it refused --cert, which is not valid until ${own.validFrom}`;
+  const fault = clientUsageFault(own.toLegacyObject());
+  if (fault !== undefined) return `it refused --cert: ${fault}; issue it again`;
   const authorities = String(ca ?? '').match(
     /-----BEGIN CERTIFICATE[^-]*-----[^-]+-----END CERTIFICATE-----/g,
   );

@@ -1,42 +1,26 @@
 // What the command line presents to members: set once, before a command runs.
-import { readFileSync } from 'node:fs';
-import { type ConnectionOptions, createSecureContext } from 'node:tls';
+import { X509Certificate } from 'node:crypto';
+import { clientUsageFault } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { readSecretLines } from '../settings/secret-file.ts';
-import { expandHome } from '../settings/text-file.ts';
+import { type ClientTls, readClientTls } from './tls-files.ts';
 
 export type Credentials = Partial<
   Record<'cacert' | 'cert' | 'key' | 'adminToken' | 'adminTokenFile', string | undefined>
 >;
 
-let security: ConnectionOptions = {};
+let security: ClientTls = {};
 
 /** The CA and the client certificate for TLS connections to members. */
-export const memberSecurity = (): ConnectionOptions => security;
+export const memberSecurity = (): ClientTls => security;
 
 /** Takes the certificate files that the command line names; empty: none. Throws INVALID_OPTION. */
 export function trustMembers(files: Credentials): void {
-  const read = (flag: 'cacert' | 'cert' | 'key'): Buffer | undefined => {
-    const file = files[flag];
-    if (file === undefined) return undefined;
-    try {
-      return readFileSync(expandHome(file));
-    } catch (error) {
-      throw new LockstepError('INVALID_OPTION', `--${flag}`, file, (error as Error).message);
-    }
-  };
-  const [ca, cert, key] = [read('cacert'), read('cert'), read('key')];
-  if (cert !== undefined) {
-    try {
-      if (key === undefined) throw new Error('it needs --key');
-      createSecureContext({ cert, key });
-    } catch (error) {
-      const { reason, message } = error as Error & { reason?: string };
-      const why = reason === undefined ? message : `with --key ${files.key}: ${reason}`;
-      throw new LockstepError('INVALID_OPTION', '--cert', files.cert!, why);
-    }
-  }
-  security = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
+  security = readClientTls(files, '--');
+  if (security.cert === undefined) return;
+  // An admin port with a token would serve the command all the same, and so hide the fault.
+  const fault = clientUsageFault(new X509Certificate(security.cert).toLegacyObject());
+  if (fault !== undefined) console.error(`lockstep: members do not accept --cert: ${fault}`);
 }
 
 let token: string | undefined;

@@ -44,7 +44,8 @@ async function connectWith({ endpoints, user, password }: EtcdFlags): Promise<Cl
     const why = 'give a name with --user, and --password or LOCKSTEP_ETCD_PASSWORD with it';
     throw new LockstepError('INVALID_OPTION', '--user', 'the login', why);
   }
-  const tls = /https:/i.test(endpoints) ? (memberSecurity() as TlsOptions) : undefined;
+  const { ca, cert, key } = memberSecurity();
+  const tls: TlsOptions | undefined = /https:/i.test(endpoints) ? { ca, cert, key } : undefined;
   return connect({ endpoints, tls, user, password: secret }).catch((error) => {
     if (!(error instanceof TypeError)) throw error;
     throw new LockstepError('INVALID_OPTION', '--endpoints', 'the connection', error.message);

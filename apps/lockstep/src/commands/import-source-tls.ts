@@ -1,7 +1,7 @@
 // TLS towards the server that an import reads.
-import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { LockstepError } from '@lockstep/model';
+import { readClientTls } from '../client/tls-files.ts';
 
 export interface SourceTlsFlags {
   readonly sourceTls?: true;
@@ -29,28 +29,9 @@ export function explainSourceTls(code: string): string | undefined {
 export function secureContextOf(flags: SourceTlsFlags): SecureContext | undefined {
   const { sourceTls, sourceCacert, sourceCert, sourceKey } = flags;
   if ((sourceTls ?? sourceCacert ?? sourceCert ?? sourceKey) === undefined) return undefined;
-  const ca = readPem('--source-cacert', sourceCacert);
-  const cert = readPem('--source-cert', sourceCert);
-  const key = readPem('--source-key', sourceKey);
-  const invalid = (why: string): LockstepError =>
-    new LockstepError('INVALID_OPTION', '--source-cert', sourceCert ?? "''", why);
-  if ((cert === undefined) !== (key === undefined)) throw invalid('pass it with --source-key');
-  try {
-    return createSecureContext({ ca, cert, key });
-  } catch (error) {
-    const { reason, message } = error as Error & { reason?: string };
-    throw invalid(`with --source-key ${sourceKey}: ${reason ?? message}`);
+  if (sourceKey !== undefined && sourceCert === undefined) {
+    throw new LockstepError('INVALID_OPTION', '--source-key', sourceKey, 'it needs --source-cert');
   }
-}
-
-function readPem(flag: string, path: string | undefined): Buffer | undefined {
-  if (path === undefined) return undefined;
-  let why = 'it is not a PEM file; convert a Java key store with keytool and openssl';
-  try {
-    const bytes = readFileSync(path);
-    if (bytes.includes('-----BEGIN ')) return bytes;
-  } catch (error) {
-    why = (error as Error).message;
-  }
-  throw new LockstepError('INVALID_OPTION', flag, path, why);
+  const paths = { cacert: sourceCacert, cert: sourceCert, key: sourceKey };
+  return createSecureContext(readClientTls(paths, '--source-'));
 }

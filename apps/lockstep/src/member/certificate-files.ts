@@ -49,8 +49,9 @@ function byExpiry(
 }
 
 const PEER_REMEDY =
-  "A member's certificate needs the usage clientAuth. It must pass --peer-cert-allowed-cn or " +
-  '--peer-cert-allowed-hostname, or without these name the host of its peer address.';
+  "A member's certificate must not be revoked, and needs the usage clientAuth. It must pass " +
+  '--peer-cert-allowed-cn or --peer-cert-allowed-hostname, or without these name the host of ' +
+  'its peer address.';
 
 function ownFault(credentials: Credentials, { own, client }: TlsFiles): Fault {
   if (!allows(own.chain[0]!.toLegacyObject(), 'serverAuth')) {

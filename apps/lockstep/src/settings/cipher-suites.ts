@@ -7,15 +7,25 @@ const OF_TLS_1_3 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384'].concat(
   'TLS_CHACHA20_POLY1305_SHA256',
 );
 
+/** etcd still takes these, and old lists have them. The library has dropped them. */
+const BROKEN = /^TLS_(ECDHE_(RSA|ECDSA)|RSA)_WITH_(RC4_128|3DES_EDE_CBC)_SHA$/;
+
 /**
  * The suites that `--cipher-suites` lists, in the words of the TLS library; undefined when it lists
  * none. Throws INVALID_OPTION for one that the library does not have.
  */
-export function cipherSuites(list: string): string | undefined {
+export function cipherSuites(
+  list: string,
+  warn: (text: string) => void = () => {},
+): string | undefined {
   const names = parseList(list);
   if (names.length === 0) return undefined;
   const known = getCiphers();
-  const older = names.filter((name) => !OF_TLS_1_3.includes(name));
+  const older = names.filter((name) => !OF_TLS_1_3.includes(name) && !BROKEN.test(name));
+  const broken = names.filter((name) => BROKEN.test(name));
+  if (broken.length > 0) {
+    warn(`--cipher-suites: RC4 and 3DES are not offered, so this ignores ${broken.join(', ')}.`);
+  }
   for (const name of older) {
     if (known.includes(libraryName(name).toLowerCase())) continue;
     throw new LockstepError('INVALID_OPTION', '--cipher-suites', `'${name}'`, 'no such suite');

@@ -28,7 +28,11 @@ const flag = <N extends string>(name: N, doc: string) =>
 
 const version = <N extends string>(name: N, otherwise: string, doc: string) => {
   const aliases = { 'tlsv1.2': 'TLS1.2', 'tlsv1.3': 'TLS1.3', '1.2': 'TLS1.2', '1.3': 'TLS1.3' };
-  const type = { kind: 'choice', choices: ['TLS1.2', 'TLS1.3'], aliases } as const;
+  const type = {
+    kind: 'choice',
+    choices: ['TLS1.2', 'TLS1.3'],
+    aliases: { ...aliases, '': otherwise },
+  } as const;
   return { name, type, default: otherwise, scope: 'member', doc } as const;
 };
 

@@ -161,7 +161,7 @@ function open(
   };
   const refusal = (flag: OptionName, why: string): LockstepError =>
     new LockstepError('INVALID_OPTION', `--${flag}`, settings[flag], why);
-  const ciphers = cipherSuites(settings['cipher-suites']);
+  const ciphers = cipherSuites(settings['cipher-suites'], (text) => log.warn(text));
   const [min, max] = [settings['tls-min-version'], settings['tls-max-version']];
   if (min > max) throw refusal('tls-min-version', `it is above --tls-max-version ${max}`);
   let credentials: Credentials;

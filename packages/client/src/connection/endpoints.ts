@@ -1,3 +1,4 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
 import { inspect } from 'node:util';
@@ -59,7 +60,12 @@ function secureContextOf(options: TlsOptions): SecureContext {
     throw new TypeError('tls.cert and tls.key must be given together');
   }
   try {
-    return createSecureContext({ ca, cert, key });
+    // The TLS library does not notice a key of another type.
+    if (cert && key && !new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
+      throw new Error('key values mismatch');
+    }
+    // As in etcd's client, a CA is trusted also without its root.
+    return createSecureContext({ ca, cert, key, allowPartialTrustChain: ca !== undefined });
   } catch (cause) {
     throw new TypeError(`tls.cert or tls.key is invalid: ${(cause as Error).message}`, { cause });
   }
