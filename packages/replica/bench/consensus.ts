@@ -11,9 +11,9 @@ import { type LogStore, openWal } from '@lockstep/storage';
 import { PlainFiles } from './plain-files.ts';
 
 /**
- * Consensus alone: three cores in one thread, messages handed over as they are. So many entries of
- * 256 bytes are kept in flight; prints how many a second all three have applied, best of some
- * spells. With `wal` each core writes the real write-ahead log, onto a disk in memory.
+ * Measures consensus alone: three Raft nodes in one thread, with no message encoding. Keeps a fixed
+ * number of 256-byte entries in flight, and prints the best rate of several intervals. With `wal`,
+ * each node writes the real write-ahead log to an in-memory disk.
  *   node --conditions=@lockstep/source --import tsx bench/consensus.ts [in flight] [memory or wal]
  */
 const inFlight = Number(process.argv[2] ?? 1000);
@@ -21,7 +21,7 @@ const onWal = process.argv[3] === 'wal';
 
 const INTERVALS = 6;
 const INTERVAL_MS = 500;
-/** The log is cut when it is so much longer than what is kept behind. */
+/** The log is compacted once it exceeds `TRAILING` by this many entries. */
 const CUT_EVERY = 50_000;
 const TRAILING = 10_000;
 
@@ -33,7 +33,6 @@ const configuration = {
   autoLeave: false,
 };
 
-/** What a core needs of its log. */
 interface Disk {
   readonly reader: RaftConfig['log'];
   append(task: AppendTask, done: (sequence: number) => void): void;
@@ -55,7 +54,7 @@ function memoryDisk(): Disk {
   };
 }
 
-/** What waits for its turn in the file system and the log; done when the queue is empty. */
+/** Pending callbacks of the file system and the log. */
 const posted: (() => void)[] = [];
 
 function runPosted(): void {
@@ -96,7 +95,7 @@ class Member {
   applied = 0;
   #cut = 0;
   readonly #disk: Disk;
-  /** Promises of the tasks that are being written, oldest first. */
+  /** Append tasks being written, oldest first. */
   readonly #tasks: AppendTask[] = [];
   readonly #written = (sequence: number) => {
     this.raft.appendDone(sequence);
@@ -126,7 +125,6 @@ class Member {
     });
   }
 
-  /** One turn: what came, then all that is ready. */
   iterate(): void {
     const { raft, inbox } = this;
     this.inbox = [];
@@ -174,7 +172,7 @@ function iterateAll(): void {
 
 const applied = (): number => Math.min(...members.map((member) => member.applied));
 
-/** Keeps the window full for a spell; entries applied by all three, per second. */
+/** Keeps the window full for one interval. Returns entries applied by all three per second. */
 function interval(): number {
   const began = performance.now();
   const before = applied();

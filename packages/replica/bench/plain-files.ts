@@ -6,8 +6,7 @@ interface File {
 }
 
 /**
- * Files in memory and nothing else: no faults, no copy for a power loss, so that a benchmark measures
- * who writes and not the disk. Everything is done when `post` says so.
+ * In-memory files without fault injection, so that a benchmark measures the log and not the disk.
  */
 export class PlainFiles implements FileSystem {
   readonly #post: (run: () => void) => void;

@@ -11,10 +11,10 @@ import type { Extension, KeyspaceDefinition, Procedure } from '@lockstep/state-m
 import { World } from '../test/test-world.ts';
 
 /**
- * Three whole replicas in one thread: memory log and image, loopback network, virtual
- * time; commands of 256 bytes in a closed loop. Prints commands committed and applied per second, and
- * what one costs: the best of some spells, as other work on the machine disturbs most of them.
- *   node --conditions=@lockstep/source --import tsx bench/replicas.ts [in flight] [commands] [follower]
+ * Measures three whole replicas in one thread, on in-memory storage and virtual time, with a closed
+ * loop of 256-byte commands. Prints the best of several intervals, to reduce noise.
+ * node --conditions=@lockstep/source --import tsx bench/replicas.ts [in flight] [commands]
+ * [follower]
  */
 const space: KeyspaceDefinition<Uint8Array> = {
   id: 200,

@@ -19,22 +19,21 @@ import type {
 } from '@lockstep/state-machine';
 
 /**
- * One member as its doors see it. Everything is call-back style and synchronous in
- * log order: for one transaction first `EventSink.transaction`, then the waiter of its command,
- * before the next transaction applies. A door builds its reply inside the call-back.
+ * One member as its adapters see it. Callbacks are synchronous and in log order:
+ * `EventSink.transaction`, then the command's waiter, then the next transaction. An adapter builds
+ * its reply inside the callback.
  */
 export interface Replica {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
-  /** This member's applied state. Read it freely between call-backs; it never blocks. */
+  /** This member's applied state. Reading it never blocks. */
   readonly state: StateView;
 
   /**
-   * Numbers a command and hands it to the log, here or through the leader. The bytes are owned by
-   * the replica from here. Commands of one member apply in the order submitted, each at most once.
-   * The waiter is called exactly once; without a waiter nobody waits for the result.
-   * Returns the command's number, which names queued waiters (`Waiter.request`).
-   * An `unhurried` command waits up to 10 ms to share the entry of this member's next command.
+   * Proposes a command, directly or through the leader, and takes ownership of the bytes. A
+   * member's commands apply in submission order, each at most once. The waiter is called exactly
+   * once. Returns the command's sequence, which identifies queued waiters (`Waiter.request`). An
+   * `unhurried` command waits up to 10 ms to share the entry of this member's next command.
    */
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
 
@@ -44,19 +43,18 @@ export interface Replica {
   /** @deprecated Call `readIndex(replica, waiter)`. An implementation still provides this. */
   barrier(waiter: ReadIndexWaiter): void;
 
-  /** Renews a lease through the log; gathered per turn, answered after commit. */
+  /** Renews a lease through the log. Renewals are batched, and answered after commit. */
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void;
 
-  /** Values of history versions, in the order asked, from unflushed batches or the image. */
+  /** Values of history versions, in the order asked, from unflushed batches or the checkpoint. */
   readHistory(
     references: readonly HistoryReference[],
     done: (error: LockstepError | undefined, records: readonly LiveRecord[]) => void,
   ): void;
 
   /**
-   * A view of the image that holds all that is applied now, and perhaps more, cut at the end of an
-   * entry: records in key order, as a state machine loads them. Later writes do not change it.
-   * Whoever asked closes it.
+   * Opens an immutable, key-ordered view of the checkpoint. It covers at least everything applied
+   * so far, and ends at an entry boundary. The caller must close it.
    */
   viewImage(done: (error: LockstepError | undefined, view: CheckpointSnapshot) => void): void;
 
@@ -64,26 +62,30 @@ export interface Replica {
   subscribe(sink: EventSink): () => void;
 
   /**
-   * A client reads local state without a barrier, or has begun to watch. For the next second the
+   * Call when a client reads without a read index, or starts a watch. For the next second the
    * leader sends this member every commit at once; otherwise it may lag by some milliseconds.
    */
   attend?(): void;
 
-  /** Sends a small message to the same door on every other member; best effort, not ordered with
-   * the log. The newest per door replaces one not yet sent. */
+  /**
+   * Sends a small message to every other member, best effort and unordered with the log. It
+   * replaces an unsent message of the same topic.
+   */
   gossip(topic: string, payload: Uint8Array): void;
 
   status(): ReplicaStatus;
 
-  /** True while a majority was heard through the leader less than an election timeout ago: the
-   * leader acknowledged a frame this member sent, or it leads with a live quorum. */
+  /**
+   * True if a majority was heard through the leader within an election timeout: the leader
+   * acknowledged a frame of this member, or this member leads with a live quorum.
+   */
   readonly inContact: boolean;
   /** False until local replay is done; then local (serializable) reads may be answered. */
   readonly serving: boolean;
-  /** See `hasJoined`. Left out: the same as `serving`. */
+  /** See `hasJoined`. Defaults to `serving`. */
   readonly joined?: boolean;
 
-  /** Hands leadership to `target` or the most caught-up voter; done when it moved or failed. */
+  /** Transfers leadership to `target`, or to the most caught-up voter. */
   transferLeadership(
     target: MemberId | undefined,
     done: (error: LockstepError | undefined) => void,
@@ -98,30 +100,32 @@ export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
   replica.barrier(waiter);
 
 /**
- * A lock's contender that finds so many others ahead of it loses nothing by an unhurried command:
- * their hand-overs take longer than its wait.
+ * With this many clients ahead in a lock's queue, an unhurried command costs nothing: their
+ * acquisitions take longer than its delay.
  */
 export const LONG_QUEUE_CONTENDERS = 8;
 
 export interface CommandWaiter {
-  /** Applied here at its place in the log. */
+  /** Called when this member applies the command. */
   applied(outcome: CommandOutcome): void;
   /**
-   * Will not be answered: `error.outcome` is `failed` (certainly not applied, now or later) or
-   * `unknown`. Called from a turn of its own, never from inside `submit`.
+   * `error.outcome` is `failed` (never applied, now or later) or `unknown`. Never called from
+   * inside `submit`.
    */
   failed(error: LockstepError): void;
 }
 
 export interface ReadIndexWaiter {
-  /** Local state is at least as new as the moment of the call. `times` are the leader's present
-   * cluster and wall time: for TTL, PTTL, TimeToLive and TIME only. */
+  /**
+   * Local state is at least as new as the moment of the call. `times` are the leader's current
+   * cluster and wall time, for TTL, PTTL, TimeToLive and TIME only.
+   */
   reached(times: { readonly clusterMs: number; readonly wallMs: number }): void;
   failed(error: LockstepError): void;
 }
 
 export interface RenewalWaiter {
-  /** Committed and applied: whether the lease was alive at that place in the log. */
+  /** Called at apply, with whether the lease was alive at that point in the log. */
   renewed(alive: boolean): void;
   failed(error: LockstepError): void;
 }
@@ -129,14 +133,16 @@ export interface RenewalWaiter {
 export interface EventSink {
   /** In log order, before the result of the transaction's command. */
   transaction(transaction: AppliedTransaction): void;
-  /** A snapshot was installed: events between were skipped. */
+  /** A snapshot was installed, so the events between these revisions were skipped. */
   skipped(from: Revision, to: Revision): void;
-  /** Something the same door on another member gossiped. */
+  /** Delivers another member's gossip. */
   gossip?(from: MemberId, topic: string, payload: Uint8Array): void;
-  /** Leader, contact, serving state or configuration changed; look at the replica. */
+  /** The leader, contact, serving state or configuration changed. */
   changed?(): void;
-  /** True while no client waits for this sink's events, which may then come some milliseconds
-   * late. Read in every turn. Left out: a client always waits. */
+  /**
+   * True while no client waits for this sink's events, which may then be some milliseconds late.
+   * Read in every iteration. Defaults to false.
+   */
   readonly idle?: boolean;
 }
 
@@ -155,21 +161,21 @@ export interface ReplicaStatus {
   readonly logBytes: number;
   readonly imageBytes: number;
   readonly pendingCommands: number;
-  /** Healthy unless it says why not (`damaged log`, `out of space` …). */
+  /** `ok`, or the problem, such as `damaged log` or `out of space`. */
   readonly health: 'ok' | string;
   /** The log or the checkpoint cannot grow. */
   readonly diskFull?: boolean;
   /** Above 0 when this member has applied nothing for far longer than an idle cluster pauses:
    * writes do not complete here, even if reads do. */
   readonly stalledMs?: number;
-  /** Rounds over log and image, bytes verified, damages found, in this life. */
+  /** Scrubbing totals since this process started. */
   readonly scrub?: { readonly rounds: number; readonly bytes: number; readonly damages: number };
-  /** Who votes and who learns, as applied here. */
+  /** As applied on this member. */
   readonly configuration: Configuration;
   readonly peers: readonly {
     readonly id: MemberId;
     readonly connected: boolean;
-    /** A learner that the leader, or this member leading, finds fit to be promoted. */
+    /** True for a learner that the leader considers ready for promotion. */
     readonly caughtUp: boolean;
     readonly match: Index;
     readonly state: 'probe' | 'replicate' | 'snapshot' | 'unknown';
@@ -179,35 +185,35 @@ export interface ReplicaStatus {
 }
 
 /**
- * Is told how replication goes, for monitoring: once per batch of entries, never per command. Times
- * are in ms; an age is this member's wall clock less the stamp of the batch's oldest entry.
+ * Receives replication measurements, once per batch of entries. An age is this member's wall clock
+ * minus the timestamp of the batch's oldest entry.
  */
 export interface ReplicaObserver {
-  /** Leading, this member made entries, so long after its turn began. */
+  /** The leader created entries, `ms` after its iteration began. */
   proposed(entries: number, ms: number): void;
-  /** A majority has them, so long after they were made; undefined: leadership ended before. */
+  /** A majority has the entries, `ms` after their creation. Undefined if leadership ended first. */
   settled(entries: number, ms: number | undefined): void;
   /** Entries came from the leader. */
   received(entries: number, ageMs: number): void;
-  /** Entries are durable in the log here, so long after they were made or came. */
+  /** Entries are durable in the local log, `ms` after they were created or received. */
   logged(entries: number, ms: number): void;
   committed(entries: number, leads: boolean): void;
-  /** A batch is applied, so long after it was committed here. */
+  /** A batch was applied, `ms` after this member saw it committed. */
   applied(ms: number, ageMs: number): void;
-  /** This member sends another its state, or found its log enough for one that began to follow. */
+  /** A follower is being brought up to date, by a snapshot (`state`) or from the log. */
   fed(by: 'state' | 'log'): void;
-  /** From finding a leader until all that it had committed was applied here. */
+  /** `ms` runs from finding a leader until everything it had committed was applied here. */
   caughtUp(ms: number, votes: boolean): void;
-  /** The process stood still. */
+  /** The event loop stalled. */
   paused(ms: number): void;
-  /** The image is being synced with the state as it is now; then that is done. */
+  /** A checkpoint sync begins with the current state. `imageDurable` follows when it ends. */
   imageCut(state: StateView): void;
   imageDurable(wallMs: number): void;
 }
 
 /**
- * False at a member that starts without data, until it has caught up with its cluster once. Its
- * state has no keys and no users before that, so a request must first wait for `barrier`.
+ * False on a member that started without data, until it has caught up once. Its state has no keys
+ * and no users before that, so a request must first wait for `readIndex`.
  */
 export const hasJoined = (replica: Pick<Replica, 'serving' | 'joined'>): boolean =>
   replica.joined ?? replica.serving;

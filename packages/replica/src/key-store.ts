@@ -1,26 +1,26 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Revision } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, StateView } from '@lockstep/state-machine';
 
-/** A protocol's keys as an administrator reads and changes them, whatever its access rules say. */
+/** Administrative access to a protocol's keys, bypassing its access rules. */
 export interface KeyStore {
-  /** The adapter's name, with a suffix for its further stores. */
+  /** The adapter's name, with a suffix if it has several stores. */
   readonly name: string;
   readonly keyspace: AnyKeyspace;
   /** Each of these characters ends a folder. */
   readonly separators: string;
   /**
-   * For a keyspace that is not ordered: at least the keys with the prefix, in any order. Unless
-   * `deep`, a folder may stand for the keys in it. The state can change during the iteration.
+   * For an unordered keyspace: at least the keys with the prefix, in any order. Unless `deep`, a
+   * folder may replace the keys in it. The state can change during the iteration.
    */
   candidates?(state: StateView, prefix: ByteString, deep: boolean): Iterable<ByteString>;
   read(state: StateView, key: ByteString): KeyContent | undefined;
   /** For a keyspace with history: what a stored version held. */
   contentOf?(record: LiveRecord): KeyContent;
-  /** Left out: the record's own key. Undefined: nothing that clients see as a put or delete. */
+  /** The key that clients see put or deleted, if any. Defaults to the record's own key. */
   changedKey?(event: ChangeEvent): ByteString | undefined;
-  /** The command for a change, or why there can be none. */
+  /** Returns the command for a change, or the reason to refuse it. */
   encode(state: StateView, change: KeyWrite): Uint8Array | KeyRefusal;
-  /** What the result of that command means. */
+  /** Interprets the result of the command from `encode`. */
   outcomeOf(result: unknown): 'changed' | 'absent' | 'conflict' | KeyRefusal;
 }
 

@@ -16,13 +16,13 @@ import type { ImageSink, StateMachine } from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
 import type { ReplicaObserver } from './contract.ts';
 
-/** What a member's data directory remembers beside log and images. */
+/** What the data directory stores besides the log and checkpoints. */
 export interface MemberDirectory {
-  /** Name of the image in force; undefined before the first. */
+  /** Name of the active checkpoint. Undefined before the first. */
   readonly image: string | undefined;
   /** Takes the next incarnation; durable before `done`. */
   nextIncarnation(done: (error: FileError | undefined, incarnation: Incarnation) => void): void;
-  /** Makes another image the one in force; atomic and durable before `done`. */
+  /** Activates another checkpoint, atomically and durably before `done`. */
   switchImage(name: string, done: Done): void;
 }
 
@@ -38,7 +38,7 @@ export interface ReplicaOptions {
   readonly identity: LogIdentity;
   /** Taken from the directory and durable before the network was opened. */
   readonly incarnation: Incarnation;
-  /** Configuration of a fresh cluster; the log's or the image's wins once there is one. */
+  /** Configuration of a new cluster. One in the log or the checkpoint takes precedence. */
   readonly bootstrap: Configuration;
   /**
    * This member joins a running cluster: a fresh directory starts by fetching the state from the
@@ -60,8 +60,8 @@ export interface ReplicaOptions {
   /** Encoded `hello` command that opens an incarnation. */
   readonly hello: (incarnation: Incarnation) => Uint8Array;
   /**
-   * Commands of the very first entry of a cluster: seeds of the cluster options. Members may be
-   * started with other values; those of the first leader count, for all.
+   * Commands of a cluster's very first entry, which seed the cluster options. The first leader's
+   * values apply to all members.
    */
   readonly formation?: readonly Uint8Array[];
   /**
@@ -69,14 +69,14 @@ export interface ReplicaOptions {
    * support. Left out: it stays at level 1 until all members have said hello.
    */
   readonly featureLevel?: number;
-  /** Set for a member whose directory was made by `restore` or `refound`. */
+  /** Set for a member whose directory was made by `restore` or `forceNewCluster`. */
   readonly restored?: RestoredStart;
   /** Command that carries the majority's state hash at an index; left out: no checks are made. */
   readonly hashCheck?: (index: number, hash: string) => Uint8Array;
 
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
-  /** How long a client waits for its command, barrier or renewal. */
+  /** How long a client waits for its command, read index or renewal. */
   readonly requestTimeoutMs?: number;
   readonly tuning?: Partial<Tuning>;
 
@@ -87,33 +87,32 @@ export interface ReplicaOptions {
   readonly observer?: ReplicaObserver | undefined;
 }
 
-/** Sizes and intervals with their defaults. */
 export interface Tuning {
   readonly tickMs: number;
   readonly imageFlushMs: number;
-  /** Under load a checkpoint batch waits up to so many times as long. Left out: 5. */
+  /** Under load a checkpoint batch waits up to this many flush intervals. Default: 5. */
   readonly imageFlushIntervalsMax?: number;
   readonly imageFlushBytes: number;
   readonly imageSyncMs: number;
   readonly imageSyncBytes: number;
   readonly imageBacklogBytesMax: number;
-  /** The log is compacted beyond either. */
+  /** The log is compacted when it exceeds either limit. */
   readonly logBytesMax: number;
   readonly logEntriesMax: number;
-  /** Entries kept behind for followers that lag a little. */
+  /** Entries kept after compaction, for lagging followers. */
   readonly logEntriesTrailing: number;
   readonly snapshotChunkBytes: number;
   readonly snapshotChunksInFlight: number;
   readonly renewalIntervalMs: number;
-  /** Commands of this member handed to the leader and not applied. */
+  /** Limit on this member's commands that are sent to the leader and not yet applied. */
   readonly forwardBytesMax: number;
-  /** Log and image are read again and verified at this rate; 0: they are not. */
+  /** Rate at which the log and checkpoint are reread and verified. 0 disables scrubbing. */
   readonly scrubBytesPerSecond: number;
-  /** Rounds of that begin no sooner than so long after each other. */
+  /** Minimum time between the starts of two scrubbing rounds. */
   readonly scrubIntervalMs: number;
   /** State hashes are compared at the multiples of this index. */
   readonly hashCheckEntries: number;
-  /** One append request carries at least one entry, then up to both. */
+  /** An append request carries at least one entry, and more up to both limits. */
   readonly appendBytesMax: number;
   readonly appendEntriesMax: number;
   readonly inflightAppendsMax: number;
@@ -154,7 +153,6 @@ export const DEFAULT_TUNING: Tuning = {
   deferralMs: 5,
 };
 
-/** Options with every default filled in. */
 export interface Settings extends Tuning {
   readonly member: MemberId;
   readonly heartbeatMs: number;

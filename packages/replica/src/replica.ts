@@ -32,24 +32,28 @@ import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
 import { SnapshotTransfer } from './snapshot/snapshot-transfer.ts';
 
-/** A replica with an end. */
+/** A replica that its owner can stop. */
 export interface MemberReplica extends Replica {
-  /** The core as it stands, for invariants of the simulator: read only. */
+  /** Read-only access to Raft, for the simulator's invariants. */
   readonly raft: Pick<Raft, 'role' | 'leader' | 'term' | 'commit' | 'lastIndex' | 'status'>;
-  /** First step of an orderly stop: a leader hands over to another voter, if it can, while the
-   * doors are still open; what they do meanwhile waits and goes to the new leader. */
+  /**
+   * First step of an orderly stop: a leader tries to transfer leadership while the adapters are
+   * still open. Their requests wait meanwhile, and go to the new leader.
+   */
   handOver(done: () => void): void;
   /** Stops the member if the incarnation on record at a peer shows that its directory is older. */
   checkIncarnation?(recorded: Incarnation): void;
-  /** Orderly stop: a leader hands over if it can, what waits is answered, the image is written and
-   * synced, files are closed. */
+  /**
+   * Orderly stop: tries to transfer leadership, answers waiting requests, syncs the checkpoint and
+   * closes the files.
+   */
   close(done: () => void): void;
 }
 
 /**
- * Opens a member: log, image, state hash, then the loop; committed entries are replayed by the
- * loop's first turns (`serving` tells when that is over). Fails with the device's error, with
- * LOG_DAMAGED, or when the image cannot be used and there is no peer to ask.
+ * Opens a member. The loop's first iterations replay committed entries, and `serving` turns true
+ * when they are done. Fails with a disk error, with LOG_DAMAGED, or if the checkpoint is unusable
+ * and no peer can replace it.
  */
 export function openReplica(
   options: ReplicaOptions,
@@ -73,11 +77,11 @@ export function openReplica(
     checkpointWritten(durable) {
       if (loop === undefined) return;
       if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
-      // Any record written before the log is repaired gives up what is good behind the damage.
+      // A record written before the repair would discard the intact entries after the damage.
       if (durable !== undefined && !loop.repair.pending) {
         loop.compaction.advance(durable, loop.snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
       }
-      // Whoever waited for room in the backlog goes on.
+      // Resume work that waited for room in the backlog.
       loop.wake();
     },
   };
@@ -127,7 +131,7 @@ class Member implements MemberReplica {
     loop.meter = observer && new Meter(loop, this, observer);
     loop.afterIteration = () => this.#afterIteration();
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
-    // Alone, every local entry will commit, and may have been answered before.
+    // A sole voter commits every local entry, and may have acknowledged it before the restart.
     const { logState } = recovered;
     const replayed = alone ? logState.lastIndex : logState.hardState.commit;
     const { restored } = loop.options;
@@ -289,16 +293,15 @@ class Member implements MemberReplica {
       }
       loop.stop();
       loop.options.network.close(() => {
-        // The image in force now: an installation may have switched it meanwhile.
+        // Read the store only now: a snapshot installation may have switched it.
         loop.log.close(() => loop.writer.store.close(() => done()));
       });
     };
-    // An entry half applied cannot be cut: its state stays in the log and is replayed.
+    // A batch cannot be cut in a half-applied entry. The next start replays it from the log.
     if (loop.applier.midEntry) finish();
     else loop.writer.drain(() => this.#later(finish));
   }
 
-  // ---- inside ------------------------------------------------------------------------------
 
   get #stopping(): boolean {
     return this.#closing || this.#loop.stopped;
@@ -313,7 +316,7 @@ class Member implements MemberReplica {
     return this.#incarnations.ready ? undefined : new LockstepError('NOT_READY');
   }
 
-  /** Nothing of a level that the cluster is not at may be written. */
+  /** Refuses a command above the cluster's feature level. */
   #tooNew(command: Uint8Array): LockstepError | undefined {
     const { machine } = this.#loop;
     const wanted = machine.levelWanted(command);
@@ -353,9 +356,9 @@ class Member implements MemberReplica {
   }
 
   /**
-   * A damaged log is whole again once everything the leader had committed is here, and this life's
-   * `hello` too: that stands behind whatever an earlier life acknowledged to a leader, which may
-   * still count it.
+   * A damaged log is trusted again once everything the leader had committed is applied, including
+   * this process's `hello`. The hello comes after any entry that an earlier process acknowledged,
+   * which a leader may still count.
    */
   #regainTrust(): void {
     readIndex(this, {

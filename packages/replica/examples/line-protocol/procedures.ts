@@ -20,7 +20,7 @@ interface Acquire {
   readonly ttlMs: number;
 }
 
-/** Runs on every member, at its place in the log. It reads no clock: `tx.time` is in the log. */
+/** Runs on every member, in log order. It reads no clock: `tx.time` comes from the log. */
 const acquire: Procedure<Acquire, string> = {
   id: 0x8000,
   version: 1,

@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto';
 import { type CheckpointSnapshot, type FileError, utf8Bytes } from '@lockstep/model';
 import { decodeChunk, encodeChunk } from '../snapshot/snapshot-chunk.ts';
 
-/** How a backup of all doors begins; then chunks, each behind its length, an empty one, a hash. */
+/** A backup is this header, length-prefixed chunks, an empty chunk and a SHA-256. */
 export const BACKUP_HEAD: Uint8Array = utf8Bytes('lockstep snapshot 1\n');
 const HASH_BYTES = 32;
 const CHUNK_BYTES = 64 * 1024;
 
 type Records = readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
 
-/** The bytes of a backup: a view of the image, read while they are taken. */
+/** Streams a checkpoint view as a backup file, reading only as fast as the caller consumes. */
 export async function* backupBytes(view: CheckpointSnapshot): AsyncGenerator<Uint8Array, void> {
   const hash = createHash('sha256');
   const hashed = (bytes: Uint8Array): Uint8Array => {
@@ -34,8 +34,8 @@ export async function* backupBytes(view: CheckpointSnapshot): AsyncGenerator<Uin
 }
 
 /**
- * The records of a backup, as a view of an image. `read` gives bytes of the file, fewer at its end.
- * Throws when the file is no backup, is cut, or does not fit its hash.
+ * Opens a backup as a checkpoint view. `read` returns fewer bytes at the end of the file. Throws if
+ * the file is not a backup, is truncated or fails its hash.
  */
 export function readBackup(read: (offset: number, length: number) => Buffer): CheckpointSnapshot {
   verify(read);

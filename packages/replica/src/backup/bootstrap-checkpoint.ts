@@ -21,13 +21,13 @@ import { result, settled } from '../log/opened-log.ts';
 
 export interface BootstrapCheckpointOptions {
   readonly images: CheckpointDirectory;
-  /** What is left of an earlier attempt under this name is removed. */
+  /** Name of the new checkpoint. Leftovers of an earlier attempt are removed. */
   readonly image: string;
   readonly createStateMachine: (image: ImageSink) => StateMachine;
   readonly clock: CheckpointWriterOptions['clock'];
 }
 
-/** Applied beyond this without writing, the image writer is waited for. */
+/** `room` waits for the checkpoint writer above this backlog. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 export const PAGE_BYTES = 1024 * 1024;
 
@@ -39,10 +39,9 @@ export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
   autoLeave: false,
 });
 
-/** The records of an image do not add up to its state hash. */
 export class DamagedCheckpointError extends Error {}
 
-/** The first image of a cluster that is made out of something older, outside of any log. */
+/** Builds a new cluster's first checkpoint from existing data, without a log. */
 export class BootstrapCheckpoint {
   readonly machine: StateMachine;
   readonly #store: CheckpointStore;
@@ -63,7 +62,7 @@ export class BootstrapCheckpoint {
       written: () => {},
       failed: (error) => {
         broken = error;
-        // Whoever waits for what was to be written hears of it.
+        // Closing releases a pending `drain`.
         this.#writer.close();
       },
     });
@@ -77,7 +76,7 @@ export class BootstrapCheckpoint {
     return new BootstrapCheckpoint(store, options);
   }
 
-  /** Begins with the records of another image, `name` in errors, and closes it. */
+  /** Copies all records of `source` and closes it. `name` identifies the source in errors. */
   async copy(source: CheckpointSnapshot, name: string): Promise<CheckpointPosition | undefined> {
     const store = this.#store;
     for (;;) {
@@ -101,7 +100,6 @@ export class BootstrapCheckpoint {
     return outcome.position;
   }
 
-  /** Applies an entry; gives the outcome of its last command. */
   apply(position: CheckpointPosition, entry: LogEntry): CommandOutcome | undefined {
     const sink: ApplySink = {
       wanted: () => false,
@@ -120,8 +118,8 @@ export class BootstrapCheckpoint {
   }
 
   /**
-   * Applies a command of nobody in an entry of its own, at the time that the state stands at. Who
-   * votes counts with the last of them.
+   * Applies a command without an origin in its own entry, at the state's current time. The
+   * configuration of the last call is the one stored.
    */
   command(
     command: Uint8Array,
@@ -134,12 +132,12 @@ export class BootstrapCheckpoint {
     return this.apply({ index: appliedIndex + 1, term, configuration }, entry);
   }
 
-  /** Waits while much is applied that is not written. */
+  /** Back-pressure: waits while the write backlog is too large. */
   async room(): Promise<void> {
     if (this.#writer.backlogBytes > BACKLOG_BYTES_MAX) await this.#drain();
   }
 
-  /** Writes everything and closes the image. Returns the index at which it stands. */
+  /** Writes everything and closes the checkpoint. Returns its applied index. */
   async end(): Promise<Index> {
     await this.#drain();
     this.#writer.close();

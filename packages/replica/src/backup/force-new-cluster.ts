@@ -31,16 +31,16 @@ export interface ForceNewClusterOptions extends BootstrapCheckpointOptions {
   /** Cluster ids as 16 hex digits. */
   readonly formerCluster: string;
   readonly cluster: string;
-  /** The former log is read, the other one made: it must not exist yet. */
+  /** The former log is only read. The new log must not exist yet. */
   readonly openFormerLog: OpenLog;
   readonly openLog: OpenLog;
-  /** Undefined: the member never wrote one, and its log holds everything. */
+  /** Undefined if the member never wrote a checkpoint, so its log holds everything. */
   readonly formerImage: string | undefined;
-  /** The member joined a running cluster, so its log cannot replace a damaged image. */
+  /** The member joined a running cluster, so its log cannot replace a damaged checkpoint. */
   readonly joined?: boolean;
-  /** Configuration of a log that holds none. */
+  /** Used if the log holds no configuration. */
   readonly bootstrap: Configuration;
-  /** Encoded command that makes the state that of the new cluster. */
+  /** Encoded command that converts the state to the new cluster. */
   readonly command: Uint8Array;
 }
 
@@ -52,15 +52,14 @@ export interface ForcedCluster {
   readonly revision: Revision;
   /** Time of the last entry of the former log. */
   readonly wall?: number;
-  /** As on record before. */
+  /** The member records of the former cluster. */
   readonly members: readonly MemberRecord[];
 }
 
 /**
- * Makes image and log of a new cluster of one member out of those of a stopped member, beside them:
- * nothing of the former ones changes. Every entry of the log counts, also those that were not known
- * to be committed, since each of them may have been acknowledged. Rejects with the device's error,
- * LOG_DAMAGED, or what makes the image unusable.
+ * Creates the checkpoint and log of a one-member cluster from a stopped member's data, which stays
+ * unchanged. Entries not known to be committed are applied too: they may have been acknowledged.
+ * Rejects with a disk error, LOG_DAMAGED, or the reason why the checkpoint is unusable.
  */
 export async function forceNewCluster(options: ForceNewClusterOptions): Promise<ForcedCluster> {
   const { member, formerCluster, bootstrap, openFormerLog } = options;
@@ -101,7 +100,7 @@ async function forceFrom(
   return { lastIndex, term, revisionBefore, revision, wall, members };
 }
 
-/** Begins with the former image; without it when it is damaged and the log can replace it. */
+/** Copies the former checkpoint, or starts empty if it is damaged and the log can replace it. */
 async function beginWithCheckpoint(
   options: ForceNewClusterOptions,
   state: LogState,

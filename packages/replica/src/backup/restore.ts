@@ -8,12 +8,12 @@ import {
   onlyVoters,
 } from './bootstrap-checkpoint.ts';
 
-/** Who is to form the cluster, once it is known what the backup holds. */
+/** The members that bootstrap the restored cluster. */
 export interface InitialMembers {
   readonly member: MemberId;
   readonly voters: readonly MemberId[];
   readonly learners?: readonly MemberId[];
-  /** Encoded command that makes the state that of the new cluster. */
+  /** Encoded command that converts the state to the new cluster. */
   readonly command: Uint8Array;
 }
 
@@ -21,7 +21,7 @@ export interface RestoreOptions extends BootstrapCheckpointOptions {
   /** Cluster id as 16 hex digits. */
   readonly cluster: string;
   readonly openLog: OpenLog;
-  /** Brings the contents of the backup: an image copied, or commands applied. */
+  /** Loads the backup, by copying a checkpoint or by applying commands. */
   fill(checkpoint: BootstrapCheckpoint): Promise<void>;
   founders(state: StateMachine): InitialMembers;
 }
@@ -35,12 +35,12 @@ export interface Restored {
   readonly wall?: number;
 }
 
-/** Above every term that the backup's records name. */
+/** The new term must exceed every term in the backup. */
 const TERMS_AHEAD = 1;
 
 /**
- * Makes image and log of a new cluster out of a backup. Every founding member does it for itself,
- * from the same backup, and comes to the same state.
+ * Creates a new cluster's checkpoint and log from a backup. Every initial member runs this on the
+ * same backup and gets the same state.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { openLog, cluster } = options;

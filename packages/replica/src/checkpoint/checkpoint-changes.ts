@@ -2,12 +2,12 @@ import { type ByteString, type CheckpointChange, NameMap, writeByteString } from
 
 type Rows = NameMap<Uint8Array | undefined>;
 
-/** What the objects of a change take beside its bytes. */
+/** Estimated memory overhead of one change. */
 const CHANGE_BYTES = 64;
 
-/** Changes of the image that are not written yet: the last one of each row. */
+/** Unwritten checkpoint changes. Only the last change of each row is kept. */
 export class CheckpointChanges implements Iterable<CheckpointChange> {
-  /** Of all changes that were given, also those that a later one replaced. */
+  /** Includes changes that a later one replaced. */
   bytes = 0;
   readonly #byPrefix = new Map<ByteString, Rows>();
 
@@ -26,7 +26,7 @@ export class CheckpointChanges implements Iterable<CheckpointChange> {
     this.bytes += prefix.length + key.length + (value?.length ?? 0) + CHANGE_BYTES;
   }
 
-  /** Of a row that has no prefix; null when it has not changed. */
+  /** Looks up a row without a prefix. Null if it has not changed. */
   get(key: ByteString): Uint8Array | undefined | null {
     const rows = this.#byPrefix.get('');
     return rows?.has(key) === true ? rows.get(key) : null;

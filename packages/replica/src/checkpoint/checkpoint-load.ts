@@ -10,23 +10,23 @@ import type { StateMachine } from '@lockstep/state-machine';
 import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
 import { type CheckpointPosition, decodePosition, POSITION_KEY } from './checkpoint-writer.ts';
 
-/** Small: pages that are long in use, a collector frees late. */
+/** Small, because the garbage collector frees long-lived pages late. */
 const PAGE_BYTES = 256 * 1024;
-/** Read in some seconds: whoever waits for a large state to load is told that often. */
+/** Loading this many records takes a few seconds. */
 const RECORDS_PER_REPORT = 500_000;
 
 export type LoadOutcome =
   | { readonly kind: 'loaded'; readonly position: CheckpointPosition }
   /** Nothing was ever written to it. */
   | { readonly kind: 'empty' }
-  /** Its records do not fit its hash, or cannot be read as records. */
+  /** The records fail the state hash, or cannot be decoded. */
   | { readonly kind: 'damaged'; readonly reason: string }
   /** The store cannot be read, or newer software wrote it (EFORMAT): the member must not start. */
   | { readonly kind: 'failed'; readonly error: FileError };
 
 /**
- * Rebuilds a fresh state machine from an image and verifies the state hash. After
- * `damaged` the machine is of no use. `progress` hears how many records are read, now and then.
+ * Loads a checkpoint into a fresh state machine and verifies the state hash. After `damaged` the
+ * machine is unusable. `progress` periodically receives the number of records read.
  */
 export function loadCheckpoint(
   store: CheckpointStore,
@@ -79,7 +79,7 @@ function verify(machine: StateMachine, position: CheckpointPosition | undefined)
   return { kind: 'loaded', position };
 }
 
-/** What damaged or newer records make the decoders throw; anything else is a mistake of ours. */
+/** Classifies a decoder's error. Any other error is a bug, and is rethrown. */
 function judge(thrown: unknown): LoadOutcome {
   if (thrown instanceof UnknownFormatError) {
     const message = `${thrown.message}: a newer version wrote this checkpoint`;

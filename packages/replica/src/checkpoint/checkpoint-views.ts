@@ -6,7 +6,6 @@ export type CheckpointViewDone = (
   view: CheckpointSnapshot,
 ) => void;
 
-/** What comes with an error. */
 export const NO_VIEW: CheckpointSnapshot = {
   next: (_bytes, done) => done(undefined, []),
   seek: () => {},
@@ -14,14 +13,14 @@ export const NO_VIEW: CheckpointSnapshot = {
 };
 
 interface Asked {
-  /** What was applied then. */
+  /** The applied index at the time of the request. */
   readonly index: Index;
   readonly done: CheckpointViewDone;
 }
 
 /**
- * Views of the image for backups and checks. The image is written behind apply, so that whoever
- * asks waits for the batch that holds what was applied when it asked.
+ * Opens checkpoint views for backups and checks. The checkpoint trails apply, so a request waits
+ * for the batch that covers the index applied when it was made.
  */
 export class CheckpointViews {
   readonly #loop: Loop;
@@ -36,7 +35,7 @@ export class CheckpointViews {
     this.#loop.wake();
   }
 
-  /** Looks whether the image has come far enough; after each turn. */
+  /** Answers the requests that the checkpoint now covers. Called after each iteration. */
   look(): void {
     const first = this.#asked[0];
     const { writer } = this.#loop;
@@ -46,7 +45,6 @@ export class CheckpointViews {
     this.look();
   }
 
-  /** The member stops. */
   abandon(): void {
     const asked = this.#asked;
     this.#asked = [];

@@ -20,7 +20,9 @@ import type { ImageSink } from '@lockstep/state-machine';
 import { CheckpointChanges } from './checkpoint-changes.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 
-/** Where the image stands; in every batch, so that state and position move together. */
+/**
+ * The checkpoint's log position. Every batch stores it, so it changes atomically with the state.
+ */
 export interface CheckpointPosition {
   readonly index: Index;
   readonly term: Term;
@@ -28,8 +30,8 @@ export interface CheckpointPosition {
 }
 
 /**
- * Key of the replica's own row: one zero byte, shorter than any key of the state machine (whose
- * keys begin with a 16-bit table number), so that it also comes first.
+ * Key of the position row. It sorts before all state machine keys, which begin with a 16-bit table
+ * number.
  */
 export const POSITION_KEY: Uint8Array = Uint8Array.of(0);
 const POSITION_FORMAT = 1;
@@ -38,15 +40,15 @@ export function encodePosition({ index, term, configuration }: CheckpointPositio
   const writer = new BinaryWriter();
   writer.u8(POSITION_FORMAT).varint(index).varint(term);
   writeConfiguration(writer, configuration);
-  // Place of the checksum: the state hash does not speak of this row.
+  // Reserves room for a checksum, because the state hash does not cover this row.
   const bytes = Buffer.from(writer.u32(0).take());
   bytes.writeUInt32LE(crc32(bytes.subarray(0, -4)), bytes.length - 4);
   return bytes;
 }
 
 /**
- * Throws BinaryFormatError when malformed, UnknownFormatError for a later format. Each of those
- * must end with the checksum, too: nothing else tells it from a first byte that has rotted.
+ * Throws BinaryFormatError if malformed, UnknownFormatError for a newer format. Newer formats must
+ * also end with the checksum, or they could not be told from a corrupt first byte.
  */
 export function decodePosition(bytes: Uint8Array): CheckpointPosition {
   const reader = new BinaryReader(bytes);
@@ -57,7 +59,8 @@ export function decodePosition(bytes: Uint8Array): CheckpointPosition {
   }
   const [index, term] = [reader.varint(), reader.varint()];
   const configuration = readConfiguration(reader);
-  // Release 0.1.0 wrote none, and had voters only. A damaged count can make a list of the checksum.
+  // Rows of release 0.1.0 have no checksum and list only voters. Any other list may be a checksum
+  // misread after a corrupt count.
   const { votersOutgoing, learners, learnersNext } = configuration;
   const hasVotersOnly = votersOutgoing.length + learners.length + learnersNext.length === 0;
   if (reader.remaining > 0 || !hasVotersOnly) verifyChecksum(bytes);
@@ -73,15 +76,15 @@ function verifyChecksum(bytes: Uint8Array): void {
 export interface CheckpointWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
-  /** Under load a batch waits up to so many times `flushMs`. Left out: 5. */
+  /** Under load a batch waits up to this many times `flushMs`. Default: 5. */
   readonly intervalsMax?: number | undefined;
   readonly flushBytes: number;
   /** A durable position is reported after this time, or after `syncBytes`. */
   readonly syncMs: number;
   readonly syncBytes: number;
-  /** A batch that will be reported as durable is cut: it ends with the state as it is now. */
+  /** Called when a batch that will be reported as durable is cut at the current state. */
   syncing?(): void;
-  /** A batch ended: there is room again, and perhaps a durable position. */
+  /** Called after each batch, with the position if it is due to be reported as durable. */
   written(durable: CheckpointPosition | undefined): void;
   failed(error: FileError): void;
 }
@@ -96,10 +99,10 @@ const INTERVALS_MAX = 5;
 const WAITING_BYTES_MAX = 512 * 1024;
 
 /**
- * Writes the state image behind apply: changes are coalesced per key and written as one batch every
- * 100 ms (up to 500 under load) or 4 MiB, cut only at the end of an entry. Every batch is synced
- * before the next is written, because a power loss may drop an unsynced batch and keep later ones.
- * Every few seconds a position is reported as durable; then log entries up to it may go.
+ * Writes the checkpoint in the background. Changes are coalesced per key into one batch every 100
+ * ms (up to 500 under load) or 4 MiB, cut only at the end of an entry. Every batch is synced,
+ * because a power loss may drop an unsynced batch and keep later ones. Every few seconds a position
+ * is reported as durable, which lets the log be compacted up to it.
  */
 export class CheckpointWriter implements ImageSink {
   readonly #options: CheckpointWriterOptions;
@@ -113,7 +116,7 @@ export class CheckpointWriter implements ImageSink {
   #reportDueMs: number;
   #bytesUnreported = 0;
   #timer: Timer | undefined;
-  /** How many the gathered batch has waited for. */
+  /** Flush intervals for which the gathered batch has waited. */
   #intervals = 0;
   #idle: (() => void) | undefined;
   #reportWanted = false;
@@ -130,7 +133,7 @@ export class CheckpointWriter implements ImageSink {
     return this.#store;
   }
 
-  /** Bytes that the image does not hold yet. */
+  /** Bytes that the checkpoint does not hold yet. */
   get backlogBytes(): number {
     return this.#gathered.bytes + this.#writing.bytes;
   }
@@ -139,7 +142,7 @@ export class CheckpointWriter implements ImageSink {
     this.#gathered.set(prefix, key, value);
   }
 
-  /** What a batch not yet written says of a row of history; null when none mentions it. */
+  /** A history row's value in an unwritten batch. Null if no such batch has the row. */
   unflushed(key: ByteString): Uint8Array | undefined | null {
     const newest = this.#gathered.get(key);
     return newest === null ? this.#writing.get(key) : newest;
@@ -149,7 +152,7 @@ export class CheckpointWriter implements ImageSink {
     this.#midEntry = true;
   }
 
-  /** The entry is applied: everything set so far may be cut here. */
+  /** A batch may be cut here, between entries. */
   entryDone(position: CheckpointPosition): void {
     this.#midEntry = false;
     this.#position = position;
@@ -157,20 +160,20 @@ export class CheckpointWriter implements ImageSink {
     else this.#arm();
   }
 
-  /** Where the image on disk stands; undefined before the first batch. */
+  /** Position of the checkpoint on disk. Undefined before the first batch. */
   get positionWritten(): CheckpointPosition | undefined {
     return this.#positionWritten;
   }
 
-  /** The store was filled by others (loaded, or a snapshot) and stands at `position`. */
+  /** Continues from a store that was loaded or received at `position`. */
   restart(position: CheckpointPosition): void {
     this.#position = position;
     this.#positionWritten = position;
   }
 
   /**
-   * Another image took over: nothing more is written; the store is given up when it is idle. Who
-   * waits for a drain goes on as well: what it wanted on disk is in the other image.
+   * Stops writing because another checkpoint replaces this one, and passes the store to `done` once
+   * it is idle. A pending `drain` completes too: the other checkpoint has its data.
    */
   retire(done: (store: CheckpointStore) => void): void {
     const idle = this.#idle;
@@ -192,7 +195,7 @@ export class CheckpointWriter implements ImageSink {
     this.#flush();
   }
 
-  /** Nothing more is written. Whoever waits for a drain goes on without it: the member stops. */
+  /** Stops writing. A pending `drain` completes without its data being written. */
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();

@@ -1,7 +1,7 @@
 import type { BinaryReader, BinaryWriter, MemberId } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 
-/** A configuration as it stands in Configuration entries and in the image's position. */
+/** The encoding used in Configuration entries and in the checkpoint's position. */
 export function writeConfiguration(writer: BinaryWriter, configuration: Configuration): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = configuration;
   for (const ids of [voters, votersOutgoing, learners, learnersNext]) {
@@ -11,7 +11,6 @@ export function writeConfiguration(writer: BinaryWriter, configuration: Configur
   writer.u8(autoLeave ? 1 : 0);
 }
 
-/** Twin of the above. Throws BinaryFormatError when malformed. */
 export function readConfiguration(reader: BinaryReader): Configuration {
   const voters = readIds(reader);
   const votersOutgoing = readIds(reader);

@@ -14,10 +14,9 @@ export type HistoryDone = (
 ) => void;
 
 /**
- * Values of history versions: from batches not yet written first, then the image.
- * References must be those of the present state: their values then are in one of the two, and
- * compaction, which goes on while the image is read, takes nothing away from a read that has begun
- * (`CheckpointStore.getMany`). A reference kept over a compaction fails with COMPACTED.
+ * Reads historical values from unwritten batches, then from the checkpoint. References must come
+ * from the current state. Compaction does not affect a read that has begun
+ * (`CheckpointStore.getMany`), but a reference kept across a compaction fails with COMPACTED.
  */
 export class HistoryReader {
   readonly #writer: () => CheckpointWriter;
@@ -29,7 +28,7 @@ export class HistoryReader {
     readonly writer: () => CheckpointWriter;
     readonly machine: () => StateMachine;
     readonly post: (callback: () => void) => void;
-    /** The image cannot be read, or holds a damaged value: the member stops. */
+    /** The checkpoint cannot be read, or holds a damaged value: the member stops. */
     readonly failed: (error: FileError | InvariantError) => void;
   }) {
     this.#writer = options.writer;

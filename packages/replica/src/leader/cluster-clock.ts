@@ -1,10 +1,9 @@
 import type { ClusterTimeMs } from '@lockstep/model';
 
 /**
- * Cluster time at the leader: begins at the stamp of the last
- * entry of its log when it was elected and advances with the monotonic clock, but only while it
- * leads with a live quorum, and by at most one heartbeat interval per turn. Late is allowed,
- * early never.
+ * The leader's cluster time. It starts at the timestamp of the last log entry and follows the
+ * monotonic clock, but only with a live quorum and by at most one heartbeat interval per iteration.
+ * It may therefore run late, but never early.
  */
 export class ClusterClock {
   readonly #stepMsMax: number;
@@ -15,13 +14,13 @@ export class ClusterClock {
     this.#stepMsMax = stepMsMax;
   }
 
-  /** A term was won: time goes on from there. */
+  /** Called when this member wins a term. */
   begin(baseMs: ClusterTimeMs, monotonicMs: number): void {
     this.#nowMs = baseMs;
     this.#lastMonotonicMs = monotonicMs;
   }
 
-  /** Once per turn. `running`: this member leads and a majority heard it lately. */
+  /** `running`: this member leads and a majority has heard it recently. */
   advance(monotonicMs: number, running: boolean): void {
     const elapsedMs = monotonicMs - this.#lastMonotonicMs;
     this.#lastMonotonicMs = monotonicMs;

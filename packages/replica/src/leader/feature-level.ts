@@ -7,9 +7,8 @@ import {
 } from '@lockstep/state-machine';
 
 /**
- * The level to which a leader may raise the cluster: what every member on record has said to know,
- * learners too; one that has not said hello yet knows nothing. Undefined when that is no more than
- * what the cluster is at.
+ * The highest level that all members support, learners included. A member that has not said hello
+ * supports none. Undefined if the cluster is at that level already.
  */
 export function dueFeatureLevel(
   machine: Pick<StateMachine, 'members' | 'featureLevel'>,

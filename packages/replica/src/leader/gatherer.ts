@@ -3,20 +3,20 @@ import type { Loop } from '../loop/loop.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import { tickDue } from './leadership.ts';
 
-/** Bytes of one forwarded run at most, well inside a frame. */
+/** Keeps a forwarded run well below the frame limit. */
 const FORWARD_RUN_BYTES_MAX = 2 * 1024 * 1024;
 const FORWARD_RUN_COMMANDS_MAX = 10_000;
 
-/** An entry of so many commands shows that many clients write at once. */
+/** An entry with this many commands indicates many concurrent writers. */
 const LARGE_ENTRY_COMMANDS = 16;
-/** The next one waits so long at most: a majority may be far away. */
+/** Limits the wait for a large entry's commit, since a majority may be far away. */
 const ENTRY_WAIT_MS_MAX = 5;
 
-/** Hands what the turn gathered to the leader: by proposing here, or by a frame to it. */
+/** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
   readonly #loop: Loop;
   readonly #proposer: Proposer;
-  /** Leadership began or ended here. */
+  /** Called when this member gains or loses leadership. */
   readonly #roleChanged: () => void;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
@@ -29,7 +29,7 @@ export class Gatherer {
     this.#roleChanged = roleChanged;
   }
 
-  /** Own commands and renewals go to the leadership now in force. */
+  /** Directs this member's commands and renewals to the current leader. */
   followLeader(nowMs: number): void {
     const { raft, forwarder, leads } = this.#loop;
     const { leader, term } = raft;
@@ -50,7 +50,7 @@ export class Gatherer {
     else this.#forward(nowMs);
     this.#limitHold();
     const delayMs = this.#loop.renewals.delayMs(nowMs);
-    // Without delay they wait for a leader, whose news wakes the loop.
+    // With a delay of 0 the renewals wait for a leader, whose messages wake the loop.
     if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
     this.#renewalTimer = this.#loop.options.clock.setTimer(delayMs, () => {
       this.#renewalTimer = undefined;
@@ -64,7 +64,7 @@ export class Gatherer {
     this.#holdTimer?.cancel();
   }
 
-  /** Unhurried commands go alone when no other command has come in time. */
+  /** Sends unhurried commands alone if no other command arrives in time. */
   #limitHold(): void {
     const { forwarder, options, settings } = this.#loop;
     if (!forwarder.isHolding) {
@@ -83,7 +83,7 @@ export class Gatherer {
   #takeRenewals(nowMs: number): RenewalGroup | undefined {
     const { renewals } = this.#loop;
     const group = renewals.take(nowMs);
-    // Enough are there, but more came in this turn: the next one tells whether that goes on.
+    // Enough renewals are waiting but more just arrived: check again in the next iteration.
     if (group === undefined && renewals.delayMs(nowMs) === 0) this.#loop.wake();
     return group;
   }
@@ -100,8 +100,8 @@ export class Gatherer {
   }
 
   /**
-   * Under load the next entry gathers until the large one before it is committed: every entry costs
-   * each member a log record and frames, and this one leaves with the news of that commit.
+   * Under load, the next entry collects commands until the previous large one commits. Every entry
+   * costs each member a log record and frames, and the next one can share a frame with that commit.
    */
   #entryGrows(nowMs: number): boolean {
     const { raft, options } = this.#loop;

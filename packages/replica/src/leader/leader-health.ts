@@ -4,16 +4,16 @@ import type { Loop } from '../loop/loop.ts';
 import { PreferredSuccessor } from './leader-preference.ts';
 import type { StallMeter } from './stall-meter.ts';
 
-/** Election timeouts without a leader after which a member campaigns that could not serve. */
+/** Election timeouts without a leader before a member that cannot serve may campaign. */
 const LAST_RESORT_ELECTIONS = 4;
 
-/** Whether this member had better not lead, and why; handing over. */
+/** Transfers leadership away when this member is unhealthy or another is preferred. */
 export class LeaderHealth {
   readonly #loop: Loop;
   readonly #stalls: StallMeter;
   readonly #appender: LogAppender;
   readonly #preferred: PreferredSuccessor;
-  /** When the leader was last heard. */
+  /** When a leader was last heard. */
   #ledMs: number;
 
   constructor(loop: Loop, stalls: StallMeter, appender: LogAppender) {
@@ -24,12 +24,12 @@ export class LeaderHealth {
     this.#ledMs = loop.nowMs;
   }
 
-  /** Nobody was heard to lead for so long that also a member that could not serve may try. */
+  /** True once even a member that cannot serve may campaign. */
   get longWithoutLeader(): boolean {
     return this.#electionsWithoutLeader > LAST_RESORT_ELECTIONS;
   }
 
-  /** As long again has passed without a leader. */
+  /** True after twice that time without a leader. */
   get lastResortFailed(): boolean {
     return this.#electionsWithoutLeader > 2 * LAST_RESORT_ELECTIONS;
   }
@@ -39,7 +39,7 @@ export class LeaderHealth {
     return (nowMs - this.#ledMs) / settings.electionMs;
   }
 
-  /** Log or image cannot grow: leadership moves, nothing more is acknowledged meanwhile. */
+  /** Records whether the disk is full. A leader with a full disk transfers leadership. */
   space(outOfSpace: boolean): void {
     this.#loop.trust.outOfSpace = outOfSpace;
     mark('log space');
@@ -47,7 +47,6 @@ export class LeaderHealth {
     this.#loop.wake();
   }
 
-  /** Once per tick. */
   tick(): void {
     const { log, writer, trust, raft, contact, settings, nowMs } = this.#loop;
     if (contact.heardWithin(raft.leader, settings.electionMs, nowMs)) this.#ledMs = nowMs;
@@ -57,7 +56,7 @@ export class LeaderHealth {
     this.#makeWay();
   }
 
-  /** Another is preferred as leader and has kept up for long. */
+  /** Transfers leadership to a preferred member that has kept up for long enough. */
   #makeWay(): void {
     const { raft, machine, transfers, nowMs, settings, options } = this.#loop;
     const successor = this.#preferred.due(raft, machine, nowMs);
@@ -70,7 +69,7 @@ export class LeaderHealth {
     transfers.begin(successor, nowMs + settings.electionMs, () => {});
   }
 
-  /** Once per election timeout: there may be nobody to hand over to. */
+  /** Tries at most once per election timeout, since there may be no successor. */
   #transferIfUnhealthy(): void {
     const { raft, transfers, nowMs, settings, options, configuration } = this.#loop;
     const leads = raft.role === 'leader';

@@ -3,9 +3,8 @@ import type { Raft, RaftStatus } from '@lockstep/raft';
 import { PREFERRED_LEADERS_OPTION, type StateMachine } from '@lockstep/state-machine';
 
 /**
- * How much a member is preferred as leader by the replicated option `preferred-leaders`: the first
- * name has the largest number, names that are not listed have 0. Whoever is asked, in elections and
- * when a leader hands over, answers from its own state, which is the same everywhere but for lag.
+ * A member's rank in the replicated option `preferred-leaders`. The first name has the highest
+ * priority, and unlisted names have 0. Each member computes it from its own applied state.
  */
 export function priorityOf(machine: StateMachine, id: MemberId): number {
   const listed = machine.option(PREFERRED_LEADERS_OPTION);
@@ -16,15 +15,15 @@ export function priorityOf(machine: StateMachine, id: MemberId): number {
   return position < 0 ? 0 : names.length - position;
 }
 
-/** For so many election timeouts a member must have kept up before leadership moves to it. */
+/** Election timeouts for which a member must keep up before leadership moves to it. */
 const STEADY_ROUNDS = 10;
-/** Attempts that follow each other are at most so many times as far apart as the first two. */
+/** Cap on the backoff between attempts, as a multiple of the first pause. */
 const PATIENCE_MAX = 64;
 
 /**
- * Finds out when a leader should make way for a member that is preferred to it. Each attempt holds
- * up the writes of all clients for a moment: where the preferred one does not take over, or is
- * unfit and gives leadership back, the next one waits twice as long.
+ * Decides when a leader should transfer leadership to a preferred member. Each attempt briefly
+ * delays all writes, so the pause doubles if the member does not take over or gives leadership
+ * back.
  */
 export class PreferredSuccessor {
   readonly #electionMs: number;
@@ -39,7 +38,7 @@ export class PreferredSuccessor {
     this.#electionMs = electionMs;
   }
 
-  /** Once per tick: whom this leader should hand over to now. */
+  /** Called once per tick. Returns the member to transfer leadership to now, if any. */
   due(raft: Raft, machine: StateMachine, nowMs: number): MemberId | undefined {
     if (nowMs - this.#roundMs < this.#electionMs) return undefined;
     this.#roundMs = nowMs;
@@ -58,12 +57,12 @@ export class PreferredSuccessor {
     return successor;
   }
 
-  /** Of the voters that have kept up for long the one most preferred, if it is more than `own`. */
+  /** The most preferred voter that has kept up for long enough, if its priority exceeds `own`. */
   #steadiest({ peers, configuration, commit, transferTarget }: RaftStatus, own: number): MemberId {
     let successor = NO_MEMBER;
     let highest = own;
     for (const { id, priority, recentlyActive, state, match } of peers) {
-      // What was committed a round ago: under load nobody has what is committed now.
+      // Compare with the previous round's commit index: under load no follower has the current one.
       const keepsUp = recentlyActive && state === 'replicate' && match >= this.#commit;
       const rounds = keepsUp ? (this.#steady.get(id) ?? 0) + 1 : 0;
       this.#steady.set(id, rounds);

@@ -2,7 +2,7 @@ import { LockstepError, type MemberId, NO_MEMBER } from '@lockstep/model';
 import type { PeerStatus, Raft } from '@lockstep/raft';
 
 interface Transfer {
-  /** Whose leadership ends it well; `ANYBODY_ELSE` when any other member's does. */
+  /** The transfer succeeds when this member leads. */
   readonly target: MemberId;
   readonly deadlineMs: number;
   readonly done: (error: LockstepError | undefined) => void;
@@ -11,7 +11,7 @@ interface Transfer {
 const ANYBODY_ELSE = -1;
 const NEVER = -2;
 
-/** Hand-overs of leadership asked for here; each is answered once. */
+/** Leadership transfers requested on this member. Each is answered once. */
 export class LeaderTransfers {
   readonly #raft: Raft;
   readonly #member: MemberId;
@@ -20,7 +20,7 @@ export class LeaderTransfers {
   #volunteeredMs = Number.NEGATIVE_INFINITY;
   #volunteers = 0;
 
-  /** `isPrompt`: linked, and heard so lately that it will answer at once. */
+  /** `isPrompt`: the member is connected and was heard recently, so it should answer at once. */
   constructor(raft: Raft, member: MemberId, isPrompt: (member: MemberId) => boolean) {
     this.#raft = raft;
     this.#member = member;
@@ -45,12 +45,12 @@ export class LeaderTransfers {
   }
 
   /**
-   * A leader that had better not lead asks a voter to take over; true when it did. Once per
-   * election timeout: there may be nobody to hand over to.
+   * Asks a voter to take over from an unhealthy leader, and returns true if it tried. Tries at most
+   * once per election timeout, since there may be no successor.
    */
   volunteer(nowMs: number, electionMs: number): boolean {
     if (nowMs - this.#volunteeredMs < electionMs) return false;
-    // The first one may not be able to: then the next has its turn.
+    // Rotate through the successors, in case the first cannot take over.
     const again = nowMs - this.#volunteeredMs < 3 * electionMs;
     this.#volunteers = again ? this.#volunteers + 1 : 0;
     this.#volunteeredMs = nowMs;
@@ -61,12 +61,12 @@ export class LeaderTransfers {
   }
 
   /**
-   * A leader that is about to stop hands over to one voter after the other, `attemptMs` each, until
-   * somebody else leads. Done in any case: whether or not somebody could, it will stop.
+   * Before a leader stops, tries one voter after another for `attemptMs` each, until another member
+   * leads. Calls `done` even if none takes over.
    */
   leave(attemptMs: number, nowMs: () => number, done: () => void): void {
     const successors = this.#successors();
-    // Who is silent gets a chance only when nobody else has one: waiting holds up all clients.
+    // Try a silent member only if there is no other: waiting delays all clients.
     const prompt = successors.filter(this.#isPrompt);
     this.#attempt(prompt.length > 0 ? prompt : successors.slice(0, 1), attemptMs, nowMs, done);
   }
@@ -82,7 +82,7 @@ export class LeaderTransfers {
       done();
       return;
     }
-    // No leader any more, but none known either: the election under way may need this one's vote.
+    // Wait even after stepping down: the running election may need this member's vote.
     this.#waiting.push({
       target: ANYBODY_ELSE,
       deadlineMs: nowMs() + attemptMs,
@@ -95,9 +95,8 @@ export class LeaderTransfers {
   }
 
   /**
-   * Voters heard lately: of those that answer promptly and follow closely the one most preferred
-   * as leader first, of equals the one whose log reaches furthest. One that must catch up first
-   * comes last: the hand-over might not wait for it.
+   * Recently active voters, best first: prompt and replicating, then by priority, then by log
+   * length. A voter that must catch up comes last, because the transfer may time out first.
    */
   #successors(): MemberId[] {
     const { peers, configuration } = this.#raft.status();
@@ -109,7 +108,7 @@ export class LeaderTransfers {
       .map(({ id }) => id);
   }
 
-  /** Once per turn: answers those that ended. */
+  /** Answers the transfers that have succeeded or timed out. */
   settle(nowMs: number): void {
     if (this.#waiting.length === 0) return;
     const ended = this.#waiting.filter(

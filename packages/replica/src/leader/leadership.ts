@@ -22,9 +22,9 @@ export interface TermStartOptions {
 }
 
 /**
- * First entry of a term: cluster time goes on from the stamp of the last entry of this
- * log as it now stands, of the image when the log holds none; never from a remembered maximum.
- * The first entry of all seeds the cluster options: whoever was elected decides.
+ * Builds a term's first entry. Cluster time continues from the last entry of the current log, or
+ * from the checkpoint if the log is empty, never from a remembered maximum. A cluster's very first
+ * entry also seeds the cluster options, so the first leader's values apply.
  */
 export function termStartEntry(
   last: Entry | undefined,
@@ -50,19 +50,20 @@ function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
   return [...restored.commands(machine, options.wallMs()), ...level];
 }
 
-/** True when only an entry of the leader's own makes due expiry happen, or lets
- * compaction and the freeing of a cleared keyspace go on. */
+/**
+ * True if the leader must append an empty entry to run due expiries, or to continue compaction or
+ * the freeing of a cleared keyspace.
+ */
 export function tickDue(raft: Raft, machine: StateMachine, clusterMs: number): boolean {
   if (raft.role !== 'leader' || raft.lastIndex !== machine.appliedIndex) return false;
   if (machine.expiryPending || machine.backgroundPending) return true;
   return machine.nextDeadline !== 0 && clusterMs >= machine.nextDeadline;
 }
 
-/** Renewals of member leases and the feature level: what a leader adds of its own accord. */
+/** Proposes what a leader adds itself: member lease renewals and feature level raises. */
 export class LeaderDuties {
   #renewedUpTo = 0;
 
-  /** Once per tick while leading. */
   tick(
     raft: Raft,
     machine: StateMachine,
@@ -89,7 +90,7 @@ export class LeaderDuties {
     }
   }
 
-  /** A new term: what the last one proposed may be lost. */
+  /** Called when leadership changes, since earlier proposals may be lost. */
   begin(): void {
     this.#renewedUpTo = 0;
   }

@@ -2,15 +2,15 @@ import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 
 /**
- * Hands a turn's append tasks to the log, and gathers what became durable until the next turn. A
- * mere commit hint goes with the next task, or with the next tick: nothing waits for it.
+ * Passes an iteration's append tasks to the log, and collects the durable ones for the next. A task
+ * with only a commit index waits for the next task or tick, since nothing depends on it.
  */
 export class LogAppender {
   readonly #log: LogStore;
   readonly #wake: () => void;
   #tasks: AppendTask[] = [];
   #hint: AppendTask | undefined;
-  /** What the log was given and has not made durable, oldest first. */
+  /** Tasks given to the log and not yet durable, oldest first. */
   readonly #writing: { readonly task: AppendTask; readonly startTick: number }[] = [];
   #ticks = 0;
   #durable: AppendTask[] = [];
@@ -40,7 +40,10 @@ export class LogAppender {
     this.#hint = undefined;
   }
 
-  /** The log gets what was added. Behind the turn's frames: other disks are further away. */
+  /**
+   * Called after the iteration's frames are sent, because the followers' disks take longer to
+   * reach.
+   */
   write(): void {
     if (this.#tasks.length === 0) return;
     const tasks = this.#tasks;
@@ -57,7 +60,7 @@ export class LogAppender {
     if (task.mustSync) this.#wake();
   };
 
-  /** Tasks that became durable since the last call, in order: their promises may be given. */
+  /** Tasks that became durable since the last call, in order. Their messages may now be sent. */
   take(): readonly AppendTask[] {
     const durable = this.#durable;
     if (durable.length > 0) this.#durable = [];

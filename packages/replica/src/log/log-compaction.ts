@@ -5,9 +5,8 @@ import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
 import type { Settings } from '../options.ts';
 
 /**
- * Lets log entries go whose effect is durable in the image: when the log has grown
- * beyond its bounds, up to a tail kept for followers that lag a little, and never past what a
- * snapshot under way still needs.
+ * Removes log entries that the checkpoint holds durably, once the log exceeds its bounds. Keeps a
+ * tail for lagging followers, and everything that a running snapshot transfer needs.
  */
 export class LogCompaction {
   readonly #log: LogStore;
@@ -15,7 +14,7 @@ export class LogCompaction {
   readonly #settings: Settings;
   #durable: CheckpointPosition | undefined;
   #damagedTo: Index = 0;
-  /** Configurations by the index from which they are in force, oldest first. */
+  /** Configurations with the index at which each took effect, oldest first. */
   #configurations: { readonly from: Index; readonly configuration: Configuration }[];
 
   constructor(log: LogStore, raft: Raft, settings: Settings, start: CheckpointPosition) {
@@ -25,24 +24,23 @@ export class LogCompaction {
     this.#configurations = [{ from: start.index, configuration: start.configuration }];
   }
 
-  /** A Configuration entry was applied. */
   configured(from: Index, configuration: Configuration): void {
     this.#configurations.push({ from, configuration });
   }
 
-  /** The state of a snapshot is in force. */
+  /** Called when a snapshot is installed. */
   restart(start: CheckpointPosition): void {
     this.#durable = undefined;
     this.#configurations = [{ from: start.index, configuration: start.configuration }];
   }
 
-  /** The log is damaged up to `index`: that part goes as soon as the image holds its effect. */
+  /** Drops the damaged log up to `index` as soon as the checkpoint covers it. */
   giveUp(index: Index, keepFrom: Index): void {
     this.#damagedTo = Math.max(this.#damagedTo, index);
     if (this.#durable !== undefined) this.advance(this.#durable, keepFrom);
   }
 
-  /** The image is durable up to `position`; `keepFrom`: first entry that a snapshot needs. */
+  /** The checkpoint is durable up to `position`; `keepFrom`: first entry that a snapshot needs. */
   advance(position: CheckpointPosition, keepFrom: Index): void {
     const { logBytesMax, logEntriesMax, logEntriesTrailing } = this.#settings;
     const log = this.#log;
@@ -52,7 +50,7 @@ export class LogCompaction {
       this.#compact(Math.min(this.#damagedTo, position.index, keepFrom - 1));
     }
     if (log.sizeBytes <= logBytesMax && count <= logEntriesMax) return;
-    // Entries of unusual size: the tail counts in bytes as well.
+    // Bound the tail in bytes too, for large entries.
     const bytesTrailing = Math.floor((count * logBytesMax) / (2 * Math.max(1, log.sizeBytes)));
     const trailing = Math.min(logEntriesTrailing, bytesTrailing);
     this.#compact(Math.min(position.index, log.lastIndex() - trailing, keepFrom - 1));

@@ -2,7 +2,7 @@ import type { FileError, Index, Term } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogState, LogStore, OpenLog } from '@lockstep/storage';
 
-/** A log, and a call-back for when entries asked for have come. */
+/** `available` is called when pending entries have been read from disk. */
 export interface OpenedLog {
   readonly log: LogStore;
   available: () => void;
@@ -17,7 +17,7 @@ export function holdsWholeHistory(state: LogState, joined: boolean): boolean {
   return firstIndex === 1 && lastIndex > 0 && health !== 'damaged' && !joined;
 }
 
-/** Opens a log outside of a member. Rejects with the device's error, now or later. */
+/** Opens a log outside a running member. Rejects with the disk's error. */
 export function openedLog(
   openLog: OpenLog,
   identity: Parameters<OpenLog>[0],
@@ -38,7 +38,7 @@ export function openedLog(
   });
 }
 
-/** Makes the log of a cluster whose image stands at `index`: it begins behind it. */
+/** Creates a log that begins after a checkpoint at `index`. */
 export async function beginLog(
   openLog: OpenLog,
   identity: Parameters<OpenLog>[0],

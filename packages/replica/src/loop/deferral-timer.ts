@@ -1,15 +1,15 @@
 import type { Clock, Index, Timer } from '@lockstep/model';
 import type { DeferringRaft } from '@lockstep/raft';
 
-/** When so many commits in a row each take longer, a follower that was left out may be nearer. */
+/** Several consecutive commits slower than this suggest that a deferred follower may be faster. */
 const SLOW_COMMIT_MS = 1;
 const SLOW_COMMITS_MAX = 3;
 /** All followers may be that slow: trying the others more often would only cost frames. */
 const REPORT_PAUSE_MS = 250;
 
 /**
- * The clock of thrifty replication. It makes the leader send what it has held back after `delayMs`
- * at most, and reports when the chosen quorum is slow.
+ * Times deferred replication. Makes the leader send held-back messages within `delayMs`, and
+ * reports when the chosen quorum is slow.
  */
 export class DeferralTimer {
   readonly #raft: DeferringRaft;
@@ -31,7 +31,7 @@ export class DeferralTimer {
     this.#wake = wake;
   }
 
-  /** After a turn's frames were stepped: an answer that has arrived is not late. */
+  /** Call after stepping an iteration's frames, so that an answer already received is not late. */
   release(nowMs: number): void {
     if (this.#timedIndex > 0 && this.#raft.commit >= this.#timedIndex) this.#committed(nowMs);
     if (!this.#due) return;
@@ -39,7 +39,7 @@ export class DeferralTimer {
     this.#raft.sendDeferred();
   }
 
-  /** After a turn's messages were sent. */
+  /** Call after sending an iteration's messages. */
   arm(nowMs: number): void {
     const { deferring, commit, lastIndex } = this.#raft;
     if (!deferring) return;

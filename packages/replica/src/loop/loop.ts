@@ -48,9 +48,9 @@ import { raftConfigOf } from './raft-config.ts';
 const LEADER_LOST_MS = 200;
 
 /**
- * The one loop of a member: inputs only enqueue and wake it; one turn
- * steps what came, ticks, gathers, takes raft's work, sends one frame per peer, appends to the log
- * and applies a slice. Everything else of a member hangs on it.
+ * A member's loop. Inputs only enqueue work and wake it. Each iteration steps the inputs, ticks,
+ * gathers commands, takes Raft's work, sends one frame per peer, appends to the log and applies for
+ * one time slice.
  */
 export class Loop implements NetworkHandler {
   readonly options: ReplicaOptions;
@@ -71,9 +71,9 @@ export class Loop implements NetworkHandler {
   readonly membership: MembershipKeeper;
   snapshots: SnapshotTransfer | undefined;
   meter: Meter | undefined;
-  /** Called at the end of each turn: serving, contact or leader may have changed. */
+  /** Called at the end of each iteration: serving, contact or leader may have changed. */
   afterIteration: () => void = () => {};
-  /** This incarnation is void. */
+  /** Called when the cluster has voided this incarnation. */
   expired: (incarnation: number) => void = () => {};
   stopped = false;
   readonly trust: Trust;
@@ -142,7 +142,7 @@ export class Loop implements NetworkHandler {
       member,
       (id) => this.isLinked(id) && this.contact.heardWithin(id, 3 * heartbeatMs, this.nowMs),
     );
-    // Of a state whose installation is finished now, not of the log that it replaces.
+    // A finished installation replaces the log, so its position takes precedence.
     const start = recovered.installed ?? recovered.position;
     this.compaction = new LogCompaction(this.log, this.raft, settings, start);
     this.applier = new Applier(this.machine, start.configuration, {
@@ -197,14 +197,13 @@ export class Loop implements NetworkHandler {
     return this.#checkpointLost;
   }
 
-  /** Replaces the state by one loaded from a snapshot. */
   installState(machine: StateMachine, writer: CheckpointWriter): void {
     this.#machine = machine;
     this.#writer = writer;
     this.#checkpointLost = false;
   }
 
-  /** The checkpoint is damaged: the state may not be used until `installState`. */
+  /** Marks the checkpoint as damaged. The state must not be used until `installState`. */
   discardCheckpoint(): void {
     this.#checkpointLost = true;
   }
@@ -218,14 +217,14 @@ export class Loop implements NetworkHandler {
   }
 
   /**
-   * False also for a leader whose image is being replaced: it knows neither what was applied nor
-   * who the members are. It was elected for its log alone, and hands over (`Fitness`).
+   * False for a leader whose checkpoint is being replaced: it knows neither the state nor the
+   * members. It was elected only for its log, and `LeaderHealth` transfers its leadership.
    */
   get leads(): boolean {
     return this.raft.role === 'leader' && !this.checkpointLost;
   }
 
-  /** Present times of the leader: exact here when it leads, else as last heard. */
+  /** The leader's current times: exact on the leader, otherwise as last heard. */
   get leaderTimes(): EntryTimes {
     if (!this.leads) return this.#input.leaderTimes;
     return { clusterMs: this.clusterClock.now, wallMs: this.#wallMs(this.nowMs) };
@@ -243,7 +242,7 @@ export class Loop implements NetworkHandler {
     return this.#links.has(member);
   }
 
-  /** Number of the link to that member; 0 when there is none. */
+  /** Number of the peer connection to that member, or 0 if there is none. */
   linkOf(member: MemberId): number {
     return this.#links.get(member)?.link ?? 0;
   }
@@ -257,7 +256,7 @@ export class Loop implements NetworkHandler {
     this.wake();
   }
 
-  /** Asks for a turn; any number of calls make one. */
+  /** Schedules an iteration. Repeated calls schedule only one. */
   wake(): void {
     if (this.#posted || this.stopped) return;
     this.#posted = true;
@@ -274,7 +273,7 @@ export class Loop implements NetworkHandler {
     this.scrubber.close();
   }
 
-  /** Everybody who waits here is told that nothing more comes. */
+  /** Fails all waiting requests. */
   abandon(): void {
     this.forwarder.abandon('STOPPING');
     this.renewals.abandon('STOPPING', this.forwarder.incarnation);
@@ -287,7 +286,7 @@ export class Loop implements NetworkHandler {
     this.wake();
   }
 
-  /** The member is wrong or its device failed: it stops at once and says why. */
+  /** Stops the member at once, after an inconsistency or a disk failure. */
   fatal(error: Error): void {
     if (this.stopped) return;
     mark('fatal');
@@ -297,7 +296,6 @@ export class Loop implements NetworkHandler {
     this.options.onFatal(error);
   }
 
-  // ---- network -----------------------------------------------------------------------------
 
   linkUp(info: LinkInfo): void {
     this.#links.set(info.member, info);
@@ -325,14 +323,13 @@ export class Loop implements NetworkHandler {
     this.wake();
   }
 
-  // ---- the turn ----------------------------------------------------------------------------
 
   #armTick(): void {
     const dueMs = this.nowMs + this.settings.tickMs;
     this.#tickTimer = this.options.clock.setTimer(this.settings.tickMs, () => {
       this.#tickDue = true;
       this.#stalls.note(this.nowMs - dueMs, this.nowMs);
-      // Armed anew only now, so that a stall of any length counts as one tick.
+      // Rearm only now, so that a stall of any length counts as one tick.
       this.#armTick();
       this.wake();
     });
@@ -353,7 +350,7 @@ export class Loop implements NetworkHandler {
     this.#stepAppended();
     this.#input.step(nowMs);
     if (this.repair.pending) {
-      // Nothing may be written while what is good behind damage would be lost by it.
+      // Write nothing: a write would discard the intact entries after the damage.
       if (this.#tickDue) this.repair.tick(nowMs);
       this.#tickDue = false;
       this.#flush(nowMs);
@@ -388,8 +385,8 @@ export class Loop implements NetworkHandler {
   }
 
   /**
-   * Where nobody waits, apply runs once in `deferralMs`, for several entries, and delays no
-   * acknowledgement. The news that the last entry is committed brings another turn.
+   * On an idle follower, apply runs once per `deferralMs` so that it delays no acknowledgement. The
+   * commit of the last entry causes another iteration, which applies at once.
    */
   #postponesApply(nowMs: number): boolean {
     const { raft, forwarder, reader, renewals, settings } = this;

@@ -3,7 +3,7 @@ import type { AppendTask, Ready } from '@lockstep/raft';
 import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
 import type { Loop } from './loop.ts';
 
-/** Followers are looked at so often, and a turn so much behind its tick was held up by a pause. */
+/** Interval for checking followers, and the tick delay that counts as a pause. */
 const LOOK_MS = 100;
 
 interface Batch {
@@ -13,7 +13,7 @@ interface Batch {
   readonly atMs: number;
 }
 
-/** Follows batches through the loop and tells an observer; a member without one has no meter. */
+/** Measures batches as they pass through the loop. Exists only if there is an observer. */
 export class Meter {
   readonly #loop: Loop;
   readonly #replica: Replica;
@@ -21,7 +21,7 @@ export class Meter {
   readonly #proposed: Batch[] = [];
   readonly #logging: Batch[] = [];
   readonly #applying: (Batch & { readonly wallMs: number })[] = [];
-  /** The link on which each follower last began to replicate in this term. */
+  /** The connection on which each follower last began to replicate in this term. */
   readonly #fed = new Map<MemberId, number>();
   #term = 0;
   #following: { readonly link: number; readonly sinceMs: number; asked: boolean } | undefined;
@@ -34,11 +34,11 @@ export class Meter {
     this.#observer = observer;
   }
 
-  /** Raft's work, of the turn that began at `iterationMs`. */
+  /** Measures a Ready of the iteration that began at `iterationMs`. */
   work({ append, committed }: Ready, iterationMs: number): void {
     this.#enterTerm();
     if (append !== undefined && append.entries.length > 0) this.#appending(append, iterationMs);
-    // What is replayed from the own log tells nothing of replication.
+    // Replay of the local log is not replication.
     if (committed.length === 0 || !this.#replica.serving) return;
     const wallMs = entryStamps(committed[0]!.data).wall;
     const entries = committed.length;
@@ -56,7 +56,6 @@ export class Meter {
     } else this.#observer.received(entries, this.#ageOf(entryStamps(all[0]!.data).wall));
   }
 
-  /** That append task is durable. */
   logged(sequence: number): void {
     while (isDue(this.#logging, sequence)) {
       const { entries, atMs } = this.#logging.shift()!;
@@ -64,7 +63,6 @@ export class Meter {
     }
   }
 
-  /** A stream of the state begins. */
   streaming(to: MemberId): void {
     this.#fed.set(to, this.#loop.linkOf(to));
     this.#observer.fed('state');

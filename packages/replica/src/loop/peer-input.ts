@@ -37,14 +37,14 @@ export interface PeerInputOptions {
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
   /** This member leads and can take commands. */
   leads(): boolean;
-  /** Number of the present link to a member, 0 when there is none. */
+  /** Number of the current connection to a member, or 0 if there is none. */
   linkOf(member: MemberId): number;
   send(to: MemberId, message: PeerMessage): void;
-  /** Ends a link on which a frame came that makes no sense. */
+  /** Closes a connection that delivered an invalid frame. */
   reset(link: LinkInfo, reason: string): void;
   snapshot(from: MemberId, message: SnapshotMessage): void;
   stateHash(from: MemberId, sample: StateHash): void;
-  /** Gossip of members among themselves; false when it is for the doors. */
+  /** Handles the replica's own gossip. Returns false if it is for the adapters. */
   gossip(from: MemberId, topic: string, payload: Uint8Array): boolean;
   /** False for a command that would stop every member that applies it. */
   knows(command: Uint8Array): boolean;
@@ -55,7 +55,7 @@ interface Received {
   readonly frame: Uint8Array | undefined;
 }
 
-/** Frames from peers: queued as they come, stepped at the head of the next turn. */
+/** Queues frames from peers, and steps them at the start of the next iteration. */
 export class PeerInput {
   readonly #options: PeerInputOptions;
   #queue: Received[] = [];
@@ -70,7 +70,9 @@ export class PeerInput {
     return this.#times;
   }
 
-  /** No frame: the link ended. That waits behind its frames, or they would be signs of life. */
+  /**
+   * No frame means a disconnect. It is queued, or earlier frames would look like later activity.
+   */
   push(link: LinkInfo, frame: Uint8Array | undefined): void {
     this.#queue.push({ link, frame });
   }
@@ -85,7 +87,7 @@ export class PeerInput {
         this.#ended(link);
         continue;
       }
-      // What follows a malformed frame on its link cannot be trusted either.
+      // Frames after a malformed one on the same connection cannot be trusted either.
       if (closed?.member === link.member && closed.link === link.link) continue;
       let messages: PeerMessage[];
       try {
@@ -126,7 +128,7 @@ export class PeerInput {
         }
         return;
       case 'clock':
-        // A stamp of an earlier link may come from another life of that member.
+        // A stamp from an earlier connection may come from another process of that member.
         if (this.#options.linkOf(link.member) === link.link) {
           contact.received(link.member, message, nowMs);
         }

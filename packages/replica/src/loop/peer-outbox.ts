@@ -1,7 +1,7 @@
 import type { MemberId, Network } from '@lockstep/model';
 import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 
-/** What a turn says to each peer; leaves as one frame per peer at the end of the turn. */
+/** Collects an iteration's messages, and sends them as one frame per peer. */
 export class PeerOutbox {
   readonly #network: Network;
   readonly #queues = new Map<MemberId, PeerMessage[]>();
@@ -17,14 +17,14 @@ export class PeerOutbox {
     else queue.push(message);
   }
 
-  /** Puts a message at the head of this turn's frame. */
+  /** Puts a message at the head of this iteration's frame. */
   addFirst(to: MemberId, message: PeerMessage): void {
     const queue = this.#queues.get(to);
     if (queue === undefined) this.#queues.set(to, [message]);
     else queue.unshift(message);
   }
 
-  /** The newest payload per door replaces one not yet sent; goes to every linked member. */
+  /** Goes to every connected member, and replaces an unsent payload of the same topic. */
   gossip(topic: string, payload: Uint8Array): void {
     this.#gossip.set(topic, payload);
   }
@@ -39,8 +39,8 @@ export class PeerOutbox {
   }
 
   /**
-   * Sends everything. `before` may add a clock sample; `dropped` is told of peers whose frame did
-   * not leave. Rafts resend by themselves, so nothing is kept.
+   * Sends everything. `before` may add a clock sample, and `dropped` reports a frame that was not
+   * sent. Nothing is kept, because Raft resends.
    */
   flush(before: (to: MemberId) => PeerMessage | undefined, dropped: (to: MemberId) => void): void {
     for (const [to, queue] of this.#queues) {

@@ -7,7 +7,6 @@ import type { ReplicaOptions, Settings } from '../options.ts';
 import type { Recovered } from '../recovery/recovery.ts';
 import type { Attention } from '../requests/attention.ts';
 
-/** Settings of the core, in ticks of this member. */
 export function raftConfigOf(
   options: ReplicaOptions,
   settings: Settings,
@@ -22,8 +21,10 @@ export function raftConfigOf(
   termStart: (last: Entry | undefined, transferred: boolean) => Uint8Array,
 ): RaftConfig {
   const { tickMs, electionMs, heartbeatMs } = settings;
-  /** It may hold the only entries that a majority needs. Where the log holds none there is nothing
-   * to give, nor a stamp for cluster time to go on from. */
+  /**
+   * A member without a checkpoint may hold the only entries that a majority needs. With an empty
+   * log it has no entries to offer, and no timestamp to continue cluster time from.
+   */
   const isLastResort = (): boolean => {
     const { log } = recovered;
     if (!state.leaderHealth.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;

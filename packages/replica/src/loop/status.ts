@@ -2,7 +2,6 @@ import { NO_MEMBER } from '@lockstep/model';
 import type { ReplicaStatus } from '../contract.ts';
 import type { Loop } from './loop.ts';
 
-/** One look at a member, for the status command, health and metrics. */
 export function statusOf(loop: Loop): ReplicaStatus {
   const { machine, forwarder, log } = loop;
   const raft = loop.raft.status();

@@ -2,24 +2,23 @@ import { type BinaryReader, BinaryWriter, type MemberId } from '@lockstep/model'
 import type { Loop } from '../loop/loop.ts';
 import { isVoter } from './next-configuration.ts';
 
-/** Door of the gossip by which the leader tells which learners have caught up. */
+/** Gossip topic on which the leader lists the learners that have caught up. */
 export const CAUGHT_UP = ':caught-up';
 
 /** A learner may be promoted when it holds this part of the leader's log (etcd's rule) … */
 const MATCH_PART = 0.9;
-/** … and lacks no more entries than it can fetch in a moment: of a long log a tenth is much. */
+/** … and lacks at most this many entries, since a tenth of a long log is a lot. */
 const LAG_ENTRIES_MAX = 5000;
 
-/** A member that says so is one without a state for so many election timeouts. */
+/** Election timeouts for which a member's report that it has no state stays valid. */
 const STATELESS_ELECTIONS = 2;
 
-/** What the leader said so often per election timeout counts for one election timeout. */
+/** The leader reports this often per election timeout. A report is valid for one timeout. */
 const REPORTS_PER_ELECTION = 4;
 
 /**
- * Which learners hold enough of the log to vote without holding up the cluster, and a state without
- * which they could not lead it. Only the leader knows; it tells the others, since a promotion may
- * be asked of any member.
+ * Tracks which learners can be promoted: they have a state, and enough of the log not to delay
+ * commits. Only the leader knows, and it gossips the list because any member may be asked.
  */
 export class CatchUp {
   readonly #loop: Loop;
@@ -33,7 +32,7 @@ export class CatchUp {
     this.#reported = { by: 0, ids: [], atMs: Number.NEGATIVE_INFINITY };
   }
 
-  /** As this member sees it, or as the leader has said lately. */
+  /** By this member's own view if it leads, otherwise by the leader's recent report. */
   has(id: MemberId): boolean {
     const { leads, raft, nowMs, settings } = this.#loop;
     if (leads) return this.#caughtUp().includes(id);
@@ -41,7 +40,6 @@ export class CatchUp {
     return by === raft.leader && nowMs - atMs < settings.electionMs && ids.includes(id);
   }
 
-  /** Once per tick while leading. */
   tick(nowMs: number): void {
     const { settings, configuration } = this.#loop;
     if (configuration.learners.length === 0) return;
@@ -53,19 +51,18 @@ export class CatchUp {
     this.#loop.gossip(CAUGHT_UP, writer.take());
   }
 
-  /** Throws BinaryFormatError when malformed. */
   reported(by: MemberId, reader: BinaryReader): void {
     const ids: MemberId[] = [];
     for (let left = reader.varint(); left > 0; left--) ids.push(reader.varint());
     this.#reported = { by, ids, atMs: this.#loop.nowMs };
   }
 
-  /** That member has the log at most: it knows neither what was applied nor who the members are. */
+  /** The member has at most the log, so it knows neither the state nor the members. */
   lacksState(id: MemberId): void {
     this.#stateless.set(id, this.#loop.nowMs);
   }
 
-  /** It installed the state that this member gave it. */
+  /** The member installed the snapshot that this member sent. */
   hasState(id: MemberId): void {
     this.#stateless.delete(id);
   }

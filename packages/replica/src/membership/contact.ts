@@ -5,9 +5,9 @@ import type { ClockSample } from '@lockstep/transport';
 interface PeerContact {
   /** When anything last came from it, by this member's monotonic clock. */
   heardMs: number;
-  /** Own stamp it echoed last: this member was certainly heard after that moment. */
+  /** The own stamp that the peer last echoed. It certainly heard this member after that time. */
   ackedMs: number;
-  /** Its newest stamp, to be echoed; −1 when the link is new. */
+  /** The peer's newest stamp, to be echoed. −1 on a new connection. */
   theirStampMs: number;
   /** Its wall clock minus this member's monotonic clock. */
   wallOffsetMs: number;
@@ -20,8 +20,8 @@ interface PeerContact {
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
- * Who was heard when. Members stamp their frames with their monotonic clock and echo the other's
- * stamp, so that each knows how recently it was heard itself, without comparing clocks.
+ * Tracks contact with peers. Members stamp frames with their monotonic clock and echo each other's
+ * stamps, so each knows how recently it was heard without comparing clocks.
  */
 export class Contact {
   readonly #member: MemberId;
@@ -31,7 +31,7 @@ export class Contact {
   /** A majority certainly heard this member, through `#confirmedBy`, after this moment. */
   #confirmedMs = NEVER;
   #confirmedBy: MemberId = NO_MEMBER;
-  /** At the last look this member led with a majority. */
+  /** This member led with a majority at the last check. */
   #ledBefore = false;
 
   constructor(member: MemberId, electionMs: number, sampleMs: number) {
@@ -58,8 +58,8 @@ export class Contact {
   }
 
   /**
-   * What to add to a frame for that member; undefined while the last one is recent. `look` gives
-   * this member's wall clock, and whether it leads with a live quorum.
+   * The clock sample for a frame to that member, or undefined if the last one is recent. `look`
+   * returns this member's wall clock, and whether it leads with a live quorum.
    */
   sample(
     member: MemberId,
@@ -95,10 +95,10 @@ export class Contact {
   }
 
   /**
-   * True while a majority was heard through a leader less than an election timeout ago: the leader
-   * acknowledged a frame sent since then and said that it has a majority, or this member led with
-   * one. A change of leader does not end it, or each hand-over would cost ZooKeeper's clients their
-   * connections; the same leader's word that it lost its majority does.
+   * True if a majority was heard through a leader within an election timeout: a leader with a
+   * majority acknowledged a frame sent since then, or this member led with one. Contact ends when
+   * that leader reports a lost majority. It survives a change of leader, or every transfer would
+   * disconnect ZooKeeper's clients.
    */
   throughLeader(leader: MemberId, configuration: Configuration, nowMs: number): boolean {
     if (leader === this.#member) {

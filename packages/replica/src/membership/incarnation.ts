@@ -10,7 +10,7 @@ import type { CommandOutcome, HelloOutcome } from '@lockstep/state-machine';
 import type { Loop } from '../loop/loop.ts';
 import { isMember } from './next-configuration.ts';
 
-/** Why a hello is refused for good. */
+/** Hello outcomes that are permanent refusals. */
 const REFUSALS = {
   'unknown-member': 'MEMBER_REMOVED',
   'other-directory': 'MEMBER_HAS_OTHER_DIRECTORY',
@@ -18,13 +18,13 @@ const REFUSALS = {
 } as const satisfies Record<Exclude<HelloOutcome, 'accepted' | 'old'>, ErrorCode>;
 
 /**
- * Keeps this member's incarnation alive: it opens with a `hello`; when it is void, its
- * commands end, the doors close their clients and a new incarnation begins.
+ * Opens this member's incarnation with a `hello`. When the cluster voids it, fails its commands,
+ * notifies the adapters so that they close their clients, and starts a new one.
  */
 export class IncarnationKeeper {
   readonly #loop: Loop;
   #renewing = false;
-  /** Its record is gone; the cluster still counts its vote until the configuration follows. */
+  /** The member's record is gone, but it votes until the configuration changes too. */
   #removed = false;
   #seen: Configuration | undefined;
 
@@ -38,17 +38,17 @@ export class IncarnationKeeper {
     return !this.#renewing && !this.#removed;
   }
 
-  /** End of a turn: a removed member stops once the cluster does without it. */
+  /** Stops a removed member once the cluster no longer needs it. */
   afterIteration(): void {
     const { configuration, membership } = this.#loop;
-    // The tombstone is looked for with another configuration only: it comes before it.
+    // The tombstone precedes the configuration change, so checking on a change is enough.
     const tombstone = configuration !== this.#seen && membership.isRemoved;
     this.#seen = configuration;
     if (!tombstone && !membership.isDismissed && !(this.#removed && !this.#counts)) return;
     this.#loop.fatal(new LockstepError('MEMBER_REMOVED'));
   }
 
-  /** Others may need its vote, or its log. */
+  /** True while others may need this member's vote or log. */
   get #counts(): boolean {
     const { configuration, settings } = this.#loop;
     return isMember(configuration, settings.member);
@@ -59,10 +59,10 @@ export class IncarnationKeeper {
     const { incarnation } = forwarder;
     const waiter = {
       applied: (outcome: CommandOutcome) => this.#greeted(incarnation, outcome),
-      // Abandoned with everything else: the member stops, or a newer incarnation takes over.
+      // Fails only when the member stops or a newer incarnation takes over.
       failed: () => {},
     };
-    // Never given up: without it nothing of this member applies.
+    // No deadline: no command of this member applies before its hello.
     forwarder.submit(options.hello(incarnation), waiter, Number.POSITIVE_INFINITY);
     this.#loop.wake();
   }
@@ -75,7 +75,7 @@ export class IncarnationKeeper {
     else this.#loop.fatal(new LockstepError(REFUSALS[answer]));
   }
 
-  /** Its record is gone for good: sent again, what waits would be void again, without end. */
+  /** The member's record is gone for good, so resent commands would be voided endlessly. */
   #endCommands(): void {
     const { forwarder, renewals, subscribers } = this.#loop;
     mark('removed member still votes');
@@ -103,7 +103,7 @@ export class IncarnationKeeper {
       loop.fatal(new Error(`incarnation cannot be written: ${error.message}`));
       return;
     }
-    // Doors that are told may ask again at once: the hello must have the first number.
+    // Notified adapters may submit at once, and the hello must get the first sequence.
     loop.forwarder.restart(next);
     this.hello();
     this.#renewing = false;

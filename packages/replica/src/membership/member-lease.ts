@@ -6,9 +6,8 @@ import type { Contact } from './contact.ts';
 export const NO_TICKET = 0;
 
 /**
- * The leader's care for the members' leases: a member heard from lately is renewed
- * through the log once half of its lease is used; the leader's own by itself. A member that is not
- * heard loses its incarnation, and with it its waiters and connection-bound locks.
+ * Renews the leases of the leader and of recently heard members, once half of a lease is used. A
+ * silent member loses its incarnation, and with it its waiters and connection-bound locks.
  */
 export function dueMemberRenewals(
   machine: StateMachine,
@@ -27,7 +26,7 @@ export function dueMemberRenewals(
     heard.push(lease.handle);
     if (lease.deadline - clusterMs <= halfMs) isDue = true;
   }
-  // All in one entry: an idle cluster then writes its log once per half a lease, not per member.
+  // Renew all in one entry, so that an idle cluster writes once per half lease, not per member.
   if (!isDue) return undefined;
   return { origin: leader, incarnation, ticket: NO_TICKET, leases: heard };
 }

@@ -14,14 +14,14 @@ import {
 import { type Replica, type ReplicaStatus, readIndex } from '../contract.ts';
 import { isMember, isVoter } from './next-configuration.ts';
 
-/** An id for the etcd door to show: random, never 0, which clients take for "none". */
+/** A random member id for etcd clients. Never 0, which they read as "none". */
 export function newEtcdId(random: Random): bigint {
   return (BigInt(random.u32()) << 32n) | BigInt(random.u32() || 1);
 }
 
 const PEER_ADDRESS = /^(?:\[[0-9a-fA-F:.]{2,45}\]|[A-Za-z0-9._-]{1,253}):(\d{1,5})$/;
 
-/** Whether members can dial it: `host:port`, `[v6]:port`. Doors refuse any other. */
+/** Accepts `host:port` and `[v6]:port`, the forms that members can connect to. */
 export function isPeerAddress(text: string): boolean {
   const port = Number(PEER_ADDRESS.exec(text)?.[1] ?? 0);
   return port >= 1 && port <= 65_535 && URL.canParse(`ws://${text}`);
@@ -46,7 +46,7 @@ export type MembershipChange =
   | { readonly kind: 'remove'; readonly member: MemberId }
   | { readonly kind: 'update'; readonly member: MemberId; readonly peerAddress: string };
 
-/** `not-in-sync`: the learner lacks too much of the log. `unhealthy`: too few voters are linked. */
+/** `not-in-sync`: the learner lags too far. `unhealthy`: too few voters are connected. */
 export type ChangeRefusal = MembershipRefusal | 'not-in-sync' | 'unhealthy';
 
 export type MembershipResult =
@@ -54,14 +54,13 @@ export type MembershipResult =
   | { readonly kind: 'refused'; readonly reason: ChangeRefusal }
   | { readonly kind: 'failed'; readonly error: LockstepError };
 
-/** A change not in force by then goes on, but nobody is told. */
+/** After this time the change continues, but its outcome is reported as unknown. */
 const SETTLE_MS_MAX = 10_000;
 
 /**
- * Changes the membership through the log and answers when the change is in force: then a member
- * that was removed may be switched off, and one that was added may be started. Refused with a
- * reason when the change would be unsafe now; `failed` with UNKNOWN_OUTCOME when it was decided but
- * is not in force within ten seconds. `done` runs once, in a call-back of the replica.
+ * Changes the membership through the log, and calls `done` once when the change has taken effect. A
+ * removed member may then be switched off, and an added one started. Refuses a change that is
+ * unsafe now. Fails with UNKNOWN_OUTCOME if a committed change has no effect within ten seconds.
  */
 export function changeMembership(
   replica: Replica,
@@ -117,18 +116,18 @@ function encode(change: MembershipChange, level: number): Uint8Array {
   }
 }
 
-/** What the records forbid is decided again at apply; what only links show is decided here. */
+/** Rules on member records are checked again at apply. Connectivity is checked only here. */
 function refusalOf(replica: Replica, change: MembershipChange): ChangeRefusal | undefined {
   const records = replica.state.members();
   const status = replica.status();
-  // Who votes now; whoever is to vote later costs nobody a majority yet.
+  // Only current voters matter: future voters do not affect the majority yet.
   const { voters } = status.configuration;
   const linked = (id: MemberId): boolean =>
     id === status.member || status.peers.some((peer) => peer.id === id && peer.connected);
   switch (change.kind) {
     case 'add': {
       const refusal = addRefusal(records, change);
-      // A learner costs nobody's majority, so it may come to replace one that is gone.
+      // A learner does not affect the majority, so it may be added to replace a dead member.
       if (refusal !== undefined || change.learner) return refusal;
       return voters.every(linked) ? undefined : 'unhealthy';
     }
@@ -142,7 +141,7 @@ function refusalOf(replica: Replica, change: MembershipChange): ChangeRefusal | 
     case 'remove': {
       const { member } = change;
       const refusal = removeRefusal(records, member);
-      // Whoever is not linked takes part in no majority, so nothing is lost with it.
+      // A disconnected member is in no majority, so removing it loses nothing.
       if (refusal !== undefined || !linked(member)) return refusal;
       const staying = voters.filter((id) => id !== member);
       const live = staying.filter(linked).length;
@@ -156,7 +155,7 @@ function refusalOf(replica: Replica, change: MembershipChange): ChangeRefusal | 
   }
 }
 
-/** Waits until the configuration in force is what the change asked for. */
+/** Waits until the applied configuration reflects the change. */
 function settle(
   replica: Replica,
   clock: Clock,
@@ -197,7 +196,7 @@ function inForce(
     case 'promote':
       return configuration.votersOutgoing.length === 0 && configuration.voters.includes(member);
     case 'remove':
-      // The one that goes may not hear of the last step, which needs nobody's vote any more.
+      // A leaving member may never see the last step, which does not need its vote.
       return member === self ? !isVoter(configuration, member) : !isMember(configuration, member);
     case 'demote':
       return !isVoter(configuration, member);

@@ -18,19 +18,19 @@ import type { Loop } from '../loop/loop.ts';
 import { CAUGHT_UP, CatchUp } from './catch-up.ts';
 import { isMember, isVoter, nextConfiguration } from './next-configuration.ts';
 
-/** Gossip of the members among themselves; no door of clients has a name that begins so. */
+/** Prefix of the replica's own gossip topics. No adapter's topic begins with it. */
 const OWN_GOSSIP = ':';
-/** By it members tell each other who leads. */
+/** Announces the leader's id and address. */
 const INTRODUCTIONS = ':leader';
-/** By it they tell one that it is a member no more. */
+/** Notifies a member that it was removed. */
 const FAREWELL = ':removed';
-/** By it a member says that it waits for a state. */
+/** Announces that the sender is waiting for a snapshot. */
 const STATELESS = ':stateless';
 
-/** Election timeouts for which a link to a member that is none any more is kept, to tell it so. */
+/** Election timeouts for which a removed member stays connected, to be notified. */
 const FAREWELL_ELECTIONS = 10;
 
-/** A leader that goes tries so often to hand over before it changes the configuration. */
+/** Transfers that a leaving leader attempts before it changes the configuration. */
 const TRANSFERS_MAX = 3;
 
 /**
@@ -41,13 +41,15 @@ const TRANSFERS_MAX = 3;
 export class MembershipKeeper {
   readonly catchUp: CatchUp;
   readonly #loop: Loop;
-  /** Where each member was last known to listen: a voter is needed until its removal is applied,
-   * although its record, and with it the address, is gone before. */
+  /**
+   * Each member's last known address. A voter is needed until its removal is applied, but its
+   * record, which holds the address, is deleted earlier.
+   */
   readonly #addresses = new Map<MemberId, PeerAddress>();
   #followedMs = 0;
-  /** Leader that another member told of; perhaps one that joined while this member was away. */
+  /** The leader as gossiped by another member. It may have joined while this member was down. */
   #introduced: PeerAddress | undefined;
-  /** Members that left the configuration while they were linked, and until when they are told. */
+  /** Members that left the configuration while connected, and until when to notify them. */
   readonly #leaving = new Map<MemberId, number>();
   #peers: ReadonlySet<MemberId> = new Set();
   #dismissed = false;
@@ -60,12 +62,12 @@ export class MembershipKeeper {
     this.catchUp = new CatchUp(loop);
   }
 
-  /** A member that has applied this member's removal says that it is none any more. */
+  /** Another member has applied this member's removal and reported it. */
   get isDismissed(): boolean {
     return this.#dismissed;
   }
 
-  /** This member's tombstone is applied, and the cluster does without it. */
+  /** This member's tombstone is applied, and it has left the configuration. */
   get isRemoved(): boolean {
     const { configuration, settings, machine } = this.#loop;
     if (isMember(configuration, settings.member)) return false;
@@ -82,7 +84,7 @@ export class MembershipKeeper {
     this.updatePeers(this.#loop.configuration);
   }
 
-  /** Said before anything that the other could take for having caught up. */
+  /** Reports a missing state first, before the peer can conclude that this member has caught up. */
   linkUp(id: MemberId): void {
     const payload = new Uint8Array();
     if (this.#loop.checkpointLost) {
@@ -91,8 +93,8 @@ export class MembershipKeeper {
   }
 
   /**
-   * A member whose own state is old may not know the leader, nor accept a link from it; then it
-   * would never hear of the change that added it. So followers say where the leader listens.
+   * Followers gossip the leader's address. A member with old state may not know the leader, would
+   * refuse its connection, and so would never learn of the change that added it.
    */
   #introduce(): void {
     const { raft, settings } = this.#loop;
@@ -102,7 +104,7 @@ export class MembershipKeeper {
     this.#loop.gossip(INTRODUCTIONS, writer.take());
   }
 
-  /** It may not get the entry that removes it: once it is applied nobody sends it any more. */
+  /** A removed member may never get the entry that removes it, since replication to it stops. */
   #sayFarewell(nowMs: number): void {
     for (const [id, untilMs] of this.#leaving) {
       if (nowMs >= untilMs || !this.#loop.isLinked(id)) this.#leaving.delete(id);
@@ -113,7 +115,7 @@ export class MembershipKeeper {
     }
   }
 
-  /** Gossip of another member; false when it is meant for the doors. */
+  /** Returns false if the gossip is for the adapters. */
   gossip(from: MemberId, topic: string, payload: Uint8Array): boolean {
     if (!topic.startsWith(OWN_GOSSIP)) return false;
     try {
@@ -157,8 +159,8 @@ export class MembershipKeeper {
   }
 
   /**
-   * Whether a majority of the voters to be is there to go on with: what the present ones can still
-   * commit must not leave a cluster that cannot.
+   * True if a majority of the new voters is reachable. The current voters must not commit a
+   * configuration that cannot commit anything itself.
    */
   #isSound(next: Configuration, nowMs: number): boolean {
     const { contact, settings, configuration, options } = this.#loop;
@@ -182,7 +184,7 @@ export class MembershipKeeper {
     return sound;
   }
 
-  /** A leader that goes hands over first to one that stays; true while that is under way. */
+  /** A leaving leader first transfers leadership to a remaining voter. True while it does. */
   #transfersFirst(next: Configuration, nowMs: number): boolean {
     if (this.#isTransferring) return true;
     const { raft, transfers, options, settings } = this.#loop;
@@ -191,7 +193,7 @@ export class MembershipKeeper {
       .peers.filter(({ id, recentlyActive }) => recentlyActive && next.voters.includes(id))
       .sort((a, b) => b.match - a.match);
     const [target] = candidates;
-    // Raft lets a leader that is no voter any more hand over by itself, only later.
+    // Raft also transfers leadership away from a non-voter, but later.
     if (target === undefined || this.#transferAttempts >= TRANSFERS_MAX) return false;
     mark('a leader to be removed hands over');
     const successor = this.#loop.nameOf(target.id);
@@ -224,7 +226,7 @@ export class MembershipKeeper {
     if (next.votersOutgoing.length > 0) mark('joint configuration proposed');
   }
 
-  /** A Configuration entry was applied. Returns the configuration now in force. */
+  /** Applies a Configuration entry to Raft, and returns the new configuration. */
   configured(change: Uint8Array): Configuration {
     const { raft, compaction, machine, options } = this.#loop;
     const configuration = raft.applyConfiguration({
@@ -246,7 +248,7 @@ export class MembershipKeeper {
     return members.map((id) => this.#loop.nameOf(id)).join(', ');
   }
 
-  /** Links to all members of the configuration, at the addresses of their records. */
+  /** Connects to all members of the configuration, at the addresses in their records. */
   updatePeers(configuration: Configuration): void {
     const { options, machine, settings } = this.#loop;
     const addresses = this.#addresses;
@@ -269,7 +271,7 @@ export class MembershipKeeper {
     options.network.setPeers(peers.filter((peer) => peer !== undefined));
   }
 
-  /** Those that go now stay linked until they know, save one in whose place another listens. */
+  /** Keeps leaving members connected until notified, unless another member has their address. */
   #keepLeaving(members: Set<MemberId>): void {
     const { nowMs, settings } = this.#loop;
     const untilMs = nowMs + FAREWELL_ELECTIONS * settings.electionMs;

@@ -3,13 +3,12 @@ import type { Configuration } from '@lockstep/raft';
 import type { MemberRecord } from '@lockstep/state-machine';
 
 /**
- * The next step from a configuration to the one that the records want; undefined when there is
- * none, or none yet. Whoever is new begins as learner and becomes a voter when it `isReady`
- * (thesis §4.2.1), whatever its record says. One voter more is a change of its own; several at
- * once, and every voter that goes, is a joint configuration (§4.3) that ends by the step after it,
- * whoever leads then. A voter that goes is a learner first and leaves when that is applied:
- * as long as somebody may need its vote it is there. The last voter stays. While the feature
- * level forbids joint configurations (`mayBeJoint`) voters come and go one at a time.
+ * The next step towards the configuration that the member records describe, if one is possible.
+ * - A new member starts as a learner, and votes only once it `isReady` (thesis §4.2.1).
+ * - Adding one voter is a simple change. Adding several or removing any uses a joint configuration
+ *   (§4.3), which the next step leaves. Without `mayBeJoint`, voters change one at a time.
+ * - A leaving voter first becomes a learner, so it stays while its vote may be needed.
+ * - The last voter stays.
  */
 export function nextConfiguration(
   configuration: Configuration,
@@ -59,9 +58,8 @@ function leaveJoint({ voters, learners, learnersNext }: Configuration): Configur
 }
 
 /**
- * The same one voter at a time: members of the first release would not leave a joint configuration
- * when one of them comes to lead. Whoever comes does so before another goes, and whoever goes is a
- * learner first here too, else it may be gone while somebody still needs its vote.
+ * Changes one voter at a time, because a 0.1.0 leader would never leave a joint configuration.
+ * Additions come first. A leaving voter becomes a learner, since its vote may still be needed.
  */
 function oneVoter(
   configuration: Configuration,
@@ -81,7 +79,6 @@ function oneVoter(
   };
 }
 
-/** What the records want, where nothing stands in the way. */
 export function wantedConfiguration(records: readonly MemberRecord[]): Configuration {
   const ids = (learners: boolean): MemberId[] =>
     records.filter(({ learner }) => learner === learners).map(({ id }) => id);
@@ -89,18 +86,16 @@ export function wantedConfiguration(records: readonly MemberRecord[]): Configura
   return { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
 }
 
-/** In any role; while it is, others may need it. */
 export function isMember(configuration: Configuration, id: MemberId): boolean {
   const { voters, votersOutgoing, learners } = configuration;
   return voters.includes(id) || votersOutgoing.includes(id) || learners.includes(id);
 }
 
-/** Nobody else votes, so nobody else is sure to have the state. */
+/** If so, no other member is sure to have the state. */
 export function isOnlyVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
   return [...voters, ...votersOutgoing].every((voter) => voter === id);
 }
 
-/** Votes in either half. */
 export function isVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
   return voters.includes(id) || votersOutgoing.includes(id);
 }

@@ -4,12 +4,12 @@ import type { Handshake } from '@lockstep/transport';
 import type { Replica } from '../contract.ts';
 
 /**
- * Why a peer is refused although its cluster fits: it was removed, or its first hello
- * bound the member to another data directory, or its directory is that of a removed member.
- * `isPeer`: the configuration has it, so that its vote may be needed although its record is gone.
- * One that is not known here is welcome when it may have been added since this state, and no other
- * leader is followed (`isLed`): it may lead itself, or need this member's vote to do so.
- * Undefined when nothing speaks against it. For the mesh's `verify`.
+ * The reason to refuse a peer of this cluster, if any, for the mesh's `verify`: it was removed, it
+ * is bound to another data directory, or its directory is a removed member's.
+ *
+ * `isPeer`: the configuration has it, so its vote may be needed although its record is gone. An
+ * unknown member is accepted if it may have been added after this state and no other leader is
+ * followed (`isLed`): it may be the leader, or need this member's vote.
  */
 export function peerRefusal(
   state: Pick<StateReader, 'members' | 'removedMembers' | 'lastMember'>,
@@ -21,7 +21,7 @@ export function peerRefusal(
   const removed = state.removedMembers();
   const tombstone = removed.find(({ id }) => id === member);
   if (tombstone !== undefined) {
-    // Its vote may still be needed: that of its own disk, not of an empty one in its place.
+    // Its vote may still be needed, but only from its own disk, not from an empty replacement.
     const known = tombstone.dataDirectory === '' || tombstone.dataDirectory === dataDirectory;
     if (isPeer && known) return undefined;
     mark('removed member refused');
@@ -42,7 +42,7 @@ export function peerRefusal(
   return `the data directory belongs to the removed member ${former.id}: use an empty one`;
 }
 
-/** Whether that member would only disturb: this one follows another leader, with a live quorum. */
+/** True if this member follows a leader other than `member`, with a live quorum. */
 export function isLedByAnother(
   replica: Pick<Replica, 'inContact' | 'status'>,
   member: MemberId,
@@ -51,10 +51,7 @@ export function isLedByAnother(
   return replica.inContact && leader !== NO_MEMBER && leader !== member;
 }
 
-/**
- * Why a peer's software does not fit the cluster's feature level, and what to do;
- * undefined when it does. For the mesh's `verify`.
- */
+/** The reason to refuse a peer that does not support the feature level, for the mesh's `verify`. */
 export function levelRefusal(
   featureLevel: number,
   { member, levels }: Pick<Handshake, 'member' | 'levels'>,

@@ -1,7 +1,6 @@
 import type { DataDirectory } from '@lockstep/storage';
 import type { MemberDirectory } from '../options.ts';
 
-/** The part of the data directory that the replica uses. */
 export function memberDirectoryOf(directory: DataDirectory): MemberDirectory {
   return {
     get image() {

@@ -157,7 +157,6 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
   }
 }
 
-/** Opens the directory's identity, or creates it; throws when it is another member's. */
 async function openDirectory(
   files: NodeFileSystem,
   path: string,

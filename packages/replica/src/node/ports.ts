@@ -18,7 +18,6 @@ export function setLongTimer(delayMs: number, callback: () => void): () => void 
   return () => clearTimeout(timer);
 }
 
-/** The clock of this process: CLOCK_MONOTONIC for durations, the wall clock as data. */
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
@@ -27,12 +26,12 @@ export const nodeClock: Clock = {
   },
 };
 
-/** Drawn a page at a time: a call takes as long for four bytes as for all of these. */
+/** Random bytes are fetched in bulk: a call takes as long for four bytes as for all of these. */
 const POOL_BYTES = 4096;
 const pool = Buffer.alloc(POOL_BYTES);
 let drawn = POOL_BYTES;
 
-/** Where the next bytes of the pool are; nobody else ever sees them. */
+/** Returns the offset of `count` unused bytes in the pool. */
 function draw(count: number): number {
   if (drawn + count > POOL_BYTES) {
     randomFillSync(pool);

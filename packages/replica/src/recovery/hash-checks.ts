@@ -3,19 +3,19 @@ import type { Configuration } from '@lockstep/raft';
 import type { StateHash } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
 
-/** Samples kept per member: one that lags a little still meets those of the others. */
+/** Samples kept per member, so that a lagging member's still overlap with the others'. */
 const SAMPLES_KEPT = 8;
 
 /**
- * State hashes compared through the log. Every member samples its hash at fixed
- * indexes and tells the leader; the leader has the log carry only a hash on which a majority of
- * voters agrees, be it its own or not, so that whoever is wrong stops and never the majority.
+ * Compares state hashes through the log. Every member samples its hash at fixed indexes and reports
+ * it to the leader. The leader logs only a hash on which a majority of voters agrees, even if its
+ * own differs, so that a diverged member stops and never the majority.
  */
 export class HashChecks {
   readonly #loop: Loop;
   readonly #samples = new Map<MemberId, StateHash[]>();
   #own: StateHash | undefined;
-  /** Leader and link that were told the own sample. */
+  /** Identifies the last report, so that it is sent once per leader and connection. */
   #reported = '';
   #checkedIndex = 0;
   #disputedIndex = 0;
@@ -24,21 +24,20 @@ export class HashChecks {
     this.#loop = loop;
   }
 
-  /** After each entry. */
   applied(index: number): void {
     if (index % this.#loop.settings.hashCheckEntries !== 0) return;
     this.#own = { kind: 'state-hash', index, hash: this.#loop.machine.stateHash() };
     this.received(this.#loop.settings.member, this.#own);
   }
 
-  /** A sample of a member; kept here too by those that do not lead now. */
+  /** Followers keep samples too, since they may become leader. */
   received(from: MemberId, sample: StateHash): void {
     const others = (this.#samples.get(from) ?? []).filter(({ index }) => index !== sample.index);
     others.push(sample);
     this.#samples.set(from, others.slice(-SAMPLES_KEPT));
   }
 
-  /** Once per tick: tells the leader; as leader returns a command for the log, if one is due. */
+  /** A follower reports its sample. A leader returns a hash check command if one is due. */
   tick(): Uint8Array | undefined {
     const { raft, options, leads } = this.#loop;
     if (options.hashCheck === undefined || this.#own === undefined) return undefined;
@@ -89,7 +88,9 @@ export class HashChecks {
     return hashes;
   }
 
-  /** No hash can have a majority any more: nobody can say who is wrong, so nobody is stopped. */
+  /**
+   * Logs that no hash can reach a majority. No member is stopped, since any may be the wrong one.
+   */
   #dispute(index: number, hashes: Map<MemberId, string>, configuration: Configuration): void {
     if (index <= this.#disputedIndex) return;
     for (const hash of new Set(hashes.values())) {
@@ -104,7 +105,7 @@ export class HashChecks {
   }
 }
 
-/** True when a majority of voters, of both halves, is counted. */
+/** True if `counts` holds for a majority of voters in both halves. */
 function isMajority(configuration: Configuration, counts: (id: MemberId) => boolean): boolean {
   return [configuration.voters, configuration.votersOutgoing].every(
     (voters) => voters.length === 0 || voters.filter(counts).length * 2 > voters.length,

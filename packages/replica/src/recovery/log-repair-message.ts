@@ -10,39 +10,41 @@ import {
 } from '@lockstep/model';
 import type { Entry, EntryType } from '@lockstep/raft';
 
-/** Door of the gossip by which members mend their logs; older software passes it over. */
+/** Gossip topic for log repair. Older versions ignore it. */
 export const LOG_REPAIR = ':log';
 
 const FORMAT = 1;
 
-/** Neighbouring entries of one term. */
+/** Consecutive entries of one term. */
 export interface TermRun {
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;
 }
 
-/** "I lost the entries first … last." */
+/** Asks for the lost entries `first` to `last`. */
 export interface RepairRequest {
   readonly kind: 'request';
   readonly first: Index;
   readonly last: Index;
-  /** Their term, when the entries around them leave no other; else 0. */
+  /** Their term if the surrounding entries determine it, otherwise 0. */
   readonly term: Term;
-  /** Entries behind the lost ones that the sender holds: whoever holds one of them had the same
-   * log up to there (Raft §5.3, log matching). */
+  /**
+   * Entries that the sender holds after the lost ones. A member with one of them had the same log
+   * up to that entry (Raft §5.3, log matching).
+   */
   readonly known: readonly TermRun[];
 }
 
-/** What the sender holds of `first` … `last`; each entry is the one asked for. */
+/** The sender's entries in `first` to `last` that are certainly the lost ones. */
 export interface RepairAnswer {
   readonly kind: 'answer';
   readonly first: Index;
   readonly last: Index;
   readonly entries: readonly Entry[];
-  /** Why there are not more, for people. */
+  /** Why there are no more entries, for log messages. */
   readonly reason: string;
-  /** The sender's own log is whole, so that its vote counts. */
+  /** The sender's own log is intact, so it may vote. */
   readonly isTrusted: boolean;
 }
 
@@ -50,7 +52,7 @@ export type RepairMessage = RepairRequest | RepairAnswer;
 
 export function encodeRepair(message: RepairMessage): Uint8Array {
   const writer = new BinaryWriter(256);
-  // Place of the checksum.
+  // Reserves room for the checksum.
   writer
     .u32(0)
     .u8(FORMAT)
@@ -73,7 +75,7 @@ export function encodeRepair(message: RepairMessage): Uint8Array {
   return bytes;
 }
 
-/** Twin of the above; entry data are views. Throws BinaryFormatError when malformed. */
+/** Entry data are views of `bytes`. Throws BinaryFormatError if malformed. */
 export function decodeRepair(bytes: Uint8Array): RepairMessage {
   const reader = new BinaryReader(bytes);
   if (reader.u32() !== crc32(bytes.subarray(4))) throw new BinaryFormatError('checksum is wrong');

@@ -22,7 +22,7 @@ import {
 import type { Recovered } from './recovery.ts';
 import { RepairResponder } from './repair-responder.ts';
 
-/** Term runs told with a request; more would hardly help to find a common entry. */
+/** Term runs per request. More would hardly help to find a common entry. */
 const RUNS_MAX = 64;
 /** Election timeouts within which the leader, or all others, must have answered. */
 const PATIENCE_ELECTIONS = 4;
@@ -32,7 +32,7 @@ interface Gap {
   readonly last: Index;
 }
 
-/** First run of indexes behind `from` that the salvage lacks; undefined when it lacks none. */
+/** The first range of indexes from `from` on that the salvage lacks, if any. */
 export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined {
   let first = from;
   while (first <= last && entries.has(first)) first += 1;
@@ -43,18 +43,18 @@ export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined 
 }
 
 /**
- * Mends a log that is damaged somewhere in the middle (protocol-aware
- * recovery, FAST'18): lost entries whose effect the image holds are not needed, others come from
- * members that certainly held the same log. Until then raft stands still, since the first write
- * would give up what is good behind the damage: the member neither votes nor acknowledges. What
- * nobody can give is replaced by the leader, if there is one; otherwise the member waits, and stops
- * once every voter has said that the entries are lost. It never guesses.
+ * Repairs a log that is damaged in the middle (protocol-aware recovery, FAST'18). Lost entries that
+ * the checkpoint does not cover are fetched from members that certainly had the same log.
+ *
+ * Raft is paused meanwhile, because its first write would discard the intact entries after the
+ * damage. If no peer has the entries, the leader's log replaces them. Without a leader the member
+ * waits, and stops once every voter has reported them lost.
  */
 export class LogRepair {
   readonly #loop: Loop;
   readonly #recovered: Recovered;
   readonly #responder: RepairResponder;
-  /** Grows by what others give; undefined when there is nothing to repair, or no more. */
+  /** Grows as peers supply entries. Undefined if there is nothing left to repair. */
   #salvage: Salvage | undefined;
   readonly #entries: Map<Index, Entry>;
   /** First index that must be restored. */
@@ -71,19 +71,18 @@ export class LogRepair {
     const checkpoint = (recovered.installed ?? recovered.position).index;
     this.#start = Math.max(salvage?.from ?? 0, checkpoint + 1);
     this.#entries = new Map(salvage?.entries);
-    // What the image holds needs no entries.
+    // Entries that the checkpoint covers are not needed.
     const isNeeded = salvage !== undefined && salvage.last > checkpoint;
     this.#salvage = isNeeded ? { ...salvage, entries: this.#entries } : undefined;
     this.#movedMs = loop.nowMs;
     this.#responder = new RepairResponder(recovered.log, () => this.#salvage);
   }
 
-  /** Raft stands still meanwhile. */
+  /** Raft is paused while this is true. */
   get pending(): boolean {
     return this.#salvage !== undefined;
   }
 
-  /** For status: what is missing. */
   get missing(): string {
     const gap = this.#gap;
     return gap === undefined ? '' : `entries ${gap.first} to ${gap.last} are missing`;
@@ -104,7 +103,7 @@ export class LogRepair {
   tick(nowMs: number): void {
     const { settings, forwarder, renewals, reader } = this.#loop;
     const { electionMs } = settings;
-    // Clients are told in time, as without a leader.
+    // Requests still time out, as they do without a leader.
     forwarder.tick(nowMs, electionMs);
     renewals.tick(nowMs, electionMs);
     reader.tick(nowMs);
@@ -114,7 +113,7 @@ export class LogRepair {
     this.#ask();
   }
 
-  /** True when a message is not for raft now. */
+  /** True if the message must be withheld from Raft. */
   holds(from: MemberId, message: Message | SnapshotMessage): boolean {
     if (!this.pending) return false;
     if (message.kind === 'snapshot-begin') {
@@ -124,7 +123,7 @@ export class LogRepair {
     if (message.kind !== 'append' && message.kind !== 'heartbeat') return true;
     const { raft, outbox, nowMs } = this.#loop;
     if (message.term < raft.term) {
-      // As raft would: a leader that never hears of the later term stays, and is of no use here.
+      // Answer as Raft would, so that a stale leader learns of the later term and steps down.
       const answer = { from: message.to, to: from, term: raft.term, readRound: 0 };
       outbox.add(from, { kind: 'heartbeat-response', ...answer });
     } else if (this.#leader !== from) {
@@ -134,7 +133,7 @@ export class LogRepair {
     return true;
   }
 
-  /** Another member lost entries, or answers. */
+  /** Handles a peer's repair request or answer. */
   received(from: MemberId, payload: Uint8Array): void {
     let message: ReturnType<typeof decodeRepair>;
     try {
@@ -154,7 +153,6 @@ export class LogRepair {
     this.#send(from, encodeRepair(answer));
   }
 
-  // ---- asking --------------------------------------------------------------------------------
 
   get #gap(): Gap | undefined {
     return this.#salvage === undefined ? undefined : gapIn(this.#salvage, this.#start);
@@ -207,7 +205,6 @@ export class LogRepair {
     return runs;
   }
 
-  // ---- answers -------------------------------------------------------------------------------
 
   #answered(from: MemberId, answer: RepairAnswer): void {
     const gap = this.#gap;
@@ -238,7 +235,7 @@ export class LogRepair {
     else this.#ask();
   }
 
-  /** The leader replaces what nobody can give; without one the member stops when all said no. */
+  /** Lets the leader replace entries that no peer has. Without a leader, stops if all lack them. */
   #hasGivenUp(nowMs: number): boolean {
     const { settings, configuration } = this.#loop;
     const isLate = nowMs - this.#movedMs > PATIENCE_ELECTIONS * settings.electionMs;
@@ -253,7 +250,7 @@ export class LogRepair {
     const others = configuration.voters.filter((id) => id !== settings.member);
     const answers = others.map((id) => this.#answers.get(id));
     if (!isLate || answers.includes(undefined)) return false;
-    // Members enough with a whole log will elect a leader.
+    // Enough members have an intact log to elect a leader.
     if (answers.filter((answer) => answer!.isTrusted).length * 2 > configuration.voters.length) {
       return false;
     }
@@ -269,9 +266,8 @@ export class LogRepair {
     this.#loop.fatal(new LockstepError('LOG_LOST', first, last, file, offset, reason, said));
   }
 
-  // ---- the end -------------------------------------------------------------------------------
 
-  /** The log is what it was: one record, the first behind the damage, makes that durable. */
+  /** Restores the entries. One record, the first after the damage, makes the repair durable. */
   #finish(): void {
     const { raft } = this.#loop;
     const salvage = this.#salvage!;
@@ -287,7 +283,7 @@ export class LogRepair {
     this.#say(`entries ${this.#start} to ${salvage.last} are repaired`);
   }
 
-  /** Raft goes on; trusted when nothing but entries was lost, and those are here. */
+  /** Resumes Raft. The member may vote if only entries were lost and all are recovered. */
   #release(whole: Salvage | undefined): void {
     const { installed, trust, log } = this.#recovered;
     if (whole?.isComplete === true) {
@@ -298,7 +294,7 @@ export class LogRepair {
     this.#loop.wake();
   }
 
-  /** What is behind the damage is given up: the leader's log replaces it. */
+  /** Discards everything after the damage. The leader's log replaces it. */
   #abandon(reason: string): void {
     this.#say(`${this.missing}: ${reason}; the leader's log replaces all later entries`);
     this.#salvage = undefined;

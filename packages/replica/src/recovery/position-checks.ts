@@ -47,7 +47,7 @@ export interface PositionHost {
 
 /** State of the current connection to one peer. */
 class Connection {
-  /** When to send the peer what is remembered of it; repeated until its position comes. */
+  /** When to send the peer its remembered position. Repeated until its own position arrives. */
   remindAtMs = Number.NEGATIVE_INFINITY;
   /** The peer's memory of this member was checked, so positions may replace it. */
   isChecked = false;
@@ -76,17 +76,17 @@ const NO_ENTRY: EntryId = { index: 0, term: 0, time: 0, wall: 0 };
  *
  * An older copy of a directory looks like a member that was offline; only its peers can tell. So
  * members report their durable position to each other, and the first message on a new connection
- * returns what the sender remembers. A member that has less stops before it answers that peer.
- * A copy that meets no peer with such a memory goes unnoticed.
+ * returns what the sender remembers. A member that has less stops before it answers that peer. A
+ * copy that meets no peer with such a memory goes unnoticed.
  *
- * Every check throws a LockstepError, which ends the turn and the member.
+ * Every check throws a LockstepError, which ends the iteration and the member.
  */
 export class PositionChecks {
   readonly #host: PositionHost;
   readonly #processId: number;
   /** What this process found on disk. */
   readonly #found: { incarnation: Incarnation; hardState: HardState; lastIndex: Index };
-  /** A damaged log is known to lack promises, and the member abstains until it has caught up. */
+  /** A damaged log is expected to lack votes and entries. The member abstains until caught up. */
   readonly #wasDamaged: boolean;
   readonly #remembered = new Map<MemberId, Position>();
   readonly #connections = new Map<MemberId, Connection>();
@@ -128,7 +128,7 @@ export class PositionChecks {
     return true;
   }
 
-  /** Raft's finding about a message of the leader. */
+  /** Raft found that a message of the leader contradicts this member's log. */
   contradicted({ kind, leader, index }: Contradiction): void {
     if (kind === 'diverged') throw diverged(index, leader);
     if (this.#wasDamaged) return;
@@ -143,7 +143,7 @@ export class PositionChecks {
     throw outdated(`the cluster has seen incarnation ${recorded}, the directory has not`);
   }
 
-  /** Once per turn, before the frames leave: a vote and the position that holds it go together. */
+  /** Call before an iteration's frames are sent, so that a vote travels with its position. */
   send(nowMs: number): void {
     if (this.#connections.size === 0) return;
     const { settings, outbox, trust } = this.#host;
@@ -168,7 +168,9 @@ export class PositionChecks {
     return this.#host.machine.members().find(({ id }) => id === member)?.incarnation ?? 0;
   }
 
-  /** Before each apply. Raft compares terms only, and a lost vote allows two leaders in one. */
+  /**
+   * Runs before each apply. Raft compares only terms, and a lost vote allows two leaders in a term.
+   */
   compareHistories(): void {
     const { raft, outbox } = this.#host;
     for (const [peer, connection] of this.#connections) {

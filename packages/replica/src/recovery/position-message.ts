@@ -12,7 +12,7 @@ export const POSITION = ':position';
 export const REMEMBERED = ':remembered';
 export const DIVERGED = ':diverged';
 
-/** A committed entry. Its time stamps tell it from another entry of the same index and term. */
+/** A committed entry. Its timestamps distinguish it from another of the same index and term. */
 export interface EntryId {
   readonly index: Index;
   readonly term: Term;
@@ -47,7 +47,6 @@ export function encodePosition(position: Position): Uint8Array {
   return writePosition(new BinaryWriter(64), position).take();
 }
 
-/** Throws BinaryFormatError when malformed. */
 export function readPosition(reader: BinaryReader): Position {
   return {
     processId: reader.f64(),
@@ -68,7 +67,6 @@ export function encodeRemembered({ recorded, position }: Remembered): Uint8Array
   return (position === undefined ? writer : writePosition(writer, position)).take();
 }
 
-/** Throws BinaryFormatError when malformed. */
 export function readRemembered(reader: BinaryReader): Remembered {
   const recorded = reader.varint();
   return { recorded, position: reader.u8() === 0 ? undefined : readPosition(reader) };

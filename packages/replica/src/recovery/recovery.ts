@@ -21,9 +21,9 @@ import { isOnlyVoter } from '../membership/next-configuration.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { gapIn } from './log-repair.ts';
 
-/** What this member may do while parts of its disk are not to be trusted. */
+/** Restrictions on this member after disk trouble. */
 export interface Trust {
-  /** The log is whole, or caught up since: votes count without everybody's. */
+  /** The log is intact or has caught up. Otherwise this member's vote is only conditional. */
   mayVote: boolean;
   outOfSpace: boolean;
 }
@@ -34,7 +34,6 @@ export interface RecoveryHandlers extends LogStoreHandlers {
   checkpointWritten(durable: CheckpointPosition | undefined): void;
 }
 
-/** Everything a member starts from. */
 export interface Recovered {
   readonly log: LogStore;
   readonly logState: LogState;
@@ -42,9 +41,9 @@ export interface Recovered {
   readonly writer: CheckpointWriter;
   readonly position: CheckpointPosition;
   readonly trust: Trust;
-  /** The image was set aside: state must come from the leader before anything else. */
+  /** The checkpoint was set aside: state must come from the leader before anything else. */
   readonly checkpointLost: boolean;
-  /** A crash came between the pointer to an installed image and the log's restart behind it. */
+  /** Set after a crash between switching to an installed checkpoint and restarting the log. */
   readonly installed: SnapshotMeta | undefined;
 }
 
@@ -54,10 +53,9 @@ export type RecoveryDone = (
 ) => void;
 
 /**
- * Opens log and image and loads the state: the log first, then the image named by the
- * data directory. An image that is damaged, ahead of the log or behind its beginning is set
- * aside. The state is then rebuilt from the log if that still begins with entry 1, and otherwise
- * fetched from a peer; a member without peers then refuses to start.
+ * Opens the log, then the checkpoint named by the data directory, and loads the state. An unusable
+ * checkpoint is set aside. The state is then rebuilt from the log if that still begins with entry
+ * 1, and otherwise fetched from a peer. A member without peers then refuses to start.
  */
 export function recover(
   options: ReplicaOptions,
@@ -113,7 +111,7 @@ class Recovery {
     }
     images.open(name, false, (error, store) => {
       if (error?.code === 'ENOENT') {
-        // A crash came between setting it aside and putting an empty one in force.
+        // A crash came between setting it aside and activating an empty one.
         this.#startAfresh(name, 'it is missing');
         return;
       }
@@ -162,8 +160,8 @@ class Recovery {
     if (index < firstIndex - 1) {
       this.#setAside(name, store, `it is at ${index}, the log begins at ${firstIndex}`);
     } else if (this.#log.term(index) !== term) {
-      // The log ends before the image or, where the record that replaced its end was lost, holds
-      // entries there that were never committed.
+      // The log ends before the checkpoint. Or the record that replaced its tail was lost, and it
+      // holds entries there that were never committed.
       mark('install finished at start');
       this.#finish(machine, writer, this.#logStart, false, position);
     } else {
@@ -252,7 +250,7 @@ class Recovery {
     this.#done(undefined, parts);
   }
 
-  /** Damage that neither the image nor anybody else can make good. */
+  /** Fails the start if neither the checkpoint nor a peer can make up for the log's damage. */
   #isLost(checkpointIndex: Index): boolean {
     const { health, configuration, salvage, damage } = this.#state;
     if (health !== 'damaged' || !this.#isAlone(configuration)) return false;
@@ -298,10 +296,7 @@ export function nextCheckpointName(name: string): string {
   return `image-${Number(name.slice(name.lastIndexOf('-') + 1)) + 1}`;
 }
 
-/**
- * Makes an empty image and puts it in force. A leftover of that name, made just before a crash and
- * never put in force, is removed first.
- */
+/** Creates and activates an empty checkpoint, after removing any leftover of a crash. */
 function createCheckpoint(
   options: ReplicaOptions,
   name: string,

@@ -3,18 +3,17 @@ import type { Entry } from '@lockstep/raft';
 import type { LogStore, Salvage } from '@lockstep/storage';
 import type { RepairAnswer, RepairRequest, TermRun } from './log-repair-message.ts';
 
-/** Data of one answer: it shares the control channel with heartbeats. */
+/** Limits an answer, because it shares the control channel with heartbeats. */
 const ANSWER_BYTES_MAX = 512 * 1024;
 
 /**
- * Gives out entries that another member lost. An entry is given only if it is certainly the lost
- * one: either both logs hold the same entry further on, so that they are the same up to there, or
- * index and term are those of the lost one (Raft §5.3, log matching). A log that is damaged itself
- * gives what it still holds.
+ * Supplies entries that another member lost, even from a log that is itself damaged. An entry is
+ * sent only if it is certainly the lost one: both logs share a later entry, or its index and term
+ * match (Raft §5.3, log matching).
  */
 export class RepairResponder {
   readonly #log: LogStore;
-  /** Of a log that is damaged itself and not repaired yet. */
+  /** Set while this member's own log is damaged. */
   readonly #salvage: () => Salvage | undefined;
 
   constructor(log: LogStore, salvage: () => Salvage | undefined) {
@@ -22,7 +21,7 @@ export class RepairResponder {
     this.#salvage = salvage;
   }
 
-  /** Undefined while entries must first come from disk: whoever asks will ask again. */
+  /** Undefined while entries are being read from disk. The requester will ask again. */
   answer(request: RepairRequest, isTrusted: boolean): RepairAnswer | undefined {
     const { first, last, term } = request;
     const meeting = this.#meeting(request.known);
@@ -43,7 +42,7 @@ export class RepairResponder {
     return { kind: 'answer', first, last, entries, reason: this.#reason(first), isTrusted };
   }
 
-  /** The last entry that both logs hold; 0 when there is none that is known to both. */
+  /** Index of the last entry known to be in both logs, or 0. */
   #meeting(known: readonly TermRun[]): Index {
     for (let at = known.length - 1; at >= 0; at--) {
       const { first, last, term } = known[at]!;

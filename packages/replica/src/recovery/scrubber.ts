@@ -10,23 +10,22 @@ import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
 import { POSITION_KEY } from '../checkpoint/checkpoint-writer.ts';
 import type { Loop } from '../loop/loop.ts';
 
-/** Read in one go; the pause behind it keeps the rate. */
+/** Bytes per read. A pause after each read keeps the rate. */
 const STEP_BYTES = 64 * 1024;
 
-/** What scrubbing has done in this life. */
+/** Totals since this process started. */
 export interface ScrubStatus {
   readonly rounds: number;
   readonly bytes: number;
-  /** Damages found. */
   readonly damages: number;
 }
 
 type LogDamage = Parameters<NonNullable<LogStoreHandlers['damaged']>>[0];
 
 /**
- * Reads log and image again at a bounded rate and verifies every record:
- * damage is met while others still hold what it took. A damaged part of the log goes as soon as the
- * image holds its effect; a damaged image is fetched from the leader, a leader hands over before.
+ * Rereads and verifies the log and checkpoint at a bounded rate, to find damage while peers still
+ * have the data. A damaged part of the log is dropped once the checkpoint covers it. A damaged
+ * checkpoint is fetched from the leader; a leader transfers leadership first.
  */
 export class Scrubber {
   readonly #loop: Loop;
@@ -50,12 +49,11 @@ export class Scrubber {
     return { rounds: this.#rounds, bytes: this.#bytes, damages: this.#damages };
   }
 
-  /** Why the image in force is not to be trusted; empty when it is. */
+  /** Why the active checkpoint cannot be trusted. Empty if it is intact. */
   get checkpointDamage(): string {
     return this.#checkpointDamage;
   }
 
-  /** Once per tick. */
   tick(nowMs: number): void {
     const { settings, checkpointLost, repair, trust } = this.#loop;
     if (this.#checkpointDamage !== '') this.#replaceCheckpoint(nowMs);
@@ -108,7 +106,7 @@ export class Scrubber {
     this.#store = store;
     this.#snapshot ??= store.snapshot();
     this.#snapshot.next(STEP_BYTES, (error, records) => {
-      // Another image is in force now: that one was verified when it was loaded.
+      // Another checkpoint is active now, and was verified when it was loaded.
       if (this.#loop.stopped || this.#loop.writer.store !== store) {
         this.#endRound();
         return;
@@ -150,11 +148,11 @@ export class Scrubber {
     this.#endRound();
   }
 
-  /** Memory holds the live state but not the versions of history: the whole image comes anew. */
+  /** Memory has the live state but not the history, so the whole checkpoint must be fetched. */
   #replaceCheckpoint(nowMs: number): void {
     const loop = this.#loop;
     const { voters } = loop.configuration;
-    // Alone it can only be told; the next start would refuse it.
+    // A sole voter can only report the damage. Its next start would refuse the checkpoint.
     if (voters.every((id) => id === loop.settings.member)) return;
     if (loop.leads) {
       loop.transfers.volunteer(nowMs, loop.settings.electionMs);

@@ -3,7 +3,7 @@ import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 
-/** Under steady load the queue never empties: its used part is cut off now and then. */
+/** Under steady load the queue never empties, so its consumed part is trimmed at this length. */
 const QUEUE_TRIM = 1024;
 
 export interface ApplierOptions {
@@ -11,9 +11,8 @@ export interface ApplierOptions {
   readonly sink: ApplySink;
   readonly writer: () => CheckpointWriter;
   readonly backlogBytesMax: number;
-  /** A Configuration entry was applied; returns the configuration now in force. */
+  /** Applies a Configuration entry, and returns the new configuration. */
   configured(change: Uint8Array): Configuration;
-  /** An entry is applied whole. */
   applied(index: Index): void;
 }
 
@@ -30,7 +29,7 @@ export class Applier {
   #at = 0;
   #entry: Entry | undefined;
   #configurationBytes: Uint8Array | undefined;
-  /** A snapshot is being installed: nothing applies until it is in force or given up. */
+  /** Apply is suspended, for example while a snapshot is installed. */
   #held = false;
 
   constructor(machine: StateMachine, configuration: Configuration, options: ApplierOptions) {
@@ -43,7 +42,6 @@ export class Applier {
     return this.#configuration;
   }
 
-  /** Entries handed over and not applied. */
   get waiting(): number {
     return this.#queue.length - this.#at + (this.#entry === undefined ? 0 : 1);
   }
@@ -52,7 +50,6 @@ export class Applier {
     for (const entry of entries) this.#queue.push(entry);
   }
 
-  /** True while an entry has begun and not ended. */
   get midEntry(): boolean {
     return this.#entry !== undefined;
   }
@@ -68,7 +65,7 @@ export class Applier {
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       if (!this.#machine.next()) this.#finish();
-      // After each: any of them may take all of its budget.
+      // Check after every transaction, since any one may use its whole budget.
       if (clock.monotonicMs() >= endMs) return true;
     }
   }
@@ -110,7 +107,7 @@ export class Applier {
     this.#options.applied(index);
   }
 
-  /** Goes on behind an installed snapshot: what was waiting is in its state, or comes again. */
+  /** Continues after an installed snapshot, dropping the queued entries that it covers. */
   replace(machine: StateMachine, configuration: Configuration): void {
     const index: Index = machine.appliedIndex;
     this.#machine = machine;

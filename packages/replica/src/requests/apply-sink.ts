@@ -17,7 +17,7 @@ export interface ApplySinkOptions {
   readonly renewals: Renewals;
   readonly subscribers: Subscribers;
   readonly nowMs: () => number;
-  /** This member's incarnation is void: its lease expired, or another life said hello. */
+  /** This incarnation is void: its lease expired, or another process of this member said hello. */
   expired(incarnation: Incarnation): void;
 }
 
@@ -33,7 +33,7 @@ export function adapterSinkOf(loop: Loop): AdapterSink {
   });
 }
 
-/** Sorts what apply reports: events to the doors, outcomes to whoever waits here. */
+/** Routes what apply reports: events to the adapters, outcomes to local waiters. */
 class AdapterSink implements ApplySink {
   readonly #options: ApplySinkOptions;
   readonly #member: MemberId;

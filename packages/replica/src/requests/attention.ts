@@ -3,7 +3,7 @@ import type { MemberId } from '@lockstep/model';
 /** Name of the gossip by which a member says whether it is idle. Older versions ignore it. */
 const IDLE = ':idle';
 
-/** A member stays attentive for so long after a client last depended on it. */
+/** How long a member stays attentive after a client last depended on it. */
 const ATTENTIVE_MS = 1000;
 /** Gossip is best effort, so it is repeated. */
 const REPEAT_MS = 5000;
@@ -39,7 +39,7 @@ export class Attention {
     if (this.#idle) this.#announce(false);
   }
 
-  /** Once per turn. `listening`: a client waits for events here. */
+  /** Called once per iteration. `listening`: a client waits for events here. */
   update(listening: boolean, nowMs: number): void {
     if (listening || this.#attended) this.#attentiveUntilMs = nowMs + ATTENTIVE_MS;
     this.#attended = false;

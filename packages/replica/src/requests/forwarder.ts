@@ -14,10 +14,10 @@ import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandWaiter } from '../contract.ts';
 import { PendingCommands } from './pending-commands.ts';
 
-/** The leadership that this member's commands are handed to. */
+/** The leader to which this member's commands are sent. */
 interface Target {
   readonly leader: MemberId;
-  /** Link to that leader, or 0 when it is this member itself. */
+  /** Number of the connection to the leader, or 0 if this member leads. */
   readonly link: number;
   readonly term: Term;
 }
@@ -25,9 +25,9 @@ interface Target {
 const NOBODY: Target = { leader: NO_MEMBER, link: 0, term: 0 };
 
 /**
- * This member's own commands on their way into the log. They are handed to one leader
- * over one link in order; from the lowest number not applied again whenever leader, term or link
- * change, after a refusal, when a gap was voided, and after an election timeout without progress.
+ * Sends this member's commands to the leader, in order and over one connection. Resends from the
+ * lowest unapplied sequence when the leader, term or connection changes, after a refusal or a
+ * voided gap, and after an election timeout without progress.
  */
 export class Forwarder {
   readonly pending = new PendingCommands();
@@ -35,17 +35,17 @@ export class Forwarder {
   readonly #bytesMax: number;
   #incarnation: Incarnation;
   #target: Target = NOBODY;
-  /** Next number to hand to the target. */
+  /** Next sequence to send. */
   #next: Sequence = 1;
-  /** Numbers from here on are unhurried: they go only with other commands. */
+  /** Sequences from here on are unhurried: they are sent only with other commands. */
   #unhurried: Sequence = 1;
-  /** Numbers below were told failed or unknown; deadlines grow with the number. */
+  /** Sequences below this have timed out. Deadlines grow with the sequence. */
   #expired: Sequence = 1;
   #bytesHanded = 0;
   #progressMs = 0;
-  /** A refusal says that nobody leads there: wait for news, or for the progress timer. */
+  /** The target said that it does not lead. Wait for a new leader or the progress timeout. */
   #refused = false;
-  /** Copies that are still in the log concern nobody. */
+  /** This member was removed, so the results of its commands are ignored. */
   #over = false;
 
   constructor(member: MemberId, incarnation: Incarnation, bytesMax: number) {
@@ -78,7 +78,7 @@ export class Forwarder {
     return sequence;
   }
 
-  /** True while unhurried commands wait for company. */
+  /** True while unhurried commands wait for another command. */
   get isHolding(): boolean {
     return this.#unhurried < this.pending.next;
   }
@@ -87,7 +87,7 @@ export class Forwarder {
     this.#unhurried = this.pending.next;
   }
 
-  /** The leadership in force; a change resends. `link` 0 for another leader: there is no link. */
+  /** Resends if the target changed. `link` is 0 if another leader is not connected. */
   retarget(leader: MemberId, link: number, term: Term, nowMs: number): void {
     const reachable = leader === this.#member || (leader !== NO_MEMBER && link !== 0);
     const { leader: wasLeader, link: wasLink, term: wasTerm } = this.#target;
@@ -100,7 +100,7 @@ export class Forwarder {
     this.resend(nowMs);
   }
 
-  /** Starts again behind the last number applied. */
+  /** Restarts from the first unapplied sequence. */
   resend(nowMs: number): void {
     this.#next = this.pending.first;
     this.#bytesHanded = 0;
@@ -108,7 +108,7 @@ export class Forwarder {
     this.#progressMs = nowMs;
   }
 
-  /** The leader wants another number next, or (0) does not lead. */
+  /** The target expects another sequence next. 0 means that it does not lead. */
   refused(expected: Sequence, nowMs: number): void {
     if (expected === 0) {
       this.#refused = true;
@@ -119,7 +119,7 @@ export class Forwarder {
     if (expected > this.#next && expected <= this.pending.next) this.#next = expected;
   }
 
-  /** The next commands for `leader`, not yet counted as handed; undefined when there are none. */
+  /** The next commands for `leader`, if any. They count as sent only after `handed`. */
   peek(leader: MemberId, bytesMax: number, countMax: number): Run | undefined {
     const first = this.#next;
     const { pending } = this;
@@ -138,24 +138,24 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  /** True while there are commands that the present target has not been given. */
+  /** True while there are commands to send to the current target. */
   get hasMore(): boolean {
     return this.#next < this.#unhurried && this.#bytesHanded < this.#bytesMax;
   }
 
-  /** A run that `peek` gave has been handed over: its outcome is unknown from here. */
+  /** Marks a run from `peek` as sent. From now on a timeout means an unknown outcome. */
   handed(run: Run, nowMs: number): void {
     if (this.#next === this.pending.first) this.#progressMs = nowMs;
     for (let i = 0; i < run.commands.length; i++) {
       const pending = this.pending.get(run.first + i)!;
-      // A body that was emptied before leaves no copy with a body.
+      // An emptied command is sent without its body, so it cannot take effect.
       if (pending.command.length > 0) pending.handed = true;
       this.#bytesHanded += pending.command.length;
     }
     this.#next = run.first + run.commands.length;
   }
 
-  /** The outcome of one of this incarnation's numbers, in log order. */
+  /** Takes the outcomes of this incarnation's commands, in log order. */
   result(sequence: Sequence, outcome: CommandOutcome, nowMs: number): void {
     if (this.#over) return;
     if (outcome.kind === 'void') {
@@ -178,7 +178,7 @@ export class Forwarder {
     waiter?.applied(outcome);
   }
 
-  /** A snapshot holds everything up to `sequence`: those outcomes will never be seen here. */
+  /** A snapshot covers everything up to `sequence`, so those outcomes are unknown here. */
   skipTo(sequence: Sequence, nowMs: number): void {
     const { pending } = this;
     const error = new LockstepError('UNKNOWN_OUTCOME');
@@ -187,7 +187,7 @@ export class Forwarder {
     this.resend(nowMs);
   }
 
-  /** Tells those whose time is over, and resends when nothing moved for `stuckMs`. */
+  /** Fails the commands that have timed out, and resends after `stuckMs` without progress. */
   tick(nowMs: number, stuckMs: number): void {
     const { pending } = this;
     if (this.#expired < pending.first) this.#expired = pending.first;
@@ -195,12 +195,12 @@ export class Forwarder {
       const command = pending.get(this.#expired);
       if (command === undefined) break;
       if (command.deadlineMs === Number.POSITIVE_INFINITY) {
-        // A hello waits for ever, but holds up nobody behind it.
+        // A hello has no deadline, and must not keep later commands from timing out.
         this.#expired++;
         continue;
       }
       if (command.deadlineMs > nowMs) break;
-      // Its body no longer counts; left in the sum, it would shrink the window for good.
+      // Subtract the dropped body, or it would shrink the window permanently.
       if (this.#expired < this.#next) {
         this.#bytesHanded = Math.max(0, this.#bytesHanded - command.command.length);
       }
@@ -215,20 +215,20 @@ export class Forwarder {
     this.resend(nowMs);
   }
 
-  /** This incarnation is over: all its commands end, numbers start again at 1. */
+  /** Fails all commands of the old incarnation. Sequences restart at 1. */
   restart(incarnation: Incarnation): void {
     invariant(incarnation > this.#incarnation, `incarnation ${incarnation} is not newer`);
     this.#incarnation = incarnation;
     this.abandon('NOT_READY');
   }
 
-  /** The member has been removed: nothing of it applies any more. */
+  /** Called when this member has been removed: none of its commands will apply. */
   end(): void {
     this.#over = true;
     this.abandon('NOT_READY');
   }
 
-  /** Ends everything: `unknown` for what a leader may hold, else `code`. */
+  /** Fails all commands: with UNKNOWN_OUTCOME if a leader may hold them, otherwise with `code`. */
   abandon(code: 'NOT_READY' | 'STOPPING'): void {
     this.#next = 1;
     this.#unhurried = 1;

@@ -1,22 +1,22 @@
 import { EMPTY_BYTES, invariant, type Sequence } from '@lockstep/model';
 import type { CommandWaiter } from '../contract.ts';
 
-/** One command of this member that has a number and is not yet known to be applied. */
+/** A command of this member that has a sequence and is not yet known to be applied. */
 export interface PendingCommand {
   readonly sequence: Sequence;
-  /** Emptied once its client was told failed or unknown: then only the number is still owed. */
+  /** Emptied after its client got an error. The sequence must still be sent, to leave no gap. */
   command: Uint8Array;
-  /** Undefined when nobody waits, or no longer. */
+  /** Undefined if there was no waiter, or it was already answered. */
   waiter: CommandWaiter | undefined;
-  /** Monotonic milliseconds after which the client is told that no answer came. */
+  /** Monotonic time at which the request times out. */
   readonly deadlineMs: number;
   /** True once any leader may hold a copy with its body: the outcome is then unknown. */
   handed: boolean;
 }
 
 /**
- * This member's unapplied commands as a ring indexed by sequence: numbers are given
- * without holes, and since they apply in order they also leave in order.
+ * This member's unapplied commands, in a ring indexed by sequence. Sequences have no gaps and apply
+ * in order, so commands also leave in order.
  */
 export class PendingCommands {
   #slots: (PendingCommand | undefined)[] = new Array(1024);
@@ -25,12 +25,11 @@ export class PendingCommands {
   #next: Sequence = 1;
   #bytes = 0;
 
-  /** Lowest number not yet applied; equals `next` when nothing is pending. */
+  /** Lowest sequence not yet applied. Equals `next` when nothing is pending. */
   get first(): Sequence {
     return this.#first;
   }
 
-  /** The number that the next command gets. */
   get next(): Sequence {
     return this.#next;
   }
@@ -57,7 +56,7 @@ export class PendingCommands {
     return this.#slots[sequence & this.#mask];
   }
 
-  /** Takes the oldest command out; its number has been applied here. */
+  /** Removes the oldest command, once its sequence has been applied. */
   shift(): PendingCommand {
     const at = this.#first & this.#mask;
     const pending = this.#slots[at];
@@ -75,7 +74,7 @@ export class PendingCommands {
     pending.waiter = undefined;
   }
 
-  /** Starts again at 1 for a new incarnation; hands back what was pending, oldest first. */
+  /** Restarts at 1 for a new incarnation. Returns the pending commands, oldest first. */
   reset(): PendingCommand[] {
     const left: PendingCommand[] = [];
     while (this.count > 0) left.push(this.shift());

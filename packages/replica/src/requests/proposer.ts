@@ -19,7 +19,7 @@ import type { Forwarder } from './forwarder.ts';
 interface Origin {
   readonly incarnation: Incarnation;
   readonly link: number;
-  /** Number that follows those taken over this link. */
+  /** The next sequence expected on this connection. */
   expected: Sequence;
 }
 
@@ -29,9 +29,8 @@ export interface EntryTimes {
 }
 
 /**
- * The leader's side of commands and renewals: gathers those of all members and makes entries of
- * them, within the limits of an entry, renewals first. An origin's runs are taken
- * from its newest link only, without holes, so that they stand in the log in the order given.
+ * Batches the commands and renewals of all members into entries on the leader. Accepts an origin's
+ * runs only from its newest connection and without gaps, so they enter the log in order.
  */
 export class Proposer {
   readonly #member: MemberId;
@@ -42,7 +41,7 @@ export class Proposer {
   #commands: Uint8Array[] = [];
   #tick = false;
   #term: Term = 0;
-  /** Of the last entry with commands of members: how many, and when it was made. */
+  /** Size and time of the last entry that held members' commands. */
   lastEntry = { commands: 0, madeMs: 0 };
 
   constructor(member: MemberId, forwarder: Forwarder) {
@@ -50,14 +49,14 @@ export class Proposer {
     this.#forwarder = forwarder;
   }
 
-  /** This member leads in `term`: what it gathered in a former one does not count. */
+  /** Drops whatever was gathered in an earlier term. */
   enterTerm(term: Term): void {
     if (term === this.#term) return;
     this.#term = term;
     this.clear();
   }
 
-  /** Nothing gathered is of use any more: origins resend when they see the new leader. */
+  /** Nothing is lost by this: origins resend when they see the new leader. */
   clear(): void {
     this.#origins.clear();
     this.#runs = [];
@@ -67,9 +66,9 @@ export class Proposer {
   }
 
   /**
-   * Takes a run that came over `link`. Returns the number wanted instead when numbers are missing
-   * before it, 0 when it was taken or is of no use any more. `applied`: last number of the origin's
-   * incarnation that is applied here; others than this link may have brought it.
+   * Takes a forwarded run. Returns the expected sequence if there is a gap before the run, and 0 if
+   * it was taken or is obsolete. `applied` is the last applied sequence of the origin's
+   * incarnation, which may have arrived over another connection.
    */
   takeRun(link: LinkInfo, run: Run, applied: Sequence): Sequence {
     const { origin, incarnation, first, commands } = run;
@@ -80,7 +79,8 @@ export class Proposer {
       return 0;
     }
     if (known?.link !== link.link || known.incarnation !== incarnation) {
-      // The origin begins each link behind its last applied number; apply voids what is not new.
+      // On each connection the origin restarts after its last applied sequence. Apply voids
+      // repeats.
       known = { incarnation, link: link.link, expected: first };
       this.#origins.set(origin, known);
     }
@@ -103,7 +103,7 @@ export class Proposer {
     this.#commands.push(command);
   }
 
-  /** An entry is wanted even if nothing is gathered: it lets due expiry happen. */
+  /** Requests an entry even if it is empty, so that due expiries run. */
   takeTick(): void {
     this.#tick = true;
   }

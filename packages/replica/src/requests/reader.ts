@@ -18,7 +18,7 @@ interface Times {
   readonly wallMs: number;
 }
 
-/** Barriers whose index is known; they wait for apply to reach it. */
+/** Reads whose index is known, waiting for apply to reach it. */
 interface Reached {
   readonly index: Index;
   readonly times: Times;
@@ -28,26 +28,25 @@ interface Reached {
 const CONTEXTS_IN_FLIGHT_MAX = 8;
 
 /**
- * Linearizable barriers (thesis §6.4), let through in the order in which they were given. Those of
- * one turn share one read index; a context is never used twice, not even on retry. A dropped
- * read is served by the next question in flight; without one it is asked again at the next tick or
- * with the next leader, until its time is over.
+ * Linearizable reads (thesis §6.4), completed in order. Reads of one iteration share one read
+ * index, and a context is never reused, even on retry. A dropped read joins the next request in
+ * flight. Without one, it is retried at the next tick or with the next leader, until it times out.
  */
 export class Reader {
   readonly #member: MemberId;
   readonly #incarnation: Incarnation;
   #gathered: Read[] = [];
-  /** Questions in flight by their counters, the oldest first. */
+  /** Read index requests in flight, by counter, oldest first. */
   readonly #asked = new Map<number, readonly Read[]>();
   /** In the order of their indexes. */
   #reached: Reached[] = [];
-  /** The newest question was dropped: the next one waits for a tick or a leader. */
+  /** The newest request was dropped, so the next waits for a tick or a leader. */
   #paused = false;
   #counter = 0;
   /** Apply has reached a read index at least once. */
   hasServed = false;
 
-  /** `incarnation` of the process: contexts of a former life must not come true in this one. */
+  /** `incarnation` keeps an answer to an earlier process from completing a read in this one. */
   constructor(member: MemberId, incarnation: Incarnation) {
     this.#member = member;
     this.#incarnation = incarnation;
@@ -67,7 +66,7 @@ export class Reader {
     return true;
   }
 
-  /** Once per turn: asks for what was gathered, as long as not too many questions are open. */
+  /** Requests one read index for the gathered reads, unless too many requests are open. */
   ask(raft: Raft): void {
     if (this.#paused || this.#gathered.length === 0) return;
     if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
@@ -82,7 +81,7 @@ export class Reader {
   state({ context, index }: ReadState, times: Times): void {
     if (!this.#isOpen(context)) return;
     const last = this.#reached.at(-1)?.index ?? 0;
-    // What was asked before it is served as well: its index is no older than they want.
+    // Earlier requests are served too: this index is at least as new as they need.
     for (const [counter, reads] of this.#asked) {
       if (counter > context.counter) return;
       this.#asked.delete(counter);
@@ -90,13 +89,13 @@ export class Reader {
     }
   }
 
-  /** The leader was lost. */
+  /** Called when Raft drops a request, because the leader was lost. */
   drop(context: ReadContext): void {
     if (!this.#isOpen(context)) return;
     const reads = this.#asked.get(context.counter)!;
     this.#asked.delete(context.counter);
     const next = [...this.#asked].find(([counter]) => counter > context.counter);
-    // Not spread into one call: there may be more of them than a call takes arguments.
+    // Use concat, not spread: there may be more reads than a call takes arguments.
     if (next !== undefined) this.#asked.set(next[0], reads.concat(next[1]));
     else {
       this.#gathered = reads.concat(this.#gathered);
@@ -108,7 +107,7 @@ export class Reader {
     return member === this.#member && incarnation === this.#incarnation && this.#asked.has(counter);
   }
 
-  /** Lets through what apply has reached. */
+  /** Completes the reads whose index is applied. */
   applied(index: Index): void {
     for (let next = this.#reached[0]; next !== undefined; next = this.#reached[0]) {
       if (next.index > index) return;
@@ -118,7 +117,6 @@ export class Reader {
     }
   }
 
-  /** Dropped reads may be asked again. */
   retry(): void {
     this.#paused = false;
   }
@@ -139,9 +137,9 @@ export class Reader {
   }
 
   #expire<T extends readonly Read[]>(reads: T, nowMs: number): T | Read[] {
-    // Deadlines are given in order: the first tells whether any is over.
+    // Avoid a copy when no read has timed out.
     if (reads.every((read) => read.deadlineMs > nowMs)) return reads;
-    // One error for all: each takes a stack trace to make, and there may be very many.
+    // Share one error: there may be very many reads, and each stack trace is costly.
     const error = new LockstepError('NO_LEADER');
     const left: Read[] = [];
     for (const read of reads) {

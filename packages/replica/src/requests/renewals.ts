@@ -14,17 +14,17 @@ interface Renewal {
   readonly deadlineMs: number;
 }
 
-/** A group is applied in one piece: some hundredths of a second for so many. */
+/** A group is applied without a pause. This many leases take some tens of milliseconds. */
 const LEASES_PER_GROUP_MAX = 5000;
 
 /**
- * Keep-alives of this member, one group in flight. The next one leaves when as many have come as
- * were answered last and no more are coming, at the latest an interval after the last one left.
- * So clients that ask again when they are answered all ride in one group and never wait for the
- * interval; and where they just keep coming, each group is larger than the last, up to one per
- * interval. A renewal may be repeated without harm, so a group is simply sent again when leader or
- * link change, or when it is not answered for long. Those that came meanwhile go along then: a
- * member whose disk hangs learns of no group, and its clients' leases must not end for that.
+ * Batches this member's lease renewals, with one group in flight. The next group leaves once it is
+ * as large as the last and has stopped growing, or one interval after the last. Clients that renew
+ * again on each answer thus share a group and never wait for the interval.
+ *
+ * Renewals are idempotent, so a group is resent when the leader or connection changes, or after a
+ * timeout. Newer renewals join the resend: a member whose disk hangs sees no group applied, and its
+ * clients' leases must not expire for that.
  */
 export class Renewals {
   readonly #member: MemberId;
@@ -37,9 +37,9 @@ export class Renewals {
   #sent = false;
   #sentMs = Number.NEGATIVE_INFINITY;
   #startedMs = Number.NEGATIVE_INFINITY;
-  /** Size of the last group, which is waited for. */
+  /** Size of the last group. The next group waits for as many renewals. */
   #expected = 0;
-  /** How many had come when `take` last looked. */
+  /** Number of gathered renewals at the last `take`. */
   #seen = 0;
 
   constructor(member: MemberId, incarnation: Incarnation, intervalMs: number) {
@@ -59,7 +59,6 @@ export class Renewals {
     return true;
   }
 
-  /** The group to hand to the leader now, if any. */
   take(nowMs: number): RenewalGroup | undefined {
     if (this.#group === undefined) {
       if (this.#gathered.length === 0 || !this.#isDue(nowMs)) return undefined;
@@ -72,8 +71,7 @@ export class Renewals {
     return this.#group;
   }
 
-  /** Milliseconds until `take` may have something, 0 for the next turn; undefined when nothing is
-   * gathered. */
+  /** Time until `take` may return a group. Undefined if none is gathered or one is in flight. */
   delayMs(nowMs: number): number | undefined {
     if (this.#group !== undefined || this.#gathered.length === 0) return undefined;
     return this.#gathered.length >= this.#expected ? 0 : this.#waitMs(nowMs);
@@ -97,7 +95,7 @@ export class Renewals {
     this.#startedMs = nowMs;
   }
 
-  /** Copies of one ticket differ in length alone. */
+  /** Only appends, so copies of one ticket differ in length alone. */
   #fill(): void {
     const room = LEASES_PER_GROUP_MAX - this.#inFlight.length;
     this.#inFlight = this.#inFlight.concat(this.#gathered.splice(0, room));
@@ -108,12 +106,12 @@ export class Renewals {
     this.#seen = 0;
   }
 
-  /** Leader or link changed: the group in flight may be lost. */
+  /** The leader or connection changed, so the group in flight may be lost. */
   resend(): void {
     this.#sent = false;
   }
 
-  /** A group of this member was applied; stale copies of former groups answer nobody. */
+  /** Answers the waiters of an applied group. Copies of earlier groups are ignored. */
   renewed(group: RenewalGroup, alive: readonly boolean[]): void {
     if (group.incarnation !== this.#incarnation || group.ticket !== this.#group?.ticket) return;
     const answered = this.#inFlight.slice(0, alive.length);
@@ -124,12 +122,12 @@ export class Renewals {
     for (let i = 0; i < answered.length; i++) answered[i]!.waiter.renewed(alive[i] === true);
   }
 
-  /** Tells those whose time is over; deadlines grow in the order of asking. */
+  /** Fails the renewals that have timed out. Deadlines grow in request order. */
   tick(nowMs: number, stuckMs: number): void {
     let over = 0;
     while (over < this.#gathered.length && this.#gathered[over]!.deadlineMs <= nowMs) over++;
     if (over > 0) {
-      // One for all: there may be thousands, and each would take its stack along.
+      // Share one error: there may be thousands of renewals, and each stack trace is costly.
       const error = new LockstepError('NO_LEADER');
       for (const { waiter } of this.#gathered.splice(0, over)) waiter.failed(error);
     }
@@ -145,7 +143,7 @@ export class Renewals {
     }
   }
 
-  /** Answers everybody with an error; a new incarnation starts with nothing. */
+  /** Fails all renewals, and continues in `incarnation`. */
   abandon(code: 'NOT_READY' | 'STOPPING' | 'UNKNOWN_OUTCOME', incarnation: Incarnation): void {
     const failed = [...this.#inFlight, ...this.#gathered];
     this.#inFlight = [];

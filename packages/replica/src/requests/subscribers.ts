@@ -3,13 +3,12 @@ import type { AppliedTransaction } from '@lockstep/state-machine';
 import type { EventSink } from '../contract.ts';
 
 /**
- * The doors that follow the ordered event stream. A sink added or removed inside a call-back takes
- * effect with the next event, so that one event is seen by one fixed set of doors.
+ * The subscribers of the ordered event stream. Adding or removing a sink inside a callback takes
+ * effect with the next event, so that each event reaches a fixed set of sinks.
  */
 export class Subscribers {
   #sinks: readonly EventSink[] = [];
 
-  /** The returned function removes the sink; calling it again does nothing. */
   add(sink: EventSink): () => void {
     this.#sinks = [...this.#sinks, sink];
     return () => {

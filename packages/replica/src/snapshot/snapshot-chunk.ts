@@ -12,7 +12,7 @@ export function encodeChunk(
   return writer.take();
 }
 
-/** Twin of the above; views on `bytes`. Throws BinaryFormatError when malformed. */
+/** Returns views of `bytes`. Throws BinaryFormatError if malformed. */
 export function decodeChunk(bytes: Uint8Array): CheckpointChange[] {
   const reader = new BinaryReader(bytes);
   const changes: CheckpointChange[] = [];
@@ -20,7 +20,7 @@ export function decodeChunk(bytes: Uint8Array): CheckpointChange[] {
   return changes;
 }
 
-/** CRC-32, going on from `before` for a checksum over several chunks. */
+/** CRC-32. Pass `before` to continue a checksum over several chunks. */
 export function checksum(bytes: Uint8Array, before = 0): number {
   return crc32(bytes, before);
 }

@@ -10,15 +10,15 @@ import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 export type InstallDone = (failure: string | undefined) => void;
 
 /**
- * Puts a received image in force: its hash is verified by loading it, then the data
- * directory's pointer moves, then raft lets the log restart behind it. A crash before the pointer
- * leaves the old state; after it, recovery finds the image ahead of the log and finishes.
+ * Installs a received checkpoint: loads it to verify its hash, switches the data directory to it,
+ * then restarts the log after it. A crash before the switch leaves the old state. After the switch,
+ * recovery finds the checkpoint ahead of the log and finishes the installation.
  */
 export class SnapshotInstall {
   readonly #loop: Loop;
   readonly #handlers: RecoveryHandlers;
   readonly #name: string;
-  /** As announced, then as found inside the image. */
+  /** As announced, then as found inside the checkpoint. */
   #meta: SnapshotMeta;
   readonly #done: InstallDone;
 
@@ -49,7 +49,7 @@ export class SnapshotInstall {
           `the snapshot is at index ${outcome.position.index}, expected ${this.#meta.index}`,
         );
       } else {
-        // The sender announced the last batch whose end it had seen; the view may hold a later one.
+        // The sender announced its last completed batch, but the view may include a later one.
         this.#meta = outcome.position;
         this.#switch(machine, writer);
       }
@@ -60,7 +60,7 @@ export class SnapshotInstall {
     const loop = this.#loop;
     loop.applier.hold(true);
     if (loop.applier.midEntry) {
-      // The entry in progress ends within a few turns; nothing new begins.
+      // The current entry ends within a few iterations, and no new one begins.
       loop.options.scheduler.post(() => {
         if (!loop.stopped) this.#switch(machine, writer);
       });

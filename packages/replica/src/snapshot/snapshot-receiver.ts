@@ -15,7 +15,7 @@ export interface SnapshotReceiverOptions {
   readonly stream: number;
   readonly meta: SnapshotMeta;
   readonly chunksInFlight: number;
-  /** Without progress for so long the stream is given up: its sender may be gone silently. */
+  /** Abandons a stream without progress, since its sender may have vanished. */
   readonly timeoutMs: number;
   nowMs(): number;
   reply(message: SnapshotMessage): void;
@@ -24,7 +24,7 @@ export interface SnapshotReceiverOptions {
   failed(reason: string, store: CheckpointStore | undefined): void;
 }
 
-/** Writes one stream of image records into a new image, chunk by chunk, checking each. */
+/** Writes one stream of checkpoint records into a new checkpoint, chunk by chunk, checking each. */
 export class SnapshotReceiver {
   receivedBytes = 0;
   readonly #options: SnapshotReceiverOptions;
@@ -55,7 +55,6 @@ export class SnapshotReceiver {
     return this.#options.meta;
   }
 
-  /** The new image is open. */
   opened(store: CheckpointStore): void {
     this.#store = store;
     if (this.#over) this.#options.failed('given up', store);
@@ -74,7 +73,7 @@ export class SnapshotReceiver {
       this.fail(`chunk ${chunk.number} arrived while ${this.#chunks.length} are still queued`);
       return;
     }
-    // One before it was lost, or is damaged; what is not acknowledged comes again.
+    // An earlier chunk was lost or damaged. The sender resends unacknowledged chunks.
     if (chunk.number !== this.#received + 1) return;
     if (checksum(chunk.bytes) !== chunk.crc) {
       mark('snapshot chunk is damaged');
@@ -108,7 +107,7 @@ export class SnapshotReceiver {
   fail(reason: string): void {
     if (this.#over) return;
     this.#over = true;
-    // An image still being opened or written is handed over when that has ended.
+    // A checkpoint that is being opened or written is passed to `failed` when that ends.
     if (this.#store !== undefined && !this.#busy) this.#options.failed(reason, this.#store);
     else if (this.#store === undefined) this.#options.failed(reason, undefined);
   }

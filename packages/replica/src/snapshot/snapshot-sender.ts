@@ -17,7 +17,7 @@ export interface SnapshotSenderOptions {
   readonly chunkBytes: number;
   readonly chunksInFlight: number;
   readonly timeoutMs: number;
-  /** What was sent is sent again when nothing was acknowledged for so long. */
+  /** Unacknowledged messages are resent after this time without progress. */
   readonly resendMs: number;
   /** False when the bulk channel cannot take it now. */
   send(message: PeerMessage): boolean;
@@ -25,17 +25,16 @@ export interface SnapshotSenderOptions {
 }
 
 /**
- * Streams one consistent view of the image to one follower: chunks of about 1 MiB,
- * each with a CRC, a few in flight, the next only when the receiver has written an earlier one.
- * What is not acknowledged is kept and sent again when the link was lost, or when nothing moves:
- * a broken connection costs the chunks in flight and not the stream.
+ * Streams one consistent view of the checkpoint to one follower, in checksummed chunks with a small
+ * window. Unacknowledged chunks are resent after a reconnect or a timeout, so a broken connection
+ * does not restart the stream.
  */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   readonly #snapshot: CheckpointSnapshot;
   /** Messages that the receiver has not acknowledged, oldest first. */
   #window: PeerMessage[] = [];
-  /** Of these, how many have left. */
+  /** How many messages of the window have been sent. */
   #left = 0;
   #resentMs: number;
   #sent = 0;
@@ -65,7 +64,7 @@ export class SnapshotSender {
     return this.#sentBytes;
   }
 
-  /** The follower's log will go on behind this index. */
+  /** The follower's log will continue after this index. */
   get index(): Index {
     return this.#options.meta.index;
   }
@@ -96,7 +95,7 @@ export class SnapshotSender {
     this.#readMore();
   }
 
-  /** The link is a new one, or what was sent seems lost. */
+  /** Called after a reconnect, or when messages seem lost. */
   resend(nowMs: number): void {
     if (this.#left > 0) mark('snapshot chunks sent again');
     this.#resentMs = nowMs;

@@ -7,9 +7,9 @@ import { SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
-/** A stream without progress for so many election timeouts is given up. */
+/** Election timeouts without progress before a stream is abandoned. */
 const TIMEOUT_ELECTIONS = 30;
-/** What a receiver does not acknowledge for so many is sent again. */
+/** Election timeouts before unacknowledged chunks are resent. */
 const RESEND_ELECTIONS = 2;
 const STREAMS_PER_LIFE = 1_000_000;
 /** A member that receives a snapshot logs its progress at this interval. */
@@ -52,7 +52,7 @@ export class SnapshotTransfer {
     return index;
   }
 
-  /** Raft, or the follower itself, wants the state streamed to it. */
+  /** Starts a stream, at the request of Raft or of the receiving member. */
   needed(member: MemberId): void {
     const loop = this.#loop;
     if (this.#senders.has(member)) return;
@@ -83,7 +83,7 @@ export class SnapshotTransfer {
     this.#senders.set(member, sender);
   }
 
-  /** Never the number of a stream of another life of this member. */
+  /** Includes the incarnation, so that stream numbers are unique across restarts. */
   #nextStream(): number {
     this.#streams += 1;
     return this.#loop.options.incarnation * STREAMS_PER_LIFE + this.#streams;
@@ -135,7 +135,7 @@ export class SnapshotTransfer {
     return this.#senders.get(member)?.sentBytes;
   }
 
-  /** A stream outlives a lost link, but not the life of its sender or receiver. */
+  /** A stream survives a reconnect, but not a restart of its sender or receiver. */
   linkUp({ member, incarnation }: LinkInfo): void {
     this.#senders.get(member)?.resend(this.#loop.nowMs);
     const receiver = this.#receiver;
@@ -172,15 +172,18 @@ export class SnapshotTransfer {
     this.#loop.options.log?.(text, 'snapshot');
   }
 
-  /** A leader asks when it was elected for its log alone; anybody when nobody can be elected. */
+  /**
+   * Also serves a leader that was elected for its log alone, and any member if none can be elected.
+   */
   #givesTo(member: MemberId): boolean {
     const { leads, raft, checkpointLost, leaderHealth } = this.#loop;
     return leads || raft.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);
   }
 
   /**
-   * The leader; a leader itself asks one after the other. So does a member that the others may be
-   * waiting for: with a change of members in its log it cannot campaign until it has a state.
+   * The member to ask for a snapshot, normally the leader. A leader asks the voters in rotation. So
+   * does a member that an election may be waiting for: with a membership change in its log, it
+   * cannot campaign until it has a state.
    */
   get #giver(): MemberId | undefined {
     const { raft, settings, configuration, checkpointLost, leaderHealth, log } = this.#loop;
@@ -195,8 +198,8 @@ export class SnapshotTransfer {
   }
 
   /**
-   * The image was set aside; or damage took entries that this leader has already counted: it will
-   * not send them again, and nothing but a state behind them helps.
+   * True if the checkpoint was set aside, or if damage destroyed entries that the leader has
+   * already counted. The leader will not resend those, so only a later snapshot helps.
    */
   #wanted(nowMs: number): boolean {
     const { checkpointLost, trust, machine, settings } = this.#loop;
@@ -226,9 +229,8 @@ export class SnapshotTransfer {
     this.#receiver = undefined;
   }
 
-  // ---- receiving ---------------------------------------------------------------------------
 
-  /** A stream of an earlier life of this member, or one that ended here: its sender must know. */
+  /** Answers a stream that has ended here, or was sent to an earlier process of this member. */
   #forgotten(from: MemberId, stream: number): void {
     const isLast = this.#isLast(from, stream);
     if (isLast && this.#installing) return;
@@ -253,13 +255,13 @@ export class SnapshotTransfer {
     const refuse = (reason: string) => {
       loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
     };
-    // It was sent again.
+    // A duplicate of a stream's first message.
     if (this.#isCurrent(from, stream) || this.#isLast(from, stream)) return;
     const former = this.#receiver;
     if (former !== undefined || this.#installing) {
       mark('second snapshot stream refused');
-      // A sender has one stream at a time: it gave up the one before, and its word was lost. One
-      // that is away may never come back; and the leader's own goes before those of others.
+      // Drop the running stream if its sender has started another or is disconnected, or if the new
+      // one is the leader's.
       const isLeft = former?.from === from || !loop.isLinked(former?.from ?? from);
       if (isLeft || from === loop.raft.leader) former?.fail('another stream begins');
       refuse('another stream is being received');

@@ -14,7 +14,7 @@ import type {
 } from '@lockstep/state-machine';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
 
-/** A state image that is a map: image sink and history source of a local replica. */
+/** An in-memory checkpoint: the sink and history source of a local replica. */
 export class LocalCheckpoint implements ImageSink {
   readonly #records = new Map<ByteString, Uint8Array>();
 
@@ -27,14 +27,12 @@ export class LocalCheckpoint implements ImageSink {
     return this.#records.get(key);
   }
 
-  /** All records in key order, as a fresh state machine wants them for `load`. */
   records(): { readonly key: ByteString; readonly value: Uint8Array }[] {
     return [...this.#records]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, value]) => ({ key, value }));
   }
 
-  /** The records as they are now, in pages. */
   view(scheduler: Scheduler): CheckpointSnapshot {
     const records = this.records();
     let at = 0;
@@ -58,7 +56,9 @@ export class LocalCheckpoint implements ImageSink {
   }
 }
 
-/** Takes the values at once: as in a member, what compaction removes later is still answered. */
+/**
+ * Reads the values at once, so that a later compaction does not affect them, as in a real member.
+ */
 export function readLocalHistory(
   checkpoint: LocalCheckpoint,
   state: StateMachine,

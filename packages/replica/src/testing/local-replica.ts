@@ -43,43 +43,42 @@ export interface LocalReplicaOptions {
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** The machine's image sink, from which history values are read. */
+  /** The machine's checkpoint sink, from which history values are read. */
   readonly image?: LocalCheckpoint;
   readonly member?: MemberId;
   readonly incarnation?: Incarnation;
   /** Encoded `hello` that opens the incarnation; left out: one without addresses is made. */
   readonly hello?: Uint8Array;
-  /** True: nothing is applied until `step()`; for tests that look between turns. */
+  /** If true, nothing is applied until `step()`, so a test can look between iterations. */
   readonly manual?: boolean;
 }
 
-/** A replica with handles for tests of doors. */
+/** A replica with controls for adapter tests. */
 export interface LocalReplica extends Replica {
-  /** Applies what was gathered now, as one entry, then lets the barriers through. */
+  /** Applies the gathered commands as one entry, then completes the reads. */
   step(): void;
   /** Appends an empty entry: due leases and deadlines expire, as a leader's tick does. */
   tick(): void;
-  /** What a member cut off from its majority does: holds everything, shows no leader. */
+  /** Without contact, the replica holds all requests and reports no leader. */
   setContact(inContact: boolean): void;
-  /** What a member does while it replays its log. */
+  /** False simulates a member that is replaying its log. */
   setServing(serving: boolean): void;
-  /** Answers all that waits with an error, as after a request timeout; held commands are void. */
+  /** Fails all waiting requests, as a timeout does. Held commands become void. */
   failPending(code: 'UNKNOWN_OUTCOME' | 'NO_LEADER' | 'STOPPING'): void;
   /** Delivers gossip as if another member had sent it. */
   receiveGossip(from: MemberId, topic: string, payload: Uint8Array): void;
-  /** Gossip this member sent, newest per door. */
+  /** The newest gossip that this member sent, by topic. */
   readonly gossiped: ReadonlyMap<string, Uint8Array>;
-  /** Tells the doors that events were skipped, as a snapshot install does. */
+  /** Reports skipped events to subscribers, as a snapshot installation does. */
   skip(from: number, to: number): void;
   /** Stops the deadline timer; everything that waits fails with STOPPING. */
   close(): void;
 }
 
 /**
- * One member without log or network: submits are gathered per turn into one entry and applied
- * through the real state machine; cluster time comes from the clock. What a door sees is what
- * `openReplica` gives it, so doors are tested against it (and demos of one process may use it).
- * Entry bytes are overwritten after apply, so that a view kept by mistake shows.
+ * Creates a member without log or network, for adapter tests and one-process demos. Each iteration
+ * applies the submitted commands as one entry, through the real state machine. Entry bytes are
+ * overwritten after apply, to expose a view that was kept by mistake.
  */
 export function createLocalReplica(options: LocalReplicaOptions): LocalReplica {
   return new LocalMember(options);
@@ -203,7 +202,6 @@ class LocalMember implements LocalReplica, ApplySink {
     this.#options.scheduler.post(() => done(error));
   }
 
-  // ---- handles for tests ------------------------------------------------------------------
 
   step(): void {
     if (!this.inContact || this.#closed || this.#stepping) return;
@@ -267,7 +265,6 @@ class LocalMember implements LocalReplica, ApplySink {
     this.failPending('STOPPING');
   }
 
-  // ---- where apply reports ----------------------------------------------------------------
 
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean {
     if (origin !== this.member || incarnation !== this.incarnation) return false;
@@ -292,7 +289,6 @@ class LocalMember implements LocalReplica, ApplySink {
     });
   }
 
-  // ---- inside -----------------------------------------------------------------------------
 
   #hello(): Uint8Array {
     const { member, incarnation } = this;
@@ -327,7 +323,7 @@ class LocalMember implements LocalReplica, ApplySink {
     return { clusterMs: Math.max(this.state.time, now), wallMs: clock.wallMs() };
   }
 
-  /** One entry of everything gathered so far, within the limits of an entry. */
+  /** Applies everything gathered so far as one entry, up to the limits of an entry. */
   #apply(): void {
     const { clusterMs: time, wallMs: wall } = this.#times();
     const run = this.#takeRun();
@@ -373,14 +369,14 @@ class LocalMember implements LocalReplica, ApplySink {
     return [{ origin, incarnation, ticket: NO_TICKET, leases: [lease.handle] }];
   }
 
-  /** As an idle leader: an empty entry when the earliest deadline has passed. */
+  /** Like an idle leader, appends an empty entry when the earliest deadline has passed. */
   #armDeadline(): void {
     this.#deadline?.cancel();
     this.#deadline = undefined;
     const { nextDeadline, expiryPending } = this.state;
     if (this.#options.manual === true || (nextDeadline === 0 && !expiryPending)) return;
     const leftMs = expiryPending ? 0 : Math.max(0, nextDeadline - this.#times().clusterMs);
-    // Timers of the platform are 31-bit: a distant deadline is waited for in steps.
+    // Platform timers are 31-bit, so wait for a distant deadline in steps.
     this.#deadline = this.#options.clock.setTimer(Math.min(leftMs + 1, 60_000), () => {
       const due = this.state.nextDeadline !== 0 && this.#times().clusterMs >= nextDeadline;
       if (due || this.state.expiryPending) this.tick();
