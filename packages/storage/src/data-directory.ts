@@ -10,24 +10,26 @@ import type {
 import { LockstepError } from '@lockstep/model';
 import { readFile, runSteps, tolerate } from './steps.ts';
 
-/** Who owns a data directory. Fixed for its life. */
+/** The owner of a data directory. */
 export interface DataIdentity {
-  /** Made when the directory is; tells it from another one of the same member. */
+  /** Created with the directory, to distinguish it from another of the same member. */
   readonly uuid: string;
   readonly name: string;
   readonly member: MemberId;
   /** 64-bit cluster id as 16 hex digits. */
   readonly cluster: string;
-  /** What the cluster was formed from, so that a restart needs no flags to know it. */
+  /** How the cluster was bootstrapped, so that a restart needs no flags. */
   readonly formation?: {
-    /** First members as `name=host:port`, separated by commas. */
+    /** Initial members as `name=host:port`, separated by commas. */
     readonly members: string;
     readonly token: string;
-    /** Of a member that joined later: the members it found, and itself, with their ids in the same
-     * order. Left out: they formed the cluster, and the order of names gives the ids. */
+    /**
+     * Set on a member that joined later: the ids of `members`, which then lists the members it
+     * found and itself. For initial members, the order of names gives the ids.
+     */
     readonly ids?: readonly MemberId[];
   };
-  /** Directory of the log below this one; left out: `wal`. */
+  /** The log's subdirectory. Default: `wal`. */
   readonly log?: string;
   /** Log index of the state that a restore or recovery left here. */
   readonly restoredIndex?: number;
@@ -45,7 +47,7 @@ const FILE_BYTES_MAX = 64 * 1024;
 
 /**
  * The identity file of a data directory: owner, incarnation counter and the name of the active
- * image. Every change writes a new file, syncs it, renames it over the old one and syncs the
+ * checkpoint. Every change writes a new file, syncs it, renames it over the old one and syncs the
  * directory: after a crash at any step the file is the old or the new one, never a mixture.
  */
 export class DataDirectory {
@@ -71,7 +73,7 @@ export class DataDirectory {
     });
   }
 
-  /** Gives a directory its identity, and an image that is there already; EEXIST when it has one. */
+  /** Writes a directory's identity, which may name an existing checkpoint. EEXIST if it has one. */
   static create(
     fileSystem: FileSystem,
     identity: DataIdentity & { readonly image?: string },
@@ -118,12 +120,12 @@ export class DataDirectory {
     return this.#contents.incarnation;
   }
 
-  /** Name of the active image; `undefined` before the first. */
+  /** Name of the active checkpoint; `undefined` before the first. */
   get image(): string | undefined {
     return this.#contents.image ?? undefined;
   }
 
-  /** DATA_DIRECTORY_MISMATCH when the directory belongs to somebody else. */
+  /** Returns DATA_DIRECTORY_MISMATCH if the directory belongs to another member or cluster. */
   check(expected: Pick<DataIdentity, 'member' | 'cluster'>, path: string): FileError | undefined {
     const { member, cluster } = this.#contents;
     if (member === expected.member && cluster === expected.cluster) return undefined;
@@ -144,14 +146,14 @@ export class DataDirectory {
     );
   }
 
-  /** Switches the active image; the image must be durable before. */
+  /** Switches the active checkpoint. The new one must already be durable. */
   setImage(image: string, done: Done): void {
     this.#change((contents) => ({ ...contents, image }), done);
   }
 
   /**
-   * The directory becomes that of another cluster, with another image and log, which must be
-   * durable before. Member, name, uuid and incarnation stay.
+   * Moves the directory to a new cluster, whose checkpoint and log must already be durable. Member,
+   * name, uuid and incarnation stay.
    */
   forceNewCluster(
     to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex'> & {
@@ -168,7 +170,7 @@ export class DataDirectory {
     this.forceNewCluster(...args);
   }
 
-  /** Changes run one after another, each on what the one before left. */
+  /** Serializes changes, so that each builds on the previous one. */
   #change(change: (contents: Contents) => Contents, done: Done): void {
     const start = (): void => {
       this.#isWriting = true;

@@ -3,9 +3,9 @@ import type { Done, FileError } from '@lockstep/model';
 import { openLevel } from './level-checkpoint-directory.ts';
 
 /**
- * Keeps a second process out of a data directory. The lock is that of an empty classic-level
- * database in `lock/`: the kernel gives it back when the process dies in whatever way, so there is
- * no stale lock to judge, and a second open within this process fails as well. EBUSY when taken.
+ * Keeps a second process out of a data directory, by opening an empty LevelDB in `lock/`. The
+ * kernel releases that lock when the process dies, so it is never stale. Fails with EBUSY if it is
+ * held, even by this process.
  */
 export function lockDirectory(
   path: string,

@@ -6,9 +6,9 @@ const FAST_MS = 1;
 const WEIGHT = 1 / 8;
 
 /**
- * Decides which durable writes run on the main thread. On a fast disk the way into the thread pool
- * and back takes as long as the write. One write of 8 ms sends the next ones to the pool again, so
- * a disk that stalls blocks the event loop once.
+ * Decides which durable writes run on the main thread. On a fast disk the round trip through the
+ * thread pool takes as long as the write. One write of 8 ms sends the next ones back to the pool,
+ * so a stalling disk blocks the event loop only once.
  */
 export class DiskPace {
   /** A disk must first prove to be fast. */
@@ -18,7 +18,7 @@ export class DiskPace {
     return bytes <= INLINE_BYTES_MAX && this.#averageMs < FAST_MS;
   }
 
-  /** A durable write has ended, on either thread. A busy event loop makes the pool's look slow. */
+  /** Records a write on either thread. A busy event loop makes writes in the pool look slow. */
   wrote(ms: number): void {
     this.#averageMs += (ms - this.#averageMs) * WEIGHT;
   }

@@ -15,13 +15,13 @@ export interface LevelOptions {
 }
 
 /**
- * Images as classic-level databases, one directory each, below `root`. Other processes are kept out
- * by the lock of the data directory.
+ * Checkpoints as classic-level databases, one directory each, below `root`. Other processes are
+ * kept out by the lock of the data directory.
  */
 export class LevelCheckpointDirectory implements CheckpointDirectory {
   readonly #root: string;
   readonly #options: LevelOptions;
-  /** Names of images that are open, or being opened or closed: their files stay where they are. */
+  /** Checkpoints that are open, opening or closing. They must not be renamed or removed. */
   readonly #open = new Set<string>();
 
   constructor(root: string, options: LevelOptions = {}) {
@@ -47,7 +47,7 @@ export class LevelCheckpointDirectory implements CheckpointDirectory {
       done(error, store);
     };
     const fail = (error: FileError): void => opened(error, undefined as never);
-    // LevelDB would make a database out of whatever it finds; its CURRENT file tells one.
+    // LevelDB would create a database in any directory, so check for its CURRENT file first.
     fs.access(join(location, 'CURRENT'), (missing) => {
       if (create && missing === null) fail(isThere(location));
       else if (!create && missing !== null) fail(toFileError(missing));
@@ -56,9 +56,9 @@ export class LevelCheckpointDirectory implements CheckpointDirectory {
     });
   }
 
-  /** LevelDB would end the process where it meets a damaged block. */
+  /** Verifies the tables before opening, because LevelDB aborts the process on a damaged block. */
   #openWhole(location: string, done: Opened): void {
-    // What is wrong beyond a hole is reported by the next step, or by LevelDB.
+    // Any other fault is reported by the next step, or by LevelDB.
     const repaired = dropLogAfterHole(location).catch(() => {});
     settlePromise(
       repaired.then(() => damagedTable(location)),
@@ -90,7 +90,7 @@ export class LevelCheckpointDirectory implements CheckpointDirectory {
     });
   }
 
-  /** LevelDB syncs neither its new directory nor the one above. */
+  /** LevelDB syncs neither its new directory nor the parent. */
   #syncCreated(location: string, store: LevelCheckpointStore, done: Opened): void {
     const sync = (path: string) => (next: Done) => syncDirectory(path, next);
     runSteps([sync(location), sync(this.#root)], (error) => {
@@ -135,7 +135,6 @@ type Opened = (error: FileError | undefined, store: LevelCheckpointStore) => voi
 const isThere = (path: string): FileError => ({ code: 'EEXIST', message: `${path} exists` });
 const isOpen = (path: string): FileError => ({ code: 'EBUSY', message: `${path} is open` });
 
-/** Opens a database with binary keys and values, made if there is none. */
 export function openLevel(location: string, options: LevelOptions, done: Opened): void {
   const database: LevelDatabase = new ClassicLevel(location, {
     keyEncoding: 'view',

@@ -13,33 +13,31 @@ import { settlePromise } from './promise-edge.ts';
 
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>;
 
-/** Records of one page of a snapshot, beside its limit in bytes. */
+/** Limit on the records of a snapshot page, in addition to the limit in bytes. */
 const PAGE_RECORDS_MAX = 10_000;
 
-/** Each takes microseconds to hand over, and a batch may have 50,000: others pass in between. */
+/** A batch may have 50,000 changes at microseconds each, so yield to the event loop in between. */
 const CHANGES_PER_ITERATION = 1000;
 
 const SPACE_RETRY_MS = 1000;
 
 /**
- * A checkpoint on classic-level. One write is in flight at a time: LevelDB would merge several only
- * by blocking threads of the pool that file operations need too. So is one `getMany`: clients
- * cause those in any number, and they would queue in the pool ahead of the log's writes.
+ * A checkpoint on classic-level. One write is in flight at a time, because LevelDB merges writes by
+ * blocking pool threads that file operations need too. Reads are serialized as well: clients can
+ * cause any number, which would queue in the pool ahead of the log's writes.
  */
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
   #isWriting = false;
   #isClosed = false;
-  /** Settles when the last `getMany` has. */
   #reads: Promise<unknown> = Promise.resolve();
-  /** What waits for a database that is open again. */
+  /** Reads that wait for the database to be reopened. */
   #waiting: (() => void)[] | undefined;
   #retry: NodeJS.Timeout | undefined;
   outOfSpace = false;
-  /** Its files are no longer in use. */
+  /** Called when the store's files are no longer in use. */
   onClosed: () => void = () => {};
 
-  /** The database must be open, with keys and values as views. */
   constructor(database: LevelDatabase) {
     this.#database = database;
   }
@@ -85,8 +83,8 @@ export class LevelCheckpointStore implements CheckpointStore {
   }
 
   /**
-   * After a failed write LevelDB takes no more until it is opened again. What it had written is
-   * kept; the batch that failed is written again, whole.
+   * After a failed write, LevelDB accepts no more until it is reopened. Earlier batches are kept,
+   * and the failed one is written again in full.
    */
   #waitForSpace(again: () => void): void {
     this.outOfSpace = true;
@@ -99,7 +97,7 @@ export class LevelCheckpointStore implements CheckpointStore {
         }
         const waiting = this.#waiting ?? [];
         this.#waiting = undefined;
-        // Any other error is met by the write, and by whoever waited.
+        // Any other error surfaces in the retried write and the waiting reads.
         for (const run of waiting) run();
         again();
       });
@@ -195,7 +193,7 @@ class LevelCheckpointSnapshot implements CheckpointSnapshot {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    // Closing ends what is being read; nobody waits for it and it cannot fail.
+    // Closing aborts a running read. It cannot fail, so nothing waits for it.
     settlePromise(this.#release(), () => {});
   }
 

@@ -4,8 +4,8 @@ import { liveTables } from './level-manifest.ts';
 import { isTableWhole } from './level-table.ts';
 
 /**
- * The first table of a closed database that is damaged; undefined when all are whole. One file is
- * in memory at a time, 2 MiB as a rule. What else is wrong LevelDB says by itself when it opens.
+ * The first damaged table of a closed database, if any. Holds one file in memory at a time, usually
+ * 2 MiB. LevelDB reports other faults itself when it opens.
  */
 export async function damagedTable(location: string): Promise<string | undefined> {
   const current = (await readFile(join(location, 'CURRENT'), 'latin1')).trim();
@@ -18,7 +18,7 @@ export async function damagedTable(location: string): Promise<string | undefined
   return undefined;
 }
 
-/** What a damaged table claims of itself may make no sense. */
+/** Parsing a damaged table can throw. */
 function isWhole(table: Buffer): boolean {
   try {
     return isTableWhole(table);

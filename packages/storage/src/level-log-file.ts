@@ -11,7 +11,7 @@ export function maskedChecksum(bytes: Uint8Array): number {
   return (((sum >>> 15) | (sum << 17)) + 0xa282ead8) >>> 0;
 }
 
-/** The records of a log or a MANIFEST. With `verify` they end before the first damaged one. */
+/** The records of a log or a MANIFEST. With `verify`, stops before the first damaged one. */
 export function* logRecords(file: Buffer, verify = false): Generator<Buffer> {
   let pieces: Buffer[] = [];
   for (let at = 0; at + HEADER_BYTES <= file.length; ) {

@@ -11,7 +11,7 @@ const Tag = {
 } as const;
 
 export interface Manifest {
-  /** Numbers of the tables that belong to the database; other files are left-overs of a crash. */
+  /** Numbers of the database's tables. Other table files are leftovers of a crash. */
   readonly live: Set<number>;
   /** Logs with lower numbers are in the tables already. */
   readonly firstLog: number;
@@ -21,7 +21,6 @@ export function liveTables(manifest: Buffer): Set<number> {
   return readManifest(manifest).live;
 }
 
-/** Throws BinaryFormatError when the MANIFEST is none. */
 export function readManifest(manifest: Buffer): Manifest {
   const live = new Set<number>();
   let firstLog = 0;
@@ -44,7 +43,7 @@ export function readManifest(manifest: Buffer): Manifest {
         reader.bytes();
         reader.bytes();
       }
-      // All others are one number: of a log, a file or a write.
+      // Every other field is one number: of a log, a file or a write.
       else reader.varint();
     }
   }

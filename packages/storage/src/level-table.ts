@@ -5,14 +5,14 @@ import { uncompress } from './snappy.ts';
 /** Table format of LevelDB (doc/table_format.md). */
 const FOOTER_BYTES = 48;
 const MAGIC = 0xdb4775248b80fb57n;
-/** Behind each block: how it is compressed, and a checksum of both. */
+/** Follows each block: its compression type and a checksum. */
 const TRAILER_BYTES = 5;
 const SNAPPY = 1;
 const INDEX_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Whether the checksum of each block of a table is right. LevelDB does not ask before it reads one,
- * and ends the process when what it finds makes no sense. Throws BinaryFormatError or RangeError.
+ * Verifies the checksum of every block of a table. LevelDB reads blocks unverified, and aborts the
+ * process on invalid content. Throws BinaryFormatError or RangeError.
  */
 export function isTableWhole(table: Buffer): boolean {
   const footer = table.subarray(-FOOTER_BYTES);
@@ -23,7 +23,7 @@ export function isTableWhole(table: Buffer): boolean {
   return meta !== undefined && index !== undefined && holds(table, meta) && holds(table, index);
 }
 
-/** Whether all blocks that an index names are whole. */
+/** Verifies all blocks that an index lists. */
 function holds(table: Buffer, index: Buffer): boolean {
   const restarts = index.readUInt32LE(index.length - 4);
   const entries = new BinaryReader(index, 0, index.length - 4 * (restarts + 1));

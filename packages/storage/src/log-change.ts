@@ -2,7 +2,7 @@ import type { Index, Term } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
 import type { AppendTask, Configuration, Entry, HardState, SnapshotMeta } from '@lockstep/raft';
 
-/** What a group of append tasks amounts to once all of them are done: at most one of each. */
+/** The combined effect of a group of append tasks. */
 export interface LogChange {
   readonly hardState: HardState | undefined;
   /** Applied before the entries. */
@@ -12,8 +12,8 @@ export interface LogChange {
 }
 
 /**
- * Merges tasks in order: later entries replace earlier ones from their index on, a snapshot drops
- * the entries before it, the newest hard state stands.
+ * Merges tasks in order. Later entries replace earlier ones from their index on, a snapshot drops
+ * the entries before it, and the newest hard state wins.
  */
 export function mergeTasks(tasks: readonly AppendTask[]): LogChange {
   if (tasks.length === 1) return tasks[0]!;
@@ -36,7 +36,7 @@ export function mergeTasks(tasks: readonly AppendTask[]): LogChange {
   return { hardState, snapshot, entries };
 }
 
-/** Position behind which a log begins. */
+/** The position after which a log begins. */
 export interface LogBase {
   readonly index: Index;
   readonly term: Term;

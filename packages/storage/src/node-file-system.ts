@@ -15,7 +15,7 @@ const NO_BYTES = new Uint8Array(0);
 const DURABLE_FLAGS =
   process.platform === 'linux' ? fs.constants.O_WRONLY | fs.constants.O_DSYNC : undefined;
 
-/** Reduces an error of Node to what the port tells: the operating system's code and the text. */
+/** Reduces a Node error to the operating system's code and the message. */
 export function toFileError(error: unknown): FileError {
   const { code, message } = error as { code?: unknown; message?: unknown };
   return { code: typeof code === 'string' ? code : 'EIO', message: String(message ?? error) };
@@ -34,7 +34,7 @@ export class NodeFileSystem implements FileSystem {
   readonly root: string;
   /** Operations that wait, by file; a file with an operation under way has an entry. */
   readonly #queues = new Map<FileHandle, (() => void)[]>();
-  /** A second descriptor of each file open for writing, whose writes are durable when they end. */
+  /** A second descriptor for each writable file, opened with O_DSYNC. */
   readonly #durable = new Map<FileHandle, number>();
   readonly #pace = new DiskPace();
 
@@ -46,7 +46,6 @@ export class NodeFileSystem implements FileSystem {
     return join(this.root, path);
   }
 
-  /** Runs `start` when the operations before it on that file are done. */
   #enqueue(file: FileHandle, start: () => void): void {
     const queue = this.#queues.get(file);
     if (queue !== undefined) {
@@ -57,7 +56,6 @@ export class NodeFileSystem implements FileSystem {
     start();
   }
 
-  /** The operation under way is over: starts the next one. */
   #next(file: FileHandle): void {
     const start = this.#queues.get(file)?.shift();
     if (start === undefined) this.#queues.delete(file);
@@ -114,8 +112,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   /**
-   * One operation where the system has it: each one costs a way into the thread pool and back,
-   * which is more than the writing itself.
+   * Uses one system call where possible: a round trip through the pool costs more than the write.
    */
   writeDurably(file: FileHandle, buffers: readonly Uint8Array[], offset: number, done: Done): void {
     const durable = this.#durable.get(file);
@@ -224,7 +221,6 @@ export class NodeFileSystem implements FileSystem {
   }
 }
 
-/** Makes the names in a directory durable. */
 export function syncDirectory(path: string, done: Done): void {
   // Windows refuses to flush a directory that is open for reading. NTFS journals changes of names.
   if (process.platform === 'win32') {
@@ -267,7 +263,6 @@ function writeAll(
   });
 }
 
-/** What is left of the buffers after `written` bytes. */
 export function remainingBuffers(buffers: readonly Uint8Array[], written: number): Uint8Array[] {
   let skip = written;
   const rest: Uint8Array[] = [];

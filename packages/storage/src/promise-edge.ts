@@ -1,12 +1,12 @@
 import type { FileError } from '@lockstep/model';
 import { toFileError } from './node-file-system.ts';
 
-/** The files of a database are damaged; other errors are the device's or the system's. */
+/** Error code for damaged database files, as opposed to disk or system errors. */
 export const CHECKPOINT_DAMAGED = 'EBADF';
 
 /**
- * Turns a promise of classic-level into a callback. The callback runs outside of the promise, so
- * that what it throws stops the process instead of becoming a rejection nobody sees.
+ * Turns a promise into a callback. The callback runs outside the promise chain, so that an
+ * exception in it stops the process instead of becoming an unnoticed rejection.
  */
 export function settlePromise<T>(
   promise: Promise<T>,
@@ -18,7 +18,7 @@ export function settlePromise<T>(
   );
 }
 
-/** The innermost code says what happened; classic-level wraps it when it cannot open. */
+/** classic-level wraps the real error in `cause` when it cannot open. */
 function levelError(error: unknown): FileError {
   const { cause } = error as { cause?: unknown };
   const { code, message } = toFileError(cause ?? error);
@@ -26,7 +26,7 @@ function levelError(error: unknown): FileError {
   if (code === 'LEVEL_IO_ERROR' && message.includes('No space left')) {
     return { code: 'ENOSPC', message };
   }
-  // A file that is gone, or shorter than another file says, is met as an error of the system.
+  // LevelDB reports a missing or truncated file as an I/O error.
   const isWrongFile = code === 'LEVEL_IO_ERROR' && /No such file|Invalid argument/.test(message);
   if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND' || isWrongFile) {
     return { code: CHECKPOINT_DAMAGED, message: `checkpoint files are damaged: ${message}` };

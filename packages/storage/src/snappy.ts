@@ -1,6 +1,6 @@
 import { BinaryFormatError, BinaryReader } from '@lockstep/model';
 
-/** Undoes Snappy (format_description.txt). Throws BinaryFormatError when that is impossible. */
+/** Decompresses Snappy (format_description.txt). Throws BinaryFormatError if malformed. */
 export function uncompress(bytes: Uint8Array, bytesMax: number): Buffer {
   const reader = new BinaryReader(bytes);
   const length = reader.varint();
@@ -12,7 +12,7 @@ export function uncompress(bytes: Uint8Array, bytesMax: number): Buffer {
     const { count, offset } = (tag & 3) === 0 ? literal(reader, tag) : copy(reader, tag);
     if (at + count > length || offset > at) throw new BinaryFormatError(`${count} bytes at ${at}`);
     if (offset === 0) output.set(reader.raw(count), at);
-    // Byte by byte: a copy may reach into what it writes.
+    // Byte by byte, because a copy may overlap its own output.
     else for (let i = at; i < at + count; i++) output[i] = output[i - offset]!;
     at += count;
   }
@@ -22,7 +22,7 @@ export function uncompress(bytes: Uint8Array, bytesMax: number): Buffer {
 
 interface Element {
   readonly count: number;
-  /** How far back the bytes stand; 0: they follow in the input. */
+  /** Distance back into the output. 0 for a literal, whose bytes follow in the input. */
   readonly offset: number;
 }
 

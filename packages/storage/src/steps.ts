@@ -12,7 +12,7 @@ export function runSteps(steps: readonly ((next: Done) => void)[], done: Done): 
   next(undefined);
 }
 
-/** Passes success on, and the one error code that the caller expects. */
+/** Treats the error `code` as success. */
 export function tolerate(code: string, done: Done): Done {
   return (error) => done(error?.code === code ? undefined : error);
 }

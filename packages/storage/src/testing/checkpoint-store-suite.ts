@@ -12,7 +12,6 @@ export interface CheckpointFixture {
   dispose(): Promise<void>;
 }
 
-/** Calls one callback operation of a fixture and waits for it. */
 class CheckpointDriver {
   readonly fixture: CheckpointFixture;
 
@@ -59,7 +58,6 @@ class CheckpointDriver {
     return this.call((done) => directory.remove(name, (error) => done(error, undefined)));
   }
 
-  /** All records of a fresh snapshot, in pages of about `bytes`. */
   async dump(store: CheckpointStore, bytes = 1 << 16): Promise<[string, string][]> {
     const snapshot = store.snapshot();
     const records = await this.drain(snapshot, bytes);
@@ -92,7 +90,7 @@ const put = (key: string, value: string): CheckpointChange => ({
 });
 const del = (key: string): CheckpointChange => ({ key: Buffer.from(key, 'hex'), value: undefined });
 
-/** The promises of CheckpointStore and CheckpointDirectory; every implementation passes them. */
+/** Conformance tests for CheckpointStore and CheckpointDirectory. */
 export function runCheckpointStoreSuite(
   framework: TestFramework,
   name: string,

@@ -8,13 +8,13 @@ import { decodeRecord, isIntact, peekChain, peekLength } from '../wal/record-for
 import { Replay } from '../wal/replay.ts';
 import { type Damage, decodeHeader, type SegmentHeader } from '../wal/segment-header.ts';
 
-/** Stands for the segment number in the checksums of chunks. */
+/** The segment number used in the checksums of chunks. */
 export const LEVEL_LOG_SEGMENT = 1;
 const PAGE_BYTES = 1024 * 1024;
 
 export interface LevelChunk {
   readonly sequence: number;
-  /** Last index it brought, 0 when it has no entries. */
+  /** Index of its last entry, or 0 if it has none. */
   readonly last: Index;
   readonly previousCrc: number;
   readonly bytes: number;
@@ -118,7 +118,7 @@ class LevelLogRecovery {
     const bytes = value.length;
     const record = decodeRecord(copyBytes(value), 0);
     const { index } = this.#replay.view.base;
-    // A chunk that is compacted in part still brings all its entries.
+    // A partly compacted chunk still contains all its entries.
     const isOld = record.snapshot === undefined && (record.entries[0]?.index ?? index + 1) <= index;
     const entries = isOld ? record.entries.filter((entry) => entry.index > index) : record.entries;
     const position = { segment: 0, offset: 0, length: bytes, previousCrc };

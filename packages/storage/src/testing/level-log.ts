@@ -29,10 +29,9 @@ function chunkKey(sequence: number): Uint8Array {
 }
 
 /**
- * LogStore on the CheckpointStore port: one key per group commit, the value being the record of the
- * write-ahead log with its checksum chain. The differential partner of that log, and a fallback.
- * It keeps the whole log behind the compacted part in memory, so it never answers `pending`.
- * Closing the log closes the store.
+ * A LogStore on a CheckpointStore, for differential tests against the write-ahead log. Each group
+ * commit is one key, whose value is a write-ahead log record. All live entries stay in memory, so
+ * it never answers `pending`. Closing the log closes the store.
  */
 export function openLevelLog(
   store: CheckpointStore,
@@ -65,7 +64,7 @@ export function openLevelLog(
 interface LevelLogStart {
   readonly view: LogView;
   readonly damage: Damage | undefined;
-  /** A part of the chain was cut off now; its keys go with the first write. */
+  /** Recovery cut off part of the chain. The first write deletes its keys. */
   readonly isTruncated: boolean;
   readonly deadKeys: readonly Uint8Array[];
   readonly chunks: readonly LevelChunk[];
@@ -186,7 +185,7 @@ class LevelLog extends ViewedLog implements LogStore {
     });
   }
 
-  /** The state before the oldest chunk that is kept; older chunks go in the same batch. */
+  /** Stores the state before the oldest kept chunk, and deletes older chunks in the same batch. */
   #checkpoint(): CheckpointChange[] {
     this.#needsCheckpoint = false;
     const { base, hardState } = this.view;
@@ -244,7 +243,6 @@ class LevelLog extends ViewedLog implements LogStore {
     throw new InvariantError(`entry ${lo} is not in memory`);
   }
 
-  /** There are no files of its own to read again. */
   scrub(_bytes: number, done: (bytesRead: number) => void): void {
     done(0);
   }

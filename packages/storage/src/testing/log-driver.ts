@@ -2,7 +2,7 @@ import type { FileError, Index } from '@lockstep/model';
 import type { AppendTask, Configuration, Entry, HardState } from '@lockstep/raft';
 import type { LogIdentity, LogState, LogStore, LogStoreHandlers, OpenLog } from '../contract.ts';
 
-/** The part of a test framework that the suites use; vitest's fits. */
+/** The part of a test framework that the suites use. Vitest satisfies it. */
 export interface TestFramework {
   describe(name: string, body: () => void): void;
   it(name: string, body: () => Promise<void>): void;
@@ -13,12 +13,11 @@ export interface TestFramework {
   };
 }
 
-/** One log whose contents survive `open` after `open`. */
+/** One log whose contents survive reopening. */
 export interface LogFixture {
   readonly open: OpenLog;
-  /** Lets everything that waits happen, for stores on virtual time. */
+  /** Runs all pending work, for stores on virtual time. */
   drive(): void;
-  /** Removes what the fixture made. */
   dispose(): Promise<void>;
 }
 
@@ -31,7 +30,9 @@ export const TEST_CONFIGURATION: Configuration = {
   autoLeave: false,
 };
 
-/** Entries first … last of one term, whose data tell index and term; `bytes` pads them. */
+/**
+ * Entries `first` to `last` of one term, whose data name their index and term. `bytes` pads them.
+ */
 export function testEntries(first: Index, last: Index, term: number, bytes = 0): Entry[] {
   const entries: Entry[] = [];
   for (let index = first; index <= last; index++) {
@@ -43,7 +44,6 @@ export function testEntries(first: Index, last: Index, term: number, bytes = 0):
   return entries;
 }
 
-/** An open log with what it reported. */
 export class LogDriver {
   readonly fixture: LogFixture;
   readonly acknowledged: number[] = [];
@@ -163,12 +163,10 @@ function textOf(entry: Entry): string {
   return text.replaceAll('\0', '');
 }
 
-/** What `read` returns for entries of one term. */
 export function expectedTexts(first: Index, last: Index, term: number): string[] {
   return testEntries(first, last, term).map((entry) => `${entry.index}:${term}:${textOf(entry)}`);
 }
 
-/** Runs `body` on a fresh log and cleans up. */
 export async function withLog(
   make: () => Promise<LogFixture>,
   body: (driver: LogDriver, reopen: () => Promise<LogDriver>) => Promise<void>,

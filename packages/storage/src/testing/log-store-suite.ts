@@ -10,7 +10,7 @@ import {
 
 type Body = (driver: LogDriver, reopen: () => Promise<LogDriver>) => Promise<void>;
 
-/** The promises of LogStore; every implementation passes them. */
+/** Conformance tests for LogStore. */
 export function runLogStoreSuite(
   framework: TestFramework,
   name: string,

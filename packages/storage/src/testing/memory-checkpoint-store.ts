@@ -26,9 +26,9 @@ interface Batch {
 const LOG_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * One image: the records seen, those durable, and the batches between. As in LevelDB, batches go to
- * a log file, and a full log is closed without a sync. A sync covers the current log only, so a
- * power loss can leave a hole: the end of the closed log is lost while later batches survive.
+ * One checkpoint: its visible records, its durable records and the batches in between. As in
+ * LevelDB, a full log file is closed without a sync, and a sync covers only the current one. A
+ * power loss can thus lose the end of the closed log while later batches survive.
  */
 class MemoryCheckpoint {
   records: Records = new Map();
@@ -95,16 +95,16 @@ function applyBatch(records: Records, batch: Batch): void {
   }
 }
 
-/** The medium under memory images; survives the directories mounted on it. */
+/** The disk under in-memory checkpoints. It outlives the directories mounted on it. */
 export class MemoryCheckpointDisk {
   readonly images = new Map<string, MemoryCheckpoint>();
   readonly random: Random;
   readonly scheduler: Scheduler;
   /** Called before each write and directory operation; may crash the disk. */
   before: ((operation: string, name: string) => void) | undefined;
-  /** The next write fails with it; as with LevelDB all later writes of that store fail too. */
+  /** Fails the next write. As with LevelDB, all later writes of that store fail too. */
   failNextWrite: FileError | undefined;
-  /** An image begins another log file once the current one holds more than this. */
+  /** A checkpoint begins a new log file once the current one exceeds this size. */
   logBytesMax = LOG_BYTES_MAX;
   #life = 0;
 
@@ -117,12 +117,12 @@ export class MemoryCheckpointDisk {
     return this.#life;
   }
 
-  /** The CheckpointDirectory of one process life. */
+  /** Returns the CheckpointDirectory for one run of a process. */
   mount(): MemoryCheckpointDirectory {
     return new MemoryCheckpointDirectory(this);
   }
 
-  /** Copies the images as reads see them onto an empty disk, durably. */
+  /** Copies the checkpoints as reads see them onto an empty disk, durably. */
   copyTo(target: MemoryCheckpointDisk): void {
     for (const [name, { records }] of this.images) {
       const copy = new MemoryCheckpoint();
@@ -138,7 +138,7 @@ export class MemoryCheckpointDisk {
     for (const checkpoint of this.images.values()) checkpoint.crash(this.random);
   }
 
-  /** The process dies, the machine goes on: unsynced batches survive. */
+  /** Kills only the process, so unsynced batches survive. */
   kill(): void {
     this.#life += 1;
     this.failNextWrite = undefined;
@@ -147,8 +147,8 @@ export class MemoryCheckpointDisk {
 }
 
 /**
- * Twin of the classic-level directory. Creating, removing and renaming an image are atomic and
- * durable at once; after `crash` or `kill` of the disk nothing calls back any more.
+ * An in-memory CheckpointDirectory. Creating, removing and renaming are atomic and immediately
+ * durable. No callback runs after the disk's `crash` or `kill`.
  */
 export class MemoryCheckpointDirectory implements CheckpointDirectory {
   readonly #disk: MemoryCheckpointDisk;
@@ -220,7 +220,6 @@ function open(name: string): FileError {
   return { code: 'EBUSY', message: `image ${name} is open` };
 }
 
-/** CheckpointStore in memory, ordered by key bytes. */
 export class MemoryCheckpointStore implements CheckpointStore {
   readonly #disk: MemoryCheckpointDisk;
   readonly #checkpoint: MemoryCheckpoint;

@@ -23,23 +23,22 @@ export interface FileOperation {
 export interface MemoryDiskOptions {
   /** Decides what a power loss keeps. */
   readonly random: Random;
-  /** Completes operations without a delay. */
   readonly scheduler: Scheduler;
   /** Needed when `delayMs` returns more than 0. */
   readonly clock?: Pick<Clock, 'setTimer'>;
 }
 
 /**
- * A disk in memory for tests and the simulator. `mount` gives the FileSystem of one process life;
- * `crash` (power loss) and `kill` (process only) end it: its callbacks never run again and what it
- * still asks for is ignored. Content then is what the medium, or the page cache, held.
+ * An in-memory disk for tests and the simulator. `mount` returns the FileSystem for one run of a
+ * process. `crash` (power loss) and `kill` (process only) end that run: its callbacks never run,
+ * and its further requests are ignored.
  */
 export class MemoryDisk {
-  /** Called before each operation takes effect; may crash the disk, then it does not happen. */
+  /** Called before each operation. If it crashes the disk, the operation does not happen. */
   before: ((operation: FileOperation) => void) | undefined;
-  /** What a read gives instead of these bytes of the file: misdirected or stale, say. */
+  /** Replaces the bytes that a read returns, to simulate a misdirected or stale read. */
   reading: ((path: string, offset: number, bytes: Uint8Array) => Uint8Array) | undefined;
-  /** How long an operation takes; `Infinity` hangs it and all behind it on that file. */
+  /** How long an operation takes. `Infinity` hangs it and all later ones on that file. */
   delayMs: ((operation: FileOperation) => number) | undefined;
   /** Sum of file sizes; a write beyond it writes what fits and fails with ENOSPC. */
   capacityBytes = Number.POSITIVE_INFINITY;
@@ -65,7 +64,7 @@ export class MemoryDisk {
     return new MemoryFileSystem(this, this.#life);
   }
 
-  /** Power loss: each unsynced sector and name change is kept, dropped or torn by itself. */
+  /** Power loss: each unsynced sector and name change is independently kept, dropped or torn. */
   crash(): void {
     this.#life += 1;
     this.#faults = [];
@@ -74,7 +73,7 @@ export class MemoryDisk {
     for (const inode of new Set(this.names.files())) inode.crash(this.options.random);
   }
 
-  /** The process dies, the machine goes on: the page cache survives. */
+  /** Kills only the process, so the page cache survives. */
   kill(): void {
     this.#life += 1;
     this.#faults = [];
@@ -159,10 +158,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#life = life;
   }
 
-  /**
-   * Runs one operation: `effect` at once (it may fail), `completed` when the delay is over. After
-   * the end of this process life neither happens.
-   */
+  /** Runs `effect` at once and `completed` after the delay, unless this process run has ended. */
   #run(
     kind: FileOperationKind,
     path: string,

@@ -1,6 +1,6 @@
 import type { Random } from '@lockstep/model';
 
-/** What a disk persists whole or not at all; tearing inside one is the crash's choice. */
+/** The unit that a crash keeps, drops or tears. */
 export const SECTOR_BYTES = 512;
 
 /** Bytes that grow by doubling; everything past the size reads as zero. */
@@ -38,9 +38,9 @@ type Change =
   | { readonly kind: 'truncate'; readonly size: number };
 
 /**
- * One file of the memory disk: what reads see (the page cache), what the medium holds, and the
- * changes between them, in order. A sync moves the changes that were pending when it was called;
- * a power loss keeps, drops or tears each pending sector by itself.
+ * One in-memory file: its page cache, its durable bytes and the pending changes in between. A sync
+ * covers the changes pending when it was called. A power loss keeps, drops or tears each pending
+ * sector independently.
  */
 export class MemoryInode {
   #cache = new Extent();
@@ -62,7 +62,7 @@ export class MemoryInode {
     return end <= offset ? new Uint8Array(0) : this.#cache.bytes.slice(offset, end);
   }
 
-  /** The data become the inode's: callers hand over a copy. */
+  /** Takes ownership of `data`. */
   write(offset: number, data: Uint8Array): void {
     this.#cache.write(offset, data);
     this.#push({ kind: 'write', offset, data });
@@ -83,7 +83,7 @@ export class MemoryInode {
     for (const { change } of this.#take(order)) apply(this.#durable, change);
   }
 
-  /** A failed sync: the pages count as clean, reads still show them, the medium never gets them. */
+  /** A failed sync: the pages count as clean and stay readable, but never reach the disk. */
   loseDirty(order: number): void {
     this.#take(order);
   }
@@ -100,7 +100,7 @@ export class MemoryInode {
     }
   }
 
-  /** Power loss: what the medium holds becomes what reads see. */
+  /** Power loss: reads see only what reached the disk. */
   crash(random: Random): void {
     for (const { change } of this.#pending) {
       if (change.kind === 'truncate') {

@@ -10,7 +10,7 @@ export class MemoryLogContents {
   hardState: HardState = EMPTY_HARD_STATE;
   base: LogBase | undefined;
   entries: Entry[] = [];
-  /** Grows with each open; a store of an earlier one writes nothing any more. */
+  /** Incremented on each open, so that an earlier store stops writing. */
   life = 0;
 
   get baseIndex(): Index {
@@ -36,8 +36,8 @@ export class MemoryLogContents {
 }
 
 /**
- * LogStore in memory. Tasks become durable one scheduler turn after they were queued. Opening the
- * same `contents` again is a restart: what was acknowledged is there, queued tasks are lost.
+ * An in-memory LogStore. Tasks become durable in a posted callback. Opening the same `contents`
+ * again is a restart: acknowledged tasks are kept, and queued ones are lost.
  */
 export function openMemoryLog(
   scheduler: Scheduler,
@@ -69,7 +69,6 @@ class MemoryLogStore implements LogStore {
     this.#configuration = contents.base!.configuration;
   }
 
-  /** There are no files of its own to read again. */
   scrub(_bytes: number, done: (bytesRead: number) => void): void {
     done(0);
   }
@@ -130,7 +129,7 @@ class MemoryLogStore implements LogStore {
     contents.base = { index, term, configuration };
   }
 
-  /** A memory log is never damaged: there is no mark to take away. */
+  /** An in-memory log is never damaged. */
   repaired(): void {}
 
   close(done: Done): void {

@@ -20,8 +20,8 @@ export function directoryOf(path: string): string {
 }
 
 /**
- * The names of the memory disk: those seen, those durable, and the creations, renames and removals
- * between, which a power loss keeps or drops one by one.
+ * The in-memory disk's names: visible, durable, and the pending creations, renames and removals,
+ * which a power loss keeps or drops independently.
  */
 export class MemoryNames {
   readonly #seen = new Map<string, Target>();
@@ -49,7 +49,6 @@ export class MemoryNames {
     return [...this.#seen.values()].filter((target) => target !== undefined);
   }
 
-  /** Names in a directory, sorted. */
   list(directory: string): string[] {
     const names = [...this.#seen.keys()].filter((path) => directoryOf(path) === directory);
     return names.map((path) => path.slice(path.lastIndexOf('/') + 1)).sort();
@@ -101,7 +100,7 @@ export class MemoryNames {
 
 function apply(names: Map<string, Target>, change: NameChange): void {
   const { from, to, target } = change;
-  // A name that meanwhile means another file is not this change's business.
+  // Leave a name alone that now refers to another file.
   if (from !== undefined && names.has(from) && names.get(from) === target) names.delete(from);
   if (to !== undefined) names.set(to, target);
 }

@@ -15,7 +15,7 @@ const MAGIC = 0x484e_414c;
 export const ANCHOR_BYTES = 2 * SLOT_BYTES;
 const USED_BYTES = 48;
 
-/** Encodes one slot; the slot with the greater counter counts. */
+/** Encodes one slot. Of the two slots, the one with the greater counter is current. */
 export function encodeAnchor(point: AnchorPoint, counter: number): Uint8Array {
   const bytes = Buffer.alloc(SLOT_BYTES);
   bytes.writeUInt32LE(MAGIC, 0);
@@ -28,7 +28,7 @@ export function encodeAnchor(point: AnchorPoint, counter: number): Uint8Array {
   return bytes;
 }
 
-/** The newest valid slot; a torn one leaves the other. */
+/** Returns the newest valid slot. A torn write leaves the other one intact. */
 export function decodeAnchor(
   bytes: Uint8Array,
 ): { point: AnchorPoint; counter: number } | undefined {
@@ -50,7 +50,7 @@ export function decodeAnchor(
   return newest;
 }
 
-/** Writes anchor points beside the commit path: one at a time, the newest wins. */
+/** Writes anchor points off the commit path, one at a time. */
 export class Anchor {
   readonly #fileSystem: FileSystem;
   readonly #file: FileHandle;

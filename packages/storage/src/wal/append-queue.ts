@@ -6,7 +6,7 @@ export interface WaitingTask {
   readonly done: (sequence: number) => void;
 }
 
-/** Accounted beside an entry's data for its header in the record. */
+/** Estimated size of an entry's header in a record. */
 const ENTRY_OVERHEAD_BYTES = 16;
 
 /** False for a task with nothing but a commit hint. */
@@ -14,7 +14,7 @@ export function needsSync(task: AppendTask): boolean {
   return task.mustSync || task.entries.length > 0 || task.snapshot !== undefined;
 }
 
-/** Tasks that wait while a record is in flight; together they are the next one. */
+/** Tasks that wait while a record is in flight. Together they form the next record. */
 export class AppendQueue {
   #waiting: WaitingTask[] = [];
   #lastSequence = 0;

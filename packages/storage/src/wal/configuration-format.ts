@@ -11,7 +11,6 @@ export function writeConfiguration(writer: BinaryWriter, configuration: Configur
   writer.u8(configuration.autoLeave ? 1 : 0);
 }
 
-/** Twin of `writeConfiguration`. Throws BinaryFormatError. */
 export function readConfiguration(reader: BinaryReader): Configuration {
   return {
     voters: readMembers(reader),

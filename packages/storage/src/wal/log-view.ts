@@ -5,7 +5,6 @@ import { RecordIndex } from './record-index.ts';
 import { TailCache } from './tail-cache.ts';
 import { TermRuns } from './term-runs.ts';
 
-/** Place of the record that carries a change. */
 export interface ChangePosition {
   readonly segment: number;
   readonly offset: number;
@@ -21,7 +20,9 @@ export class LogView {
   readonly records = new RecordIndex();
   readonly cache: TailCache;
   readonly #terms = new TermRuns();
-  /** Grows with each cut, so that a read under way knows that what it fetched may be dead. */
+  /**
+   * Incremented on each truncation, so that a running read can tell that its result may be stale.
+   */
   #generation = 0;
 
   constructor(hardState: HardState, base: LogBase, cacheBytesMax: number) {
@@ -70,7 +71,7 @@ export class LogView {
     this.hardState = change.hardState ?? this.hardState;
   }
 
-  /** Forgets every entry: the log then begins and ends behind `base`. */
+  /** Drops every entry, leaving an empty log after `base`. */
   cutTo(base: LogBase): void {
     this.#cut(0);
     this.base = base;
@@ -84,7 +85,6 @@ export class LogView {
     this.cache.cut(index);
   }
 
-  /** Entries ≤ `base.index` go. */
   compact(base: LogBase): void {
     this.base = base;
     this.#terms.drop(base.index + 1);

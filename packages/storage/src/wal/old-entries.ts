@@ -43,7 +43,7 @@ export class OldEntries {
     return this.#fetching.size > 0;
   }
 
-  /** Entries from `lo`, below `hi`, when a page holds `lo`; otherwise begins to read them. */
+  /** Returns entries in [`lo`, `hi`) if a page holds `lo`. Otherwise starts to read them. */
   page(lo: Index, hi: Index, bytesMax: number): readonly Entry[] | undefined {
     if (this.#generation !== this.#view.generation) this.#trim();
     const at = this.#pages.findIndex((page) => page[0]!.index <= lo && lo <= page.at(-1)!.index);
@@ -58,7 +58,7 @@ export class OldEntries {
     return pageOf(page!, start, end, bytesMax);
   }
 
-  /** After a cut: what a page holds must still be what the log holds. */
+  /** Drops the pages that a truncation has made stale. */
   #trim(): void {
     this.#generation = this.#view.generation;
     this.#pages = this.#pages.filter((page) => {
@@ -84,7 +84,7 @@ export class OldEntries {
     const length = last.offset + last.length - first.offset;
     this.#read(path, first.offset, length, (error, bytes) => {
       this.#fetching.delete(lo);
-      // A segment may be compacted away meanwhile; whoever asks again is told so.
+      // The segment may have been compacted meanwhile. The caller's retry then gets `compacted`.
       if (error !== undefined && lo >= this.#view.firstIndex) return this.#failed(error);
       if (error === undefined && generation === this.#view.generation) {
         const page = this.#decode(path, run, bytes);

@@ -31,9 +31,9 @@ type Settings = Required<WalOptions>;
 const MEBIBYTE = 1024 * 1024;
 
 /**
- * Opens the segmented write-ahead log. Errors: a file that cannot be read or
- * written, or DATA_DIRECTORY_MISMATCH when the log belongs to another member or cluster. Damage is
- * not an error: the state tells it, and nothing is written until the first append.
+ * Opens the segmented write-ahead log. Fails on an I/O error, or with DATA_DIRECTORY_MISMATCH if
+ * the log belongs to another member or cluster. Damage is not an error: the state reports it, and
+ * nothing is written until the first append.
  */
 export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
   const settings: Settings = {
@@ -89,7 +89,6 @@ function stateOf(recovered: Recovered): LogState {
   };
 }
 
-/** From what recovery found to a log that can be written. */
 class Opening {
   readonly #files: SegmentFiles;
   readonly #settings: Settings;
@@ -122,8 +121,8 @@ class Opening {
     const isSegment = (name: string): boolean => segmentNumber(name) !== undefined;
     const remove = (names: readonly string[]) => (next: Done) =>
       isFreshDamage ? next(undefined) : this.#files.remove(names, next);
-    // Unfinished files go first: their room may be what the rewrite needs. Old segments go when
-    // what makes them dead has been made durable.
+    // Remove unfinished files first, since the rewrite may need their space. Remove old segments
+    // last, once the record that makes them obsolete is durable.
     const unfinished = remove(leftovers.filter((name) => !isSegment(name)));
     const dead = remove(leftovers.filter(isSegment));
     runSteps([unfinished, prepare, dead], (error) => {
@@ -167,14 +166,14 @@ class Opening {
   }
 
   /**
-   * What was read may be in the page cache only (a sync failed in an earlier process life), so the
-   * good part of the last segment is written again into a new file that takes its name. That also
-   * cuts a torn record and restores the zeros behind it.
+   * Copies the intact part of the last segment into a new file of the same name. After a failed
+   * sync in an earlier process, its bytes may be only in the page cache. The copy also cuts off a
+   * torn record and restores the zeros after it.
    */
   #rewriteLast(done: Done): void {
     const { last, lastBytes, end } = this.#recovered;
     const { sizeBytes } = last!.header;
-    // Up to a whole segment, and the log refers to this object as long as it is open.
+    // Release the bytes: they may be a whole segment, and the open log keeps this object alive.
     this.#recovered = { ...this.#recovered, lastBytes: EMPTY_BYTES };
     this.#replace(last!.segment, lastBytes, sizeBytes, end.offset, end.crc, done);
   }

@@ -18,19 +18,19 @@ const TRAILER_LOW = 0x7354704c;
 const TRAILER_HIGH = 0x646e4572;
 /** Smallest record: head, sequence numbers, flags, entry count, trailer. */
 export const RECORD_BYTES_MIN = 32;
-/** A record this long is a programmer error or a forged length. */
+/** A longer record is a bug or a corrupt length. */
 const RECORD_BYTES_MAX = 2 ** 31;
 
 const Flag = { HardState: 1, Snapshot: 2, Base: 4, Repaired: 8 } as const;
 
-/** One group commit: what the log applies in the order base, snapshot, entries, hard state. */
+/** One group commit. Its parts apply in the order base, snapshot, entries, hard state. */
 export interface LogRecord {
-  /** Counts records over all segments; only grows. */
+  /** Increases across all segments. */
   readonly sequence: number;
   /** Newest record known durable when this one was written. */
   readonly syncedSequence: number;
   readonly hardState: HardState | undefined;
-  /** The log restarts behind it. */
+  /** The log restarts after this position. */
   readonly snapshot: LogBase | undefined;
   /** Entries up to it are compacted. */
   readonly base: LogBase | undefined;
@@ -39,7 +39,7 @@ export interface LogRecord {
   readonly entries: readonly Entry[];
 }
 
-/** Where a record stands and what its checksum hangs on. */
+/** Where a record is stored. Its checksum depends on the segment and the previous checksum. */
 export interface RecordPosition {
   readonly segment: number;
   /** Offset in the segment file. */
@@ -48,7 +48,7 @@ export interface RecordPosition {
   readonly previousCrc: number;
 }
 
-/** No fewer bytes than the record takes, wherever it stands. */
+/** An upper bound on the record's size at any offset. */
 export function recordBytesMax(record: LogRecord): number {
   let bytes = RECORD_BYTES_MIN + encodePrelude(record).length;
   for (const entry of record.entries) bytes += 21 + entry.data.length;
@@ -113,7 +113,7 @@ export class RecordEncoder {
 
 const preludes = new BinaryWriter(256);
 
-/** Encodes everything before the entries. Small; good until the next call. */
+/** Encodes everything before the entries. The result is valid until the next call. */
 function encodePrelude(record: LogRecord): Uint8Array {
   const writer = preludes;
   const { hardState, snapshot, base, entries } = record;
@@ -169,7 +169,7 @@ function lengthCheck(length: number): number {
 
 const seed = Buffer.alloc(12);
 
-/** Chains segment number, previous checksum and length before the bytes as they stand on disk. */
+/** Covers the segment number, the previous checksum, the length and the bytes as stored. */
 function recordCrc(record: Uint8Array, segment: number, previousCrc: number): number {
   seed.writeUInt32LE(segment, 0);
   seed.writeUInt32LE(previousCrc, 4);
@@ -177,7 +177,7 @@ function recordCrc(record: Uint8Array, segment: number, previousCrc: number): nu
   return crc32(record.subarray(RECORD_HEAD_BYTES), crc32(seed));
 }
 
-/** Length of the record at the start of `bytes`; 0 when its head is not whole. */
+/** Length of the record at `at`, or 0 if its head is invalid. */
 export function peekLength(bytes: Uint8Array, at: number): number {
   if (at + RECORD_HEAD_BYTES > bytes.length) return 0;
   const length = u32(bytes, at);
@@ -185,7 +185,7 @@ export function peekLength(bytes: Uint8Array, at: number): number {
   return u32(bytes, at + 4) === lengthCheck(length) ? length : 0;
 }
 
-/** The chain value a record was written with, and its own checksum; the record may be bad. */
+/** Reads a record's own and previous checksum, without verifying them. */
 export function peekChain(record: Uint8Array): { crc: number; previousCrc: number } {
   return { crc: u32(record, 8), previousCrc: u32(record, 12) };
 }
@@ -203,8 +203,8 @@ export function isIntact(record: Uint8Array, segment: number): boolean {
 }
 
 /**
- * Decodes a record that `isIntact`. Removes the marks in place; entry data are views on `bytes`.
- * Throws BinaryFormatError when the content makes no sense.
+ * Decodes a record that `isIntact`. Removes the sector marks in place, and entry data are views of
+ * `bytes`. Throws BinaryFormatError if malformed.
  */
 export function decodeRecord(bytes: Uint8Array, offset: number): LogRecord {
   removeMarks(bytes, offset);

@@ -1,6 +1,6 @@
 import type { Index } from '@lockstep/model';
 
-/** Where the entries `first` … `last` stand; `last` shrinks when later ones are overwritten. */
+/** Where the entries `first` to `last` are stored. `last` shrinks when entries are overwritten. */
 export interface RecordLocation {
   readonly segment: number;
   readonly offset: number;
@@ -19,7 +19,7 @@ export class RecordIndex {
     return this.#locations[this.#head]?.segment;
   }
 
-  /** Last index in a segment or below it; 0 when none is. */
+  /** The last index stored in this or an earlier segment, or 0. */
   lastUpTo(segment: number): Index {
     let last = 0;
     for (let at = this.#head; at < this.#locations.length; at++) {
@@ -29,7 +29,6 @@ export class RecordIndex {
     return last;
   }
 
-  /** Adds a record that begins right behind the last one. */
   push(location: RecordLocation): void {
     this.#locations.push(location);
   }
@@ -53,10 +52,7 @@ export class RecordIndex {
     }
   }
 
-  /**
-   * The record with `index` and those behind it in the same segment, together at most `bytesMax`
-   * of the file, at least one.
-   */
+  /** The record with `index`, and following records of its segment up to `bytesMax` in all. */
   run(index: Index, bytesMax: number): readonly RecordLocation[] {
     let low = this.#head;
     let high = this.#locations.length;

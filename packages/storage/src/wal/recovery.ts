@@ -30,25 +30,25 @@ export interface RecoveryInput {
   readonly cacheBytesMax: number;
 }
 
-/** What the files say; nothing has been written yet. */
+/** The result of reading the log. Nothing has been written yet. */
 export interface Recovered {
   readonly view: LogView;
   readonly health: 'clean' | 'torn' | 'damaged';
   readonly damage: Damage | undefined;
-  /** Good entries behind damage found now. */
+  /** Intact entries after newly found damage. */
   readonly salvage: Salvage | undefined;
-  /** The damage was found now and no segment behind it exists yet. */
+  /** The damage was found by this start, so no segment follows it yet. */
   readonly isFreshDamage: boolean;
   readonly nextSequence: number;
   /** End of the good chain. */
   readonly end: ChainEnd;
-  /** Live segments with the offset behind their last record. */
+  /** Live segments, with the offset after their last record. */
   readonly segments: readonly { readonly segment: number; readonly endOffset: number }[];
   readonly last: SegmentFile | undefined;
   /** Good bytes of the last segment. */
   readonly lastBytes: Uint8Array;
   readonly highestSegment: number;
-  /** Files below the live ones, and unfinished ones. */
+  /** Segments older than the live ones, and unfinished files. */
   readonly leftovers: readonly string[];
   readonly anchorCounter: number;
   readonly hasAnchor: boolean;
@@ -77,7 +77,7 @@ class Recovery {
   #end: ChainEnd = { segment: 0, offset: 0, crc: 0 };
   #nextSequence = 1;
   #isTorn = false;
-  /** What is to be read behind the damage; undefined when links are missing too. */
+  /** What to salvage after the damage. Undefined if the chain of segments is broken too. */
   #behind: readonly SalvagePart[] | undefined = [];
   #salvage: Salvage | undefined;
 
@@ -142,7 +142,9 @@ class Recovery {
     });
   }
 
-  /** Undefined when newer software wrote the file: then the whole log is left as it is. */
+  /**
+   * Undefined if a newer version wrote the file. Opening then fails and leaves the log untouched.
+   */
   #decodeHeader(name: string, bytes: Uint8Array): ReturnType<typeof decodeHeader> | undefined {
     try {
       return decodeHeader(bytes);
@@ -257,7 +259,7 @@ class Recovery {
       this.#walk(lower);
       return;
     }
-    // Nothing below: what remains is the state in the oldest header.
+    // No earlier segment exists, so only the state in the oldest header remains.
     this.#replay = new Replay(
       { ...first.header, firstIndexExpected: first.header.base.index + 1 },
       this.#input.cacheBytesMax,
@@ -268,10 +270,10 @@ class Recovery {
     this.#finish();
   }
 
-  /** The chain stands behind a missing segment, whose file may still hold good records. */
+  /** Plans the salvage of a chain whose preceding segment is missing, or has a bad header. */
   #keepBehind(chain: readonly SegmentFile[], below: number): void {
     const { previous } = chain[0]!.header;
-    // Links above are missing as well, or segments in between were given up: nobody can say which.
+    // Further missing segments cannot be told from segments abandoned after earlier damage.
     const isPlain = this.#behind?.length === 0 && below < previous.segment;
     if (!isPlain) {
       this.#behind = undefined;
@@ -292,7 +294,7 @@ class Recovery {
     this.#behind = this.#names.includes(name) ? [headless, ...parts] : parts;
   }
 
-  /** Reads what is still good behind the damage, then reports. */
+  /** Salvages what is intact after the damage, then reports. */
   #finish(): void {
     const view = this.#replay?.view;
     if (view === undefined || this.#behind === undefined || this.#behind.length === 0) {
@@ -312,7 +314,7 @@ class Recovery {
     });
   }
 
-  /** A vote given in a record behind the damage must not be given again. */
+  /** A vote given in a record after the damage must not be given again. */
   #adoptHardState({ hardState }: SalvageSurvey): void {
     const view = this.#replay!.view;
     if (hardState === undefined) return;
@@ -365,7 +367,7 @@ class Recovery {
   }
 
   #judgeBadHeaders(): void {
-    // Below the live chain stand leftovers of compaction; given-up ones lie between its members.
+    // Ignore files before the live chain (compacted) and inside it (abandoned after damage).
     const first = this.#segments[0]?.segment ?? 0;
     const last = this.#segments.at(-1)?.segment ?? 0;
     for (const { segment, reason } of this.#badHeaders) {

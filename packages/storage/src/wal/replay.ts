@@ -7,8 +7,8 @@ import type { Damage, SegmentHeader } from './segment-header.ts';
 import type { RecordPosition } from './segment-scan.ts';
 
 /**
- * Rebuilds the view of the log from its records. The oldest segment left may begin behind entries
- * that were compacted away after it was begun; until a record says so they count as unknown.
+ * Rebuilds the log's view from its records. The oldest remaining segment may follow entries that
+ * were compacted after it was begun. They count as unknown until a record declares the compaction.
  */
 export class Replay {
   readonly view: LogView;
@@ -30,12 +30,12 @@ export class Replay {
     } else this.view = new LogView(first.hardState, first.base, cacheBytesMax);
   }
 
-  /** False when entries that nothing declares compacted are missing. */
+  /** False if entries are missing that no record declares compacted. */
   get isComplete(): boolean {
     return this.#unknownTo === undefined;
   }
 
-  /** A later segment was begun: what its header says must agree with the records so far. */
+  /** Enters the next segment, whose header must agree with the records so far. */
   enter(header: SegmentHeader): void {
     this.damage = header.damage;
     this.#compact(header.base);

@@ -6,10 +6,9 @@ import type { LogRecord } from './record-format.ts';
 import type { SegmentHeader } from './segment-header.ts';
 
 /**
- * What the good records behind damage say of the log. A lost record may have replaced entries that
- * stand before it, so an entry counts as known only when nothing lost can have replaced it: it was
- * committed by then, or the first entry behind the gap is of its own term (whose leader never
- * shortened its log, Raft §5.3).
+ * Determines which entries are known from the intact records after damage. A lost record may have
+ * overwritten earlier entries. An entry is therefore known only if it was committed by then, or if
+ * the first entry after the gap has its term: a leader never truncates its log (Raft §5.3).
  */
 export class SalvageSurvey {
   readonly #view: LogView;
@@ -23,7 +22,7 @@ export class SalvageSurvey {
   #hasGap = false;
   #isHardStateKnown = true;
   #isAmbiguous = false;
-  /** Damage of an earlier time is not repaired: even as it was, the log lacked something. */
+  /** Earlier damage is unrepaired, so the log was incomplete even before this damage. */
   #wasDamaged: boolean;
   hardState: HardState | undefined;
 
@@ -37,14 +36,13 @@ export class SalvageSurvey {
     this.#sequence = sequence;
   }
 
-  /** Number of the last good record. */
   get sequence(): number {
     return this.#sequence;
   }
 
-  /** The record `sequence` is next: those between are lost. */
+  /** Advances to record `sequence`. Any skipped records are lost. */
   #arrive(sequence: number): void {
-    // Two records of one number: something is not what it seems, so nothing is taken.
+    // A repeated sequence number is inconsistent, so nothing is salvaged.
     if (sequence <= this.#sequence) this.#isAmbiguous = true;
     if (sequence > this.#sequence + 1) {
       this.#hasGap = true;
@@ -53,7 +51,7 @@ export class SalvageSurvey {
     }
   }
 
-  /** A segment begins: its header repeats hard state and end of the log. */
+  /** A segment's header repeats the hard state and the end of the log. */
   header(header: SegmentHeader): void {
     this.#arrive(header.firstSequence);
     this.#sequence = header.firstSequence - 1;
@@ -75,7 +73,7 @@ export class SalvageSurvey {
   #adopt(hardState: HardState): void {
     this.hardState = hardState;
     this.#isHardStateKnown = true;
-    // With a gap open it may speak of entries that nobody has seen.
+    // After a gap, the commit index may refer to entries that have not been seen.
     if (!this.#hasGap) this.#commit = Math.max(this.#commit, hardState.commit);
   }
 
@@ -121,8 +119,8 @@ export class SalvageSurvey {
   }
 
   /**
-   * Undefined when nothing behind the damage is of use. `isEndGood`: the log ends there as a whole
-   * or torn log does; `anchored`: newest record that is known to have been durable.
+   * Undefined if nothing after the damage is usable. `isEndGood`: the log's end is clean or torn.
+   * `anchored`: the newest record known to have been durable.
    */
   finish(isEndGood: boolean, anchored: number): Salvage | undefined {
     const isLastKnown = this.#isLastKnown;

@@ -5,20 +5,20 @@ import type { SegmentFile } from './segment-chain.ts';
 import { type ChainEnd, HEADER_BYTES } from './segment-header.ts';
 import { findLater, type ScanStart, scanSegment } from './segment-scan.ts';
 
-/** A segment, or the rest of one, behind damage. */
+/** A segment, or the rest of one, after damage. */
 export interface SalvagePart {
   readonly segment: number;
   readonly path: string;
-  /** Where a good record stands; `unknown`: the header is bad; undefined: nothing good is left. */
+  /** The first intact record. `unknown` if the header is bad, undefined if there is none. */
   readonly start: ScanStart | 'unknown' | undefined;
   readonly end: ChainEnd | undefined;
-  /** 0 when the header is bad: then the end is known from the next one. */
+  /** 0 if the header is bad. The next segment's header then gives the end. */
   readonly sizeBytes: number;
   /** Present when the segment is read from its beginning. */
   readonly file: SegmentFile | undefined;
 }
 
-/** Segments of a chain, each to the end that the next one names. */
+/** The segments of a chain, each with the end that its successor's header names. */
 export function partsOf(chain: readonly SegmentFile[], directory: string): SalvagePart[] {
   return chain.map((file, at) => ({
     segment: file.segment,
@@ -34,7 +34,7 @@ export function partsOf(chain: readonly SegmentFile[], directory: string): Salva
   }));
 }
 
-/** Reads the parts in order; `isEndGood`: the last one ends as a whole log does. */
+/** Reads the parts in order. `isEndGood`: the last one does not end in damage. */
 export function walkSalvage(
   fileSystem: FileSystem,
   parts: readonly SalvagePart[],
@@ -55,7 +55,6 @@ export function walkSalvage(
   next(0, false);
 }
 
-/** False when the part ends in damage. */
 function scanPart(part: SalvagePart, bytes: Uint8Array, survey: SalvageSurvey): boolean {
   const { segment, end, sizeBytes } = part;
   if (part.file !== undefined) survey.header(part.file.header);

@@ -1,8 +1,8 @@
 /**
- * Torn-write detection per sector. The log is written into preallocated zeros, so a sector that a
- * power loss dropped or tore ends in a zero byte. Each record therefore puts a mark into the last
- * byte of every sector it fills and keeps the replaced bytes in its own head (as NTFS does with
- * its update sequence): a zero where a mark belongs proves that the record was never synced.
+ * Detects torn writes per sector. The log is written into preallocated zeros, so a sector that a
+ * power loss dropped or tore ends in a zero byte. Each record puts a mark into the last byte of
+ * every sector it fills, and keeps the replaced bytes in its head, like NTFS's update sequence. A
+ * zero where a mark belongs proves that the record was never synced.
  */
 export const SECTOR_BYTES = 512;
 /** Several bits are set, so that one flipped bit never makes it zero. */
@@ -43,8 +43,8 @@ function markOffset(start: number, i: number): number {
 }
 
 /**
- * Replaces bytes by marks. Slot i always lies before mark i, so working from the last one down
- * keeps the bytes right even where the slots themselves cross the end of a sector.
+ * Replaces bytes by marks. Slot i always lies before mark i, so working backwards stays correct
+ * where the slots themselves cross the end of a sector. `removeMarks` works forwards.
  */
 export function insertMarks(record: Uint8Array, start: number): void {
   for (let i = markCount(start, record.length) - 1; i >= 0; i--) {
@@ -54,7 +54,6 @@ export function insertMarks(record: Uint8Array, start: number): void {
   }
 }
 
-/** Twin of `insertMarks`; works from the first one up. */
 export function removeMarks(record: Uint8Array, start: number): void {
   const count = markCount(start, record.length);
   for (let i = 0; i < count; i++) {

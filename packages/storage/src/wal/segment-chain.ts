@@ -8,9 +8,8 @@ export interface SegmentFile {
 }
 
 /**
- * The live segments among those with a good header and a number up to `last`: the newest and, by
- * the links in the headers, its predecessors as far as they exist. Segments in between that no
- * link names were given up after damage.
+ * The newest segment up to `last` that has a valid header, and its predecessors as the headers name
+ * them. Segments that the chain skips were abandoned after damage.
  */
 export function liveChain(files: readonly SegmentFile[], last: number): SegmentFile[] {
   const bySegment = new Map(files.map((file) => [file.segment, file]));
@@ -19,7 +18,7 @@ export function liveChain(files: readonly SegmentFile[], last: number): SegmentF
   for (let file = bySegment.get(newest); file !== undefined; ) {
     chain.unshift(file);
     const { previous } = file.header;
-    // Links go down only; anything else would be a loop.
+    // A predecessor must have a lower number, or the chain could loop.
     file = previous.segment < file.segment ? bySegment.get(previous.segment) : undefined;
   }
   return chain;

@@ -3,10 +3,9 @@ import { runSteps, tolerate } from '../steps.ts';
 import { segmentName } from './segment-header.ts';
 
 const ZERO_CHUNK = Buffer.alloc(1024 * 1024);
-/** Dirty zeros are synced in steps, so that commits beside them do not wait for one big flush. */
+/** Zeros are synced in steps, so that concurrent commits do not wait for one large flush. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024;
 
-/** Creation, publication and removal of segment files in the log's directory. */
 export class SegmentFiles {
   readonly fileSystem: FileSystem;
   readonly directory: string;
@@ -21,10 +20,9 @@ export class SegmentFiles {
   }
 
   /**
-   * Makes a new file that begins with `content` and is zero up to `sizeBytes`, all of it durable
-   * but for its name. An older file of that name goes. On an error the file may be left behind.
-   * Ends before that when `isEnough` says so of the bytes made so far; `madeBytes` tells how many
-   * there are.
+   * Creates or replaces a file with `content` followed by zeros up to `sizeBytes`, and syncs it but
+   * not its name. Stops early once `isEnough` accepts the size, which `madeBytes` reports. An error
+   * may leave the file behind.
    */
   create(
     name: string,

@@ -6,7 +6,7 @@ import type { LogIdentity, LogState } from '../contract.ts';
 import type { LogBase } from '../log-change.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 
-/** The header fills one block; records begin behind it. */
+/** The header fills one block, and records follow it. */
 export const HEADER_BYTES = 4096;
 const MAGIC = 0x4c57_534c;
 const MAGIC_SECOND = 0x3130_4741;
@@ -14,11 +14,11 @@ const WAL_FORMAT = 1;
 
 export type Damage = NonNullable<LogState['damage']>;
 
-/** End of the record chain in the segment before. */
+/** End of the record chain in the previous segment. */
 export interface ChainEnd {
   /** Segment number, 0 when there is none. */
   readonly segment: number;
-  /** Offset behind the last record. */
+  /** Offset after the last record. */
   readonly offset: number;
   readonly crc: number;
 }
@@ -63,14 +63,14 @@ export function encodeHeader(header: SegmentHeader): { bytes: Uint8Array; crc: n
   return { bytes, crc };
 }
 
-/** Over all of the block but the checksum itself. */
+/** Covers the whole block except the checksum itself. */
 function headerCrc(block: Uint8Array): number {
   return crc32(block.subarray(16), crc32(block.subarray(0, 12)));
 }
 
 /**
- * Decodes a block; a text says why it is none. Throws UnknownFormatError on a whole block of
- * another format, which is no damage.
+ * Returns the reason as a string if the block is invalid. Throws UnknownFormatError for an intact
+ * block of another format, which is not damage.
  */
 export function decodeHeader(bytes: Uint8Array): { header: SegmentHeader; crc: number } | string {
   if (bytes.length < HEADER_BYTES) return `segment of ${bytes.length} bytes has no header`;
@@ -116,7 +116,6 @@ export function segmentName(segment: number): string {
   return `${String(segment).padStart(8, '0')}.wal`;
 }
 
-/** Number in a segment's file name, `undefined` for other files. */
 export function segmentNumber(name: string): number | undefined {
   return /^[0-9]{8,}\.wal$/.test(name) ? Number.parseInt(name, 10) : undefined;
 }

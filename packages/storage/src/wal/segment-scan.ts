@@ -16,14 +16,14 @@ export type RecordPosition = Omit<RecordLocation, 'first' | 'last'>;
 export interface ScanInput {
   /** The whole file; not changed. */
   readonly bytes: Uint8Array;
-  /** Size that it was made with, before it was used. */
+  /** The file's preallocated size. */
   readonly sizeBytes: number;
   readonly segment: number;
-  /** Where to begin: behind the header, or at a good record behind damage. */
+  /** After the header, or at an intact record after damage. */
   readonly start: ScanStart;
   /** Where the chain must end, known for every segment but the last. */
   readonly end: ChainEnd | undefined;
-  /** Takes each good record; an InvariantError says that it does not fit the log. */
+  /** Receives each intact record. Throws InvariantError if it does not fit the log. */
   readonly accept: (record: LogRecord, position: RecordPosition) => void;
 }
 
@@ -35,18 +35,17 @@ export interface ScanStart {
 }
 
 export interface ScanResult {
-  /** Offset behind the last good record, and the chain value there. */
+  /** Offset after the last intact record. */
   readonly offset: number;
   readonly crc: number;
   readonly nextSequence: number;
-  /** `torn` was never promised; `damaged` may have been. */
+  /** A `torn` record was never acknowledged. A `damaged` one may have been. */
   readonly verdict: 'clean' | 'torn' | 'damaged';
   readonly reason: string;
-  /** Where a good record stands behind the damage. */
+  /** The first intact record after the damage. */
   readonly later: ScanStart | undefined;
 }
 
-/** Walks the record chain of one segment and judges where it ends. */
 export function scanSegment(input: ScanInput): ScanResult {
   const scan = new SegmentScan(input);
   return scan.run();
@@ -123,7 +122,7 @@ class SegmentScan {
     if (isZero(bytes, start, start + RECORD_HEAD_BYTES)) {
       return this.#stop('torn', 'first sector of the last record is missing');
     }
-    // A tear inside the head leaves nothing behind it in that sector.
+    // A tear inside the head leaves only zeros in the rest of that sector.
     const sectorEnd = Math.floor(start / SECTOR_BYTES + 1) * SECTOR_BYTES;
     const isTorn = isZero(bytes, start + RECORD_HEAD_BYTES, sectorEnd);
     return this.#stop(isTorn ? 'torn' : 'damaged', 'head of the record is bad');
@@ -158,14 +157,14 @@ class SegmentScan {
   }
 }
 
-/** A good record at or behind `from` that was written after record `sequence` had been synced. */
+/** Finds an intact record at or after `from` that was written after `sequence` was synced. */
 export function findLater(
   input: Pick<ScanInput, 'bytes' | 'segment' | 'end'>,
   from: number,
   sequence: number,
 ): ScanStart | undefined {
   const { bytes, segment, end } = input;
-  // What stands behind the end of a segment was given up after earlier damage.
+  // Records past the segment's end were abandoned after earlier damage.
   const limit = Math.min(end?.offset ?? bytes.length, bytes.length);
   for (let at = recordStart(from); at + RECORD_BYTES_MIN <= limit; at = recordStart(at + 8)) {
     const length = peekLength(bytes, at);
@@ -190,7 +189,6 @@ function decodeOrNothing(bytes: Uint8Array, offset: number): LogRecord | undefin
 
 const ZEROS = Buffer.alloc(64 * 1024);
 
-/** True when the range holds only zeros. */
 export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at += ZEROS.length) {
     const part = bytes.subarray(at, Math.min(end, at + ZEROS.length));

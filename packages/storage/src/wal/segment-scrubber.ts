@@ -7,7 +7,7 @@ import { decodeHeader, HEADER_BYTES, segmentName } from './segment-header.ts';
 /** A segment that is not written any more. */
 export interface SealedSegment {
   readonly segment: number;
-  /** Offset behind its last record. */
+  /** Offset after its last record. */
   readonly endOffset: number;
 }
 
@@ -26,8 +26,8 @@ export interface SegmentScrubberOptions {
 }
 
 /**
- * Reads sealed segments again, a part at a time, and verifies header and chain as recovery would.
- * Damage is found while other members can still give what it took. Each segment is told once.
+ * Rereads sealed segments in steps, and verifies their header and chain as recovery would. This
+ * finds damage while peers still have the data. Each segment is reported once.
  */
 export class SegmentScrubber {
   readonly #options: SegmentScrubberOptions;
@@ -40,7 +40,7 @@ export class SegmentScrubber {
     this.#options = options;
   }
 
-  /** Verifies about `bytes` more; done with how many were read, 0 at the end of a round. */
+  /** Verifies about `bytes` more. `done` gets the bytes read, or 0 at the end of a round. */
   step(bytes: number, done: (bytesRead: number) => void): void {
     const segment = this.#current();
     if (segment === undefined) {
@@ -77,7 +77,6 @@ export class SegmentScrubber {
     });
   }
 
-  /** The segment being read, or the next one. */
   #current(): SealedSegment | undefined {
     const sealed = this.#options.sealed().filter(({ segment }) => !this.#reported.has(segment));
     const present = sealed.find(({ segment }) => segment === this.#segment);
@@ -105,7 +104,9 @@ export class SegmentScrubber {
     this.#crc = decoded.crc;
   }
 
-  /** How many bytes are done with; a record that is longer than they are is to be read whole. */
+  /**
+   * Returns the bytes verified. If the first record is longer than `bytes`, `wanted` is its end.
+   */
   #checkRecords(segment: SealedSegment, bytes: Uint8Array): { read: number; wanted: number } {
     const start = this.#offset;
     while (this.#offset < segment.endOffset) {
@@ -138,7 +139,7 @@ export class SegmentScrubber {
     return { read: HEADER_BYTES, wanted: 0 };
   }
 
-  /** Undefined when the file cannot be read: it is gone, or the device will say so elsewhere. */
+  /** Undefined if the file cannot be read: it was removed, or other I/O will report the fault. */
   #read(
     { segment }: SealedSegment,
     length: number,

@@ -12,7 +12,7 @@ interface OpenSegment {
   readonly segment: number;
   readonly file: FileHandle;
   readonly sizeBytes: number;
-  /** Offset behind the last durable record. */
+  /** Offset after the last durable record. */
   offset: number;
   crc: number;
 }
@@ -20,18 +20,18 @@ interface OpenSegment {
 /** Marks and padding depend on where a record begins; it may grow by this much when moved. */
 const PLACEMENT_BYTES_MAX = 64;
 
-/** Bytes a segment must have to hold a record that was this long somewhere else. */
+/** The segment size needed for a record that had this length at another offset. */
 export function segmentBytesFor(recordBytes: number): number {
   return Math.ceil((HEADER_BYTES + recordBytes + PLACEMENT_BYTES_MAX) / 4096) * 4096;
 }
 
-/** The end of the log: one record is written and synced at a time. */
+/** Appends to the last segment, one synced record at a time. */
 export class SegmentWriter {
   readonly #files: SegmentFiles;
   readonly #encoder = new RecordEncoder();
   #open: OpenSegment | undefined;
   #encoded: { bytes: Uint8Array; crc: number } | undefined;
-  /** Number of the open segment while its file is still called a spare. */
+  /** Number of the open segment while its file still has the spare's name. */
   #unnamed: number | undefined;
 
   constructor(files: SegmentFiles, open: OpenSegment | undefined) {
@@ -45,7 +45,7 @@ export class SegmentWriter {
     return { segment: open.segment, offset: open.offset, crc: open.crc };
   }
 
-  /** Encodes the record; 0 when it fits the open segment, otherwise its bytes. */
+  /** Encodes the record. Returns 0 if it fits the open segment, otherwise its length. */
   prepare(record: LogRecord): number {
     const open = this.#open;
     invariant(open !== undefined, 'a record is written before the log has a segment');
@@ -56,7 +56,6 @@ export class SegmentWriter {
     return offset + length <= open.sizeBytes ? 0 : length;
   }
 
-  /** Writes what `prepare` encoded and makes it durable. */
   commit(done: (error: FileError | undefined, position: ChangePosition) => void): void {
     const open = this.#open!;
     const { bytes, crc } = this.#encoded!;
@@ -79,8 +78,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Turns the spare into the next segment: header durable first, then the name, so that a segment
-   * by name is always whole.
+   * Turns the spare into the next segment. The header is synced before the rename, so that a named
+   * segment always has one.
    */
   begin(spare: Spare, header: SegmentHeader, done: Done): void {
     const former = this.#open;
@@ -100,8 +99,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Begins a segment behind damage. It gets its name only when its first record is durable: until
-   * then the next start finds the log, and what is good behind the damage, as this one did.
+   * Begins a segment after damage. It is renamed only once its first record is durable, so that a
+   * crash before then leaves the log and its salvageable records as they were.
    */
   beginUnnamed(spare: Spare, header: SegmentHeader, done: Done): void {
     this.#unnamed = header.segment;

@@ -5,8 +5,10 @@ import type { SegmentFiles } from './segment-files.ts';
 export const SPARE_NAME = 'spare';
 
 export interface SpareSegmentOptions {
-  /** Size of the first spare; each next one is four times as large, up to the greatest. A member
-   * that starts writes little, one that is busy changes segments seldom. */
+  /**
+   * Size of the first spare. Each next one is four times as large, up to `sizeBytesMax`, so that a
+   * new member writes little and a busy one seldom changes segments.
+   */
   readonly firstBytes: number;
   readonly sizeBytesMax: number;
   readonly clock: Pick<Clock, 'setTimer'>;
@@ -21,21 +23,20 @@ export interface Spare {
   readonly sizeBytes: number;
 }
 
-/** So much of a spare is made at least before somebody who waits gets it. */
+/** Smallest size at which an unfinished spare is given to a waiting writer. */
 const PART_BYTES = 4 * 1024 * 1024;
 
 /**
- * The next segment, preallocated before it is needed: lack of space is met here, while the member
- * can still commit into the present segment, and is retried; nothing was promised yet. On a disk
- * that is slower than the log grows the next segment is what there is of it when it is needed:
- * clients would not wait for the rest.
+ * Preallocates the next segment. A full disk is thus met here, where it can be retried while the
+ * member still commits into the current segment. If the log needs the spare before it is finished,
+ * it gets the part that exists, so that clients do not wait for the rest.
  */
 export class SpareSegment {
   readonly #files: SegmentFiles;
   readonly #options: SpareSegmentOptions;
   #spare: Spare | undefined;
   #sizeUsual: number;
-  /** Of whoever waits. */
+  /** The size that the waiting writer needs. */
   #bytesMin = 0;
   #isPreparing = false;
   #isClosed = false;
@@ -50,7 +51,6 @@ export class SpareSegment {
     this.#sizeUsual = Math.min(options.firstBytes, options.sizeBytesMax);
   }
 
-  /** Begins to make the spare, if there is none. */
   prepare(): void {
     if (this.#isPreparing || this.#isClosed || this.#spare !== undefined) return;
     this.#retry?.cancel();
@@ -69,7 +69,7 @@ export class SpareSegment {
     this.#files.create(SPARE_NAME, new Uint8Array(0), sizeBytes, prepared, isEnough);
   }
 
-  /** Hands over a spare of at least `bytesMin`, at once or when it is ready. One caller. */
+  /** Supplies a spare of at least `bytesMin`, at once or when it is ready. One caller at a time. */
   take(bytesMin: number, done: (spare: Spare) => void): void {
     this.#bytesMin = bytesMin;
     this.#waiting = done;
@@ -107,7 +107,7 @@ export class SpareSegment {
       if (this.#isClosed) this.#release();
       return;
     }
-    // The part that was made is given back at once: somebody may need the room to repair things.
+    // Free the partial file at once, since the operator may need the space for repairs.
     this.#discard(file, () => {
       this.#isPreparing = false;
       if (this.#isClosed) return this.#release();

@@ -2,7 +2,7 @@ import type { Index } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
 import { pageOf } from '../entry-page.ts';
 
-/** Accounted beside an entry's data for the objects around it. */
+/** Estimated memory overhead of one entry. */
 const ENTRY_OVERHEAD_BYTES = 64;
 
 /** The newest entries of the log, bounded by bytes; the last one always stays. */
@@ -20,7 +20,6 @@ export class TailCache {
     return this.#bytes;
   }
 
-  /** First index held; `undefined` when empty. */
   get firstIndex(): Index | undefined {
     return this.#entries[this.#head]?.index;
   }

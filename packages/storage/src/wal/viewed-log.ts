@@ -3,7 +3,7 @@ import { invariant } from '@lockstep/model';
 import type { Configuration, Entry, HardState, LogReader } from '@lockstep/raft';
 import type { LogView } from './log-view.ts';
 
-/** What every log that keeps a view of itself answers raft; where entries are is its own affair. */
+/** The reading side of a log with a LogView. Subclasses supply entries that left the cache. */
 export abstract class ViewedLog implements LogReader {
   protected readonly view: LogView;
   #applied: Index;

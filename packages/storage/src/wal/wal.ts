@@ -35,7 +35,7 @@ export interface WalStart {
   readonly nextSequence: number;
   readonly segments: readonly { readonly segment: number; readonly endOffset: number }[];
   readonly damage: Damage | undefined;
-  /** Set when damage was found now: nothing may be written before a segment behind it. */
+  /** Set after newly found damage: the first write must begin a new segment. */
   readonly restartBehind: { readonly end: ChainEnd; readonly segment: number } | undefined;
   readonly openAnchor: (
     failed: (error: FileError) => void,
@@ -54,7 +54,7 @@ export class Wal extends ViewedLog implements LogStore {
   readonly #old: OldEntries;
   readonly #scrubber: SegmentScrubber;
   readonly #openAnchor: WalStart['openAnchor'];
-  /** Live segments, oldest first, with the offset behind their last record. */
+  /** Live segments, oldest first, with the offset after their last record. */
   readonly #segments: { segment: number; endOffset: number }[];
   #anchor: Anchor | undefined;
   #anchoredMs = Number.NEGATIVE_INFINITY;
@@ -114,7 +114,7 @@ export class Wal extends ViewedLog implements LogStore {
     this.#old = new OldEntries(fileSystem, directory, start.view, available, failed);
   }
 
-  /** Opens the anchor and begins the spare; nothing is written while damage is undecided. */
+  /** Opens the anchor and prepares the spare, unless new damage forbids writing for now. */
   start(done: Done): void {
     if (this.#restartBehind !== undefined) {
       done(undefined);
@@ -134,7 +134,6 @@ export class Wal extends ViewedLog implements LogStore {
     });
   }
 
-  // ---- writing ------------------------------------------------------------------------------
 
   append(task: AppendTask, done: (sequence: number) => void): void {
     invariant(this.#closing === undefined, `append of task ${task.sequence} to a closed log`);
@@ -155,7 +154,7 @@ export class Wal extends ViewedLog implements LogStore {
   repaired(): void {
     if (this.#damage === undefined) return;
     this.#isRepaired = true;
-    // Behind damage found now, the mark goes with the entries that repair it, or not at all.
+    // After new damage, the flag is cleared only together with the entries that repair it.
     if (this.#restartBehind === undefined) this.#pump();
   }
 
@@ -185,7 +184,7 @@ export class Wal extends ViewedLog implements LogStore {
     const record: LogRecord = {
       sequence: this.#nextSequence,
       syncedSequence: this.#nextSequence - 1,
-      // In every record: whatever is lost before it, this much is known of votes given.
+      // Every record has the hard state, so that votes survive the loss of earlier records.
       hardState: change.hardState ?? this.#heldHardState ?? this.view.hardState,
       snapshot: change.snapshot,
       base,
@@ -203,7 +202,7 @@ export class Wal extends ViewedLog implements LogStore {
     });
   }
 
-  /** Makes room: the record goes whole into one segment. */
+  /** Finds room for the record, which must fit into one segment. */
   #position(record: LogRecord, ready: () => void): void {
     if (this.#restartBehind !== undefined) {
       this.#restart(record, ready);
@@ -217,7 +216,7 @@ export class Wal extends ViewedLog implements LogStore {
     this.#beginSegment(record, bytes, ready);
   }
 
-  /** The first write after damage: a new segment behind the good part, which stays as it is. */
+  /** The first write after damage begins a new segment, and leaves the old ones unchanged. */
   #restart(record: LogRecord, ready: () => void): void {
     this.#makeAnchor((error) => {
       if (error !== undefined) return this.#fail(error);
@@ -247,7 +246,8 @@ export class Wal extends ViewedLog implements LogStore {
         this.#segments.push({ segment, endOffset: HEADER_BYTES });
         this.#anchoredMs = Number.NEGATIVE_INFINITY;
         this.#restartBehind = undefined;
-        // Its file is called a spare until its first record is durable: no other one before.
+        // This file keeps the spare's name until its first record is durable, so the next must
+        // wait.
         this.#isSpareDue = behind !== undefined;
         if (!this.#isSpareDue) this.#spare.prepare();
         const rest = this.#writer.prepare(record);
@@ -270,7 +270,7 @@ export class Wal extends ViewedLog implements LogStore {
     if (record.base !== undefined) this.#durableBase = record.base;
     if (record.snapshot !== undefined) {
       this.#durableBase = this.view.base;
-      // A compaction asked for while this record was written is behind the snapshot.
+      // The snapshot supersedes a compaction requested while this record was written.
       this.#baseToWrite = undefined;
     }
     if (record.isRepaired) this.#damage = undefined;
@@ -279,7 +279,7 @@ export class Wal extends ViewedLog implements LogStore {
     if (record.base !== undefined || record.snapshot !== undefined) this.#removeSegments();
     this.#writeAnchor(record.sequence);
     this.#isBusy = false;
-    // What waited meanwhile goes to the disk before its answers are worked on.
+    // Start the next write before running the callbacks of this one.
     this.#pump();
     this.#acknowledge(group);
     this.#settle();
@@ -302,7 +302,7 @@ export class Wal extends ViewedLog implements LogStore {
 
   /** Deletes segments without live entries, once the record that makes them dead is durable. */
   #removeSegments(): void {
-    // The view is compacted as soon as it is asked for, the record of it comes later.
+    // The view is compacted at once, but the record of the compaction is written later.
     if (this.#isRemoving || this.#durableBase.index !== this.view.base.index) return;
     const current = this.#writer.end.segment;
     const keep = Math.min(this.view.records.firstSegment ?? current, current);
@@ -327,7 +327,6 @@ export class Wal extends ViewedLog implements LogStore {
     this.#settle();
   }
 
-  // ---- reading ------------------------------------------------------------------------------
 
   protected stored(lo: Index, hi: Index, bytesMax: number): readonly Entry[] | 'pending' {
     return this.#old.page(lo, hi, bytesMax) ?? 'pending';
@@ -355,7 +354,6 @@ export class Wal extends ViewedLog implements LogStore {
     return this.#spare.outOfSpace;
   }
 
-  // ---- closing ------------------------------------------------------------------------------
 
   close(done: Done): void {
     invariant(this.#closing === undefined, 'the log is closed twice');
