@@ -1,17 +1,16 @@
 import { type ByteString, readByteString, writeByteString } from './bytes.ts';
 
-/** Up to so many bytes a loop copies faster than a view of them is made. */
+/** Up to this size, a loop copies faster than creating a view. */
 const LOOP_BYTES_MAX = 64;
 
 /**
- * Sequential writer of our own binary formats (entry, command, image record). Little-endian;
- * image keys, which must sort, use `u64be`. Grows by doubling; `take` hands over a trimmed view
- * and the writer starts afresh, so that a slice once taken is never written again.
+ * Writes Lockstep's binary formats. Little-endian, except `u64be` for keys that must sort. Bytes
+ * returned by `take` or `cut` are never overwritten.
  */
 export class BinaryWriter {
   readonly #sizeBytes: number;
   #buffer: Buffer;
-  /** What lies before it was cut off and belongs to others. */
+  /** Bytes before this offset were given away by `cut`. */
   #start = 0;
   #end = 0;
 
@@ -24,7 +23,7 @@ export class BinaryWriter {
     return this.#end - this.#start;
   }
 
-  /** May replace the buffer: call it before that is looked at. */
+  /** May replace the buffer, so call it before reading `#buffer`. */
   #reserve(count: number): number {
     if (this.#end + count > this.#buffer.length) this.#grow(count);
     const at = this.#end;
@@ -34,7 +33,7 @@ export class BinaryWriter {
 
   #grow(count: number): void {
     const { length } = this;
-    // With room for a few fields behind a large value.
+    // Leave room for a few fields after a large value.
     const next = Buffer.allocUnsafeSlow(Math.max(2 * length + count + 256, this.#sizeBytes));
     this.#buffer.copy(next, 0, this.#start, this.#end);
     this.#buffer = next;
@@ -66,7 +65,6 @@ export class BinaryWriter {
     return this;
   }
 
-  /** A 64-bit integer as two's complement. */
   i64(value: bigint): this {
     const at = this.#reserve(8);
     this.#buffer.writeBigInt64LE(BigInt.asIntN(64, value), at);
@@ -85,7 +83,7 @@ export class BinaryWriter {
   varint(value: number): this {
     let rest = value;
     while (rest >= 128) {
-      // The lowest bits are right beyond 32 of them, too; `%` of such a number is a call.
+      // `|` gives the right low bits even above 2^32, where `%` would be a slow call.
       this.u8(rest | 128);
       rest = Math.floor(rest / 128);
     }
@@ -104,7 +102,7 @@ export class BinaryWriter {
     return this.varint(bytes.length).raw(bytes);
   }
 
-  /** As `bytes`, of those from `start` up to `end`. */
+  /** Like `bytes`, for the range from `start` to `end`. */
   range(bytes: Uint8Array, start: number, end: number): this {
     const count = end - start;
     if (count > LOOP_BYTES_MAX) return this.bytes(bytes.subarray(start, end));
@@ -125,14 +123,14 @@ export class BinaryWriter {
   /** The bytes written so far; the caller owns them, the writer starts with a new buffer. */
   take(): Uint8Array {
     const taken = this.view();
-    // The next buffer is made when it is needed: most writers are used once.
+    // Allocate the next buffer lazily: most writers are used once.
     this.#buffer = NO_BUFFER;
     this.#start = 0;
     this.#end = 0;
     return taken;
   }
 
-  /** The bytes written so far, good until the next write; the writer is emptied. */
+  /** Returns the bytes written so far, valid until the next write, and empties the writer. */
   view(): Uint8Array {
     const written = this.#buffer.subarray(this.#start, this.#end);
     this.#end = this.#start;
@@ -147,8 +145,8 @@ export class BinaryWriter {
   }
 
   /**
-   * The bytes written so far, not copied: the caller owns them, and the writer goes on behind them.
-   * They pin a buffer of the writer's first size, or of twice their own: for what is soon let go.
+   * Gives the bytes written so far to the caller without copying, and continues after them. They
+   * keep the whole buffer alive, so use this only for short-lived data.
    */
   cut(): Uint8Array {
     if (this.#buffer.length > this.#sizeBytes) return this.take();
@@ -166,14 +164,14 @@ export class BinaryFormatError extends Error {
 }
 
 /**
- * Well-formed bytes of a version, kind or flag that this software does not know: newer software
- * wrote them. The member must stop; it is no damage, so nothing may be set aside.
+ * Well-formed data of an unknown version, kind or flag, written by a newer release. The member must
+ * stop. It is not damage, so nothing may be set aside.
  */
 export class UnknownFormatError extends Error {
   override name = 'UnknownFormatError';
 }
 
-/** Sequential reader, the twin of BinaryWriter. Throws BinaryFormatError past the end. */
+/** Reads what BinaryWriter wrote. Throws BinaryFormatError past the end. */
 export class BinaryReader {
   readonly #buffer: Buffer;
   #at: number;
@@ -259,7 +257,7 @@ export class BinaryReader {
   byteString(): ByteString {
     const count = this.varint();
     const at = this.#advance(count);
-    // Straight from the input: a view in between would cost more than the string.
+    // Decode directly: an intermediate view would cost more than the string.
     return readByteString(this.#buffer, at, at + count);
   }
 

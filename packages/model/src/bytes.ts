@@ -7,26 +7,22 @@ export type ByteString = string;
 const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-/** Bytes to a byte string. Copies. */
 export function toByteString(bytes: Uint8Array): ByteString {
   return asBuffer(bytes).toString('latin1');
 }
 
-/** The bytes from an offset on as a byte string of its own. Copies. */
+/** Copies the bytes from `start` on into a byte string. */
 export function byteStringFrom(bytes: Uint8Array, start: number): ByteString {
   return asBuffer(bytes).toString('latin1', start);
 }
 
-/** Up to so many bytes a loop is faster than a call into native code: thrice for three bytes. */
+/** Up to this length a loop is faster than a call into native code. */
 const SHORT_BYTES = 12;
 const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
 );
 
-/**
- * Short words come again and again: names of commands, their options. One that is found here is
- * neither made nor, for a Map, hashed anew.
- */
+/** Caches short strings that recur, such as command names, to save allocating and hashing them. */
 const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 
 /** The bytes from `start` up to `end`, all within the buffer, as a byte string. Copies. */
@@ -47,7 +43,7 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
   return text;
 }
 
-/** Puts a byte string, from its byte `from` on, into a buffer with room; gives where it ends. */
+/** Writes `text` from its byte `from` on into a buffer that has room. Returns the end offset. */
 export function writeByteString(buffer: Buffer, at: number, text: ByteString, from = 0): number {
   const count = text.length - from;
   if (count > 2 * SHORT_BYTES) buffer.write(text.slice(from), at, count, 'latin1');
@@ -62,7 +58,6 @@ export function fromByteString(text: ByteString): Uint8Array {
   return bytes;
 }
 
-/** UTF-8 text (a literal, an error message) to bytes. */
 export function utf8Bytes(text: string): Uint8Array {
   return Buffer.from(text, 'utf8');
 }
@@ -77,7 +72,6 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
 }
 
-/** True when both hold the same bytes. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && Buffer.compare(a, b) === 0;
 }
@@ -87,9 +81,9 @@ let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
 let slabUsed = 0;
 
 /**
- * A copy for keeping: a small view would keep its whole frame alive. Copies up to 512 bytes share
- * slabs of 2 KiB, which is what one of them may pin: an ArrayBuffer each costs several times the
- * copy, in time and in the collector's work.
+ * Copies bytes that will be kept, since a small view would keep its whole frame alive. Copies of up
+ * to 512 bytes share 2 KiB slabs, because allocating and collecting an ArrayBuffer costs several
+ * times the copy.
  */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;

@@ -1,7 +1,7 @@
 import { BinaryReader, BinaryWriter, UnknownFormatError } from './binary.ts';
 import type { LeaseHandle } from './lease.ts';
 
-/** Procedure numbers by family; a number is never reused. Names are for people. */
+/** The first procedure number of each family. A number is never reused. */
 export const ProcedureFamily = {
   System: 0x0000,
   Lock: 0x0100,
@@ -10,11 +10,11 @@ export const ProcedureFamily = {
   Redis: 0x0400,
 } as const;
 
-/** Who asks: a small integer that the state machine maps to a user. 0 is anonymous. */
+/** A small integer that the state machine maps to a user. 0 is anonymous. */
 export type Principal = number;
 export const ANONYMOUS: Principal = 0;
 
-/** The session a command belongs to. Void at apply unless the session lives at this epoch. */
+/** A command's session. The command is void unless the session is alive at this epoch at apply. */
 export interface CommandSession {
   readonly lease: LeaseHandle;
   /** Counts attachments of the session to connections; only the newest may write. */
@@ -31,15 +31,15 @@ export interface Command {
 
 const HAS_SESSION = 1;
 
-/** Of the head's flags: throws UnknownFormatError on one that newer software would have set. */
+/** Reads a command's flags. Throws UnknownFormatError for a flag of a newer release. */
 export function hasSession(flags: number): boolean {
   if (flags > HAS_SESSION) throw new UnknownFormatError(`command flags ${flags} are unknown`);
   return flags === HAS_SESSION;
 }
 
 /**
- * Writes the head of a command; the procedure's own encoder appends the arguments to the same
- * writer. What `writer.cut()` then returns is what stands in the log and on the wire.
+ * Writes a command's head. The procedure's encoder then appends the arguments to the same writer.
+ * The resulting bytes go into the log and onto the wire unchanged.
  */
 export function writeCommandHead(
   writer: BinaryWriter,
@@ -64,7 +64,7 @@ export function encodeCommand(command: Command): Uint8Array {
   return writeCommandHead(writer, procedure, version, principal, session).raw(args).take();
 }
 
-/** Twin of the above; `args` is a view on `bytes`. Throws BinaryFormatError when malformed. */
+/** `args` is a view of `bytes`. Throws BinaryFormatError if malformed. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new BinaryReader(bytes);
   const procedure = reader.u16();

@@ -27,9 +27,9 @@ export interface RenewalGroup {
 }
 
 /**
- * Consecutive commands of one member: sequences `first`, `first + 1`, …
- * `first` 0 marks commands that the leader itself makes; they are not numbered and never forwarded.
- * A command of length 0 is void: its client was told failed or unknown before it was committed.
+ * Consecutive commands of one member, with sequences from `first` on. `first` is 0 for the leader's
+ * own commands, which are unnumbered and never forwarded. An empty command is void: its client got
+ * an error before it was committed.
  */
 export interface Run {
   readonly origin: MemberId;
@@ -38,7 +38,7 @@ export interface Run {
   readonly commands: readonly Uint8Array[];
 }
 
-/** The unit of the Raft log: what one turn of the leader's loop proposed. */
+/** The unit of the Raft log: what one iteration of the leader's loop proposed. */
 export interface LogEntry {
   readonly kind: EntryKind;
   readonly time: ClusterTimeMs;
@@ -48,10 +48,7 @@ export interface LogEntry {
   readonly configuration?: Uint8Array;
 }
 
-/**
- * Encodes an entry: kind and both stamps, renewals, runs. The command bytes made at the door are
- * copied as they are. The caller owns the result.
- */
+/** Command bytes are copied unchanged. The caller owns the result. */
 export function encodeEntry(entry: LogEntry): Uint8Array {
   const writer = new BinaryWriter(estimateBytes(entry));
   writer.u8(ENTRY_FORMAT).u8(entry.kind).f64(entry.time).f64(entry.wall);
@@ -67,14 +64,14 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   return writer.take();
 }
 
-/** A run as it stands in an entry and in a forward frame. */
+/** The encoding of a run, both in an entry and in a forward frame. */
 export function encodeRun(writer: BinaryWriter, run: Run): void {
   writer.varint(run.origin).varint(run.incarnation).varint(run.first);
   writer.varint(run.commands.length);
   for (const command of run.commands) writer.bytes(command);
 }
 
-/** Twin of `encodeRun`. The commands are views on the reader's input. */
+/** The commands are views of the reader's input. */
 export function decodeRun(reader: BinaryReader): Run {
   const origin = reader.varint();
   const incarnation = reader.varint();

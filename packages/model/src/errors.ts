@@ -4,8 +4,8 @@ const JOIN =
 const REPLACE = `run \`lockstep member remove NAME\` and ${JOIN}`;
 
 /**
- * The one error table. Adapters map codes to their protocol's errors; people read `message` (the
- * cause, `{}` filled in) and `hint` (the next step). `outcome` tells a client what it may assume.
+ * All errors. `message` is the cause and `hint` the next step, each with `{}` filled in. `outcome`
+ * is what a client may assume. Adapters map the codes to their protocol's errors.
  */
 export const ERRORS = {
   NO_LEADER: {

@@ -1,8 +1,8 @@
 /** Raft id of a member: a small positive integer from a replicated counter, never reused. */
 export type MemberId = number;
-/** Start counter of a member's process life, fsynced before use; only grows. */
+/** Counts the runs of a member's process. It only grows, and is synced before use. */
 export type Incarnation = number;
-/** Number a member gives its commands; 1, 2, 3 … within one incarnation, never skipped. */
+/** A command's number within its member's incarnation: 1, 2, 3 … without gaps. */
 export type Sequence = number;
 /** Raft log position and election period; safe integers, 0 means none. */
 export type Index = number;

@@ -4,9 +4,8 @@ export class InvariantError extends Error {
 }
 
 /**
- * Asserts what must be true on a correct member. Stays on in production: a member that finds
- * itself wrong stops and says why, so put the numbers that matter into the message.
- * The message may be a function, so that a hot path builds no string.
+ * Asserts an invariant, in production too: a member that finds itself wrong stops. Put the relevant
+ * numbers into the message, and pass a function on hot paths to avoid building it.
  */
 export function invariant(condition: unknown, message: string | (() => string)): asserts condition {
   if (condition) return;

@@ -1,20 +1,17 @@
 /**
- * A lease as the log and the records name it: a small integer from a replicated counter, given at
- * grant and never reused. Protocol ids (bigint) are looked up once, at the door. 0 means none.
+ * A lease's number in the log and in records, from a replicated counter and never reused. Adapters
+ * look it up from their protocol's id. 0 means none.
  */
 export type LeaseHandle = number;
 export const NO_LEASE: LeaseHandle = 0;
 
-/** Each door sees only its kind: the table's keys are (kind, id). */
+/** Leases are keyed by (kind, id), so each adapter sees only its own kind. */
 export const LeaseKind = {
-  /** A member's incarnation. */
   Member: 1,
-  /** An etcd lease. */
   Etcd: 2,
-  /** A ZooKeeper session. */
   ZooKeeper: 3,
   /** A Redis connection that holds SESSION locks. */
   RedisConnection: 4,
 } as const;
-/** One byte, never reused. An extension declares its own kinds; those above are taken. */
+/** One byte, never reused. An extension declares its own kinds, apart from those above. */
 export type LeaseKind = number;

@@ -1,19 +1,19 @@
-/** Bounds that every member shares. What an operator may change is a cluster option instead. */
+/** Limits that are equal on all members. Configurable limits are cluster options instead. */
 export const LIMITS = {
-  /** Largest command by door, checked before the log. */
+  /** Largest command by protocol, checked before it is proposed. */
   commandBytesMaxEtcd: 1.5 * 1024 * 1024,
   commandBytesMaxZooKeeper: 1024 * 1024,
   commandBytesMaxRedis: 4 * 1024 * 1024,
-  /** One connection stops being read beyond either. */
+  /** Reading from a connection pauses beyond any of these. */
   connectionRequestsInFlightMax: 1000,
   connectionBytesInFlightMax: 1024 * 1024,
   connectionBytesUnsentMax: 1024 * 1024,
   /** A client that is further behind must keep reading, or it is closed. */
   subscriberBytesUnsentMax: 8 * 1024 * 1024,
-  /** Commands of one member that wait for the log; beyond, the door answers OVERLOADED. */
+  /** Unapplied commands of one member. Further ones fail with OVERLOADED. */
   memberCommandsPendingMax: 200_000,
   memberBytesPendingMax: 64 * 1024 * 1024,
-  /** One entry: a turn that gathers more makes several. */
+  /** An iteration that gathers more than this makes several entries. */
   entryBytesMax: 4 * 1024 * 1024,
   entryCommandsMax: 10_000,
   /** Apply yields between transactions after this long, a Redis connection between requests. */

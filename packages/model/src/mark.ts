@@ -1,17 +1,19 @@
 /**
- * Coverage marks: a rare branch says that it was reached. A mark never changes
- * what the code does; without a listener it costs one call, so it belongs on rare branches only.
- * The simulator counts marks, reports those never reached, and times faults by them.
+ * Coverage probes report that a rare branch ran. They never change behaviour, but cost a call, so
+ * keep them off hot paths. The simulator counts them, lists those never reached, and times faults
+ * by them.
  */
 let listener: ((name: string) => void) | undefined;
 
-/** Says that a rare place was reached. `name` reads like `snapshot installed`: a literal string,
- * unique in the source, so that a report can list those never seen. */
+/**
+ * Reports that a rare branch ran. `name`, such as `snapshot installed`, must be a literal that is
+ * unique in the source, so that a report can list the probes never reached.
+ */
 export function mark(name: string): void {
   listener?.(name);
 }
 
-/** Who hears of marks from now on; `undefined` nobody. Returns who heard of them before. */
+/** Sets or removes the listener for coverage probes. Returns the previous one. */
 export function listenToMarks(
   next: ((name: string) => void) | undefined,
 ): ((name: string) => void) | undefined {

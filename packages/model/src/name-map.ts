@@ -1,11 +1,11 @@
 import type { ByteString } from './bytes.ts';
 
-/** V8 hashes longer strings by their length alone: a Map compares with all of that length. */
+/** V8 hashes longer strings by length alone, so all such keys of one length collide in a Map. */
 const HASHED_BYTES_MAX = 16_383;
 
 /** A part of long names that is short enough to be hashed, and the parts that follow it. */
 interface Piece {
-  /** The name that ends with it. */
+  /** The name that ends with this piece. */
   name?: ByteString | undefined;
   next?: Map<ByteString, Piece>;
 }
@@ -15,11 +15,11 @@ const NOWHERE: Piece = {};
 export const isLongName = (name: ByteString): boolean => name.length > HASHED_BYTES_MAX;
 
 /**
- * A Map for names that clients choose, in the order in which they came. A long one is found piece
- * by piece, in a time that depends on its own length and not on how many are like it.
+ * An insertion-ordered Map for names that clients choose. Long names are looked up piece by piece,
+ * so that a client cannot slow lookups with many names of the same length.
  */
 export class NameMap<T> {
-  /** A long name stands here as its last piece. */
+  /** A long name is keyed by its last piece. */
   readonly #items = new Map<ByteString | Piece, T>();
   #root: Piece = {};
 
@@ -49,7 +49,7 @@ export class NameMap<T> {
     this.#root = {};
   }
 
-  /** No name may be added meanwhile. */
+  /** No name may be added during the iteration. */
   [Symbol.iterator](): Iterator<readonly [ByteString, T]> {
     if (this.#root.next?.size) return this.map((name, item) => [name, item] as const).values();
     return (this.#items as Map<ByteString, T>).entries();
@@ -87,7 +87,7 @@ export class NameMap<T> {
   }
 }
 
-/** Each name once, in the order in which they first stand. */
+/** Removes duplicates, keeping each name's first occurrence. */
 export function distinctNames(names: readonly ByteString[]): ByteString[] {
   const seen = new NameMap<true>();
   for (const name of names) seen.set(name, true);
@@ -96,7 +96,7 @@ export function distinctNames(names: readonly ByteString[]): ByteString[] {
 
 const nameOf = (key: ByteString | Piece): ByteString => (typeof key === 'string' ? key : key.name!);
 
-/** A name is mostly asked for several times in a row, and its texts keep their hashes. */
+/** A name is usually looked up several times in a row, and its cached pieces keep their hashes. */
 let recent = { name: '', texts: [] as readonly ByteString[] };
 
 function cut(name: ByteString): readonly ByteString[] {
@@ -109,7 +109,7 @@ function cut(name: ByteString): readonly ByteString[] {
   return texts;
 }
 
-/** Gives the last piece of a name; those that no other name needs are dropped. */
+/** Returns a name's last piece, and drops the pieces that no other name needs. */
 function unlink(piece: Piece, texts: readonly ByteString[], at: number): Piece {
   const text = texts[at];
   if (text === undefined) {

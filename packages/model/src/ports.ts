@@ -1,8 +1,8 @@
 import type { Incarnation, MemberId } from './ids.ts';
 
 /**
- * The ports: the only ways out of the deterministic zone. Production wraps Node;
- * the simulator gives virtual time, network and disk. All are callback style: no promises.
+ * The ports are the deterministic code's only access to the outside. Production implements them
+ * with Node, the simulator with virtual time, network and disk. All use callbacks, not promises.
  */
 
 export interface Timer {
@@ -21,36 +21,37 @@ export interface Clock {
 export interface Random {
   /** Uniform in 0 … 2^32 − 1. */
   u32(): number;
-  /** Fills the array with random bytes (ids, passwords). */
   fill(bytes: Uint8Array): void;
 }
 
 export interface Scheduler {
-  /** Runs the callback after the present turn, in the order posted. */
+  /** Runs the callback after the current one has returned, in the order posted. */
   post(callback: () => void): void;
 }
 
-/** Frames between members. Loss, duplication across links and reordering across links may happen;
- * one link (one connection epoch) is FIFO. */
+/**
+ * Carries frames between members. Frames may be lost, and duplicated or reordered across
+ * connections. Each connection is FIFO.
+ */
 export interface Network {
-  /** Begins listening and dialling; called once. */
+  /** Starts listening and connecting. Called once. */
   start(handler: NetworkHandler): void;
   /**
-   * The members to keep links to, self excluded; replaces the former set. Who is linked is judged
-   * again, as at its handshake: more may be known of the members now.
+   * Replaces the set of members to stay connected to, excluding this one. Connected peers are
+   * verified again as at their handshake, since more may be known about them now.
    */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
-   * Queues one frame; the network owns the bytes from here. False when there is no link or its
-   * unsent bytes exceed the limit: the frame is dropped.
-   * `bulk` frames (snapshot chunks) travel on a second connection so that they delay nothing.
+   * Queues a frame and takes ownership of its bytes. Drops it and returns false if the member is
+   * not connected or too much is unsent. `bulk` frames (snapshot chunks) use a second socket, so
+   * that they delay nothing else.
    */
   send(to: MemberId, frame: Uint8Array, channel?: 'control' | 'bulk'): boolean;
   /** Bytes queued to that member and not yet handed to the operating system. */
   unsentBytes(to: MemberId, channel?: 'control' | 'bulk'): number;
   /**
-   * Ends this link, both connections of it, because what came on it makes no sense; `linkDown`
-   * follows, perhaps before this returns, and a new link is made. Nothing if it is down already.
+   * Closes both sockets of a connection that delivered invalid data, then reconnects. `linkDown`
+   * follows, perhaps before this returns. Does nothing if the connection is already down.
    */
   reset(link: LinkInfo, reason: string): void;
   close(done: () => void): void;
@@ -66,7 +67,7 @@ export interface PeerAddress {
 export interface LinkInfo {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
-  /** Grows with each link to that member; a frame's link is the newest when numbers are equal. */
+  /** The connection's number. It grows with each new connection to that member. */
   readonly link: number;
   /** The newest feature level that the member supports. Left out: unknown. */
   readonly featureLevel?: number;
@@ -79,7 +80,7 @@ export interface NetworkHandler {
   frame(info: LinkInfo, frame: Uint8Array, channel: 'control' | 'bulk'): void;
 }
 
-/** Stable codes of the operating system's errors that the log treats apart; the rest are `EIO`. */
+/** `code` is the operating system's error code, or `EIO` if there is none. */
 export interface FileError {
   readonly code: 'ENOENT' | 'EEXIST' | 'ENOSPC' | 'EIO' | string;
   readonly message: string;
@@ -99,7 +100,7 @@ export interface FileSystem {
   close(file: FileHandle, done: Done): void;
   /** Writes all buffers one after another from `offset`. The buffers must not change until done. */
   write(file: FileHandle, buffers: readonly Uint8Array[], offset: number, done: Done): void;
-  /** As `write` and then `sync`, but perhaps in one operation of the system. */
+  /** Equivalent to `write` and then `sync`, but may be one system call. */
   writeDurably(file: FileHandle, buffers: readonly Uint8Array[], offset: number, done: Done): void;
   /** Makes what was written before this call durable (fdatasync). */
   sync(file: FileHandle, done: Done): void;
@@ -120,27 +121,31 @@ export interface FileSystem {
   syncDirectory(path: string, done: Done): void;
 }
 
-/** One change of the state image: `value` undefined deletes the key. */
+/** An undefined `value` deletes the key. */
 export interface CheckpointChange {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 }
 
-/** Ordered, atomic key-value store under the state image (classic-level; memory twin). */
+/** The ordered key-value store that holds a checkpoint. */
 export interface CheckpointStore {
-  /** One atomic batch, durable at `done` when `sync` is set. A sync does not cover earlier batches:
-   * a power loss may drop any unsynced batch and keep later ones. One write is in flight at a time.
-   * `changes` may be gone through until `done`, and more than once. */
+  /**
+   * Writes one atomic batch, durable at `done` if `sync` is set. A sync does not cover earlier
+   * batches: a power loss may drop any unsynced batch and keep later ones. Only one write may be in
+   * flight. `changes` may be iterated repeatedly until `done`.
+   */
   write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void;
-  /** Values as they stand when this is called: writes that begin later change nothing in them, so
-   * that a version of history once asked for is answered although compaction removes it. */
+  /**
+   * Returns the values as of this call. Later writes do not affect them, so a history read that has
+   * begun survives a compaction.
+   */
   getMany(
     keys: readonly Uint8Array[],
     done: (error: FileError | undefined, values: (Uint8Array | undefined)[]) => void,
   ): void;
   /** A consistent view that later writes do not change; must be closed. */
   snapshot(): CheckpointSnapshot;
-  /** A write waits because the device is full; it goes on by itself. */
+  /** A write is waiting for disk space, and will be retried automatically. */
   readonly outOfSpace?: boolean;
   close(done: Done): void;
 }
@@ -151,12 +156,12 @@ export interface CheckpointSnapshot {
     bytes: number,
     done: (error: FileError | undefined, records: { key: Uint8Array; value: Uint8Array }[]) => void,
   ): void;
-  /** `next` goes on with the first record at or behind `key`; never while it is at work. */
+  /** Makes `next` continue at the first record at or after `key`. Not during a running `next`. */
   seek(key: Uint8Array): void;
   close(): void;
 }
 
-/** Directories that hold images: opened by name, switched by the snapshot installer. */
+/** Opens, removes and renames checkpoints by name. */
 export interface CheckpointDirectory {
   open(
     name: string,
@@ -164,6 +169,5 @@ export interface CheckpointDirectory {
     done: (error: FileError | undefined, store: CheckpointStore) => void,
   ): void;
   remove(name: string, done: Done): void;
-  /** Renames a closed image; an image set aside for damage keeps its records. */
   rename(from: string, to: string, done: Done): void;
 }

@@ -1,7 +1,7 @@
 /**
- * Work whose cost grows with the store, written so that it can be interrupted: it yields after each
- * small step, and its driver decides how many steps fit into one turn of the event loop. The state
- * may change at every yield.
+ * Interruptible work whose cost grows with the store. It yields after each small step, and its
+ * driver decides how many steps fit into one event loop iteration. The state may change at every
+ * yield.
  */
 export type Sliced<T> = Generator<void, T, void>;
 
@@ -51,7 +51,6 @@ export function* sortSliced<T>(items: readonly T[], compare: (a: T, b: T) => num
   return from;
 }
 
-/** For `sortSliced`: ascending strings or numbers. */
 export const ascending = <K extends string | number | bigint>(a: K, b: K): number =>
   a < b ? -1 : a > b ? 1 : 0;
 

@@ -4,7 +4,7 @@ import type { Entry, RaftConfig } from './contract.ts';
 /** Bytes counted for an entry besides its data, so that empty entries are bounded as well. */
 const ENTRY_OVERHEAD_BYTES = 24;
 
-/** The one size of an entry, for pages, windows and the uncommitted cap alike. */
+/** An entry's size as counted by pages, windows and the uncommitted limit. */
 export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }

@@ -1,14 +1,13 @@
 import type { MemberId } from '@lockstep/model';
 import type { Configuration } from './contract.ts';
 
-/** `same` names also changes of learners only: who votes does not change. */
+/** `same`: the voters do not change, though the learners may. */
 export type ChangeKind = 'same' | 'one-voter' | 'enter-joint' | 'leave-joint';
 
 /**
- * Which of the allowed steps leads from one configuration to the next; undefined when none does.
- * After each of them any quorum of the old one and any of the new one have a voter in common
- * (thesis §4.1 for one voter, §4.3 for joint ones), on which safety rests. `from` is taken to be
- * well-formed.
+ * The kind of step from a well-formed configuration to the next, or undefined if it is illegal. For
+ * every legal step, any old quorum and any new quorum share a voter, which safety depends on
+ * (thesis §4.1 for one voter, §4.3 for joint changes).
  */
 export function kindOfChange(from: Configuration, to: Configuration): ChangeKind | undefined {
   if (!isWellFormed(to)) return undefined;
@@ -20,7 +19,7 @@ export function kindOfChange(from: Configuration, to: Configuration): ChangeKind
     return leaves ? 'leave-joint' : undefined;
   }
   if (outgoing.length > 0) {
-    // A learner that is dropped, or becomes a voter, leaves the list; others stay what they are.
+    // The outgoing half must be exactly the current voters.
     return sameSet(from.voters, outgoing) ? 'enter-joint' : undefined;
   }
   const changed = missing(from.voters, to.voters) + missing(to.voters, from.voters);
@@ -28,7 +27,7 @@ export function kindOfChange(from: Configuration, to: Configuration): ChangeKind
   return changed === 1 ? 'one-voter' : undefined;
 }
 
-/** Somebody votes, nobody has a role twice, and the parts of a joint configuration fit together. */
+/** There is a voter, no member has two roles, and the parts of a joint configuration agree. */
 export function isWellFormed(configuration: Configuration): boolean {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = configuration;
   for (const ids of [voters, votersOutgoing, learners, learnersNext]) {
@@ -40,7 +39,6 @@ export function isWellFormed(configuration: Configuration): boolean {
   return learnersNext.every((id) => votersOutgoing.includes(id) && !voters.includes(id));
 }
 
-/** The parts with their members, for messages. */
 export function describeConfiguration(configuration: Configuration): string {
   const { voters, votersOutgoing, learners, learnersNext } = configuration;
   const parts = [`voters ${voters.join(' ')}`];
@@ -59,7 +57,6 @@ function equal(a: Configuration, b: Configuration): boolean {
   );
 }
 
-/** How many of `ids` are not in `others`. */
 function missing(ids: readonly MemberId[], others: readonly MemberId[]): number {
   let count = 0;
   for (const id of ids) if (!others.includes(id)) count++;

@@ -12,7 +12,7 @@ export const EntryType = {
   Normal: 0,
   /** First entry of a term; also goes to the state machine (its data carries the time base). */
   TermStart: 1,
-  /** Membership change; the driver answers with `applyConfChange` when it applies it. */
+  /** A membership change. The driver calls `applyConfiguration` when it applies it. */
   Configuration: 2,
 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
@@ -33,7 +33,7 @@ export interface HardState {
   readonly commit: Index;
 }
 
-/** Configuration in force: a pure function of the applied index. */
+/** The current configuration is a pure function of the applied index. */
 export interface Configuration {
   readonly voters: readonly MemberId[];
   /** Non-empty while a joint change is under way. */
@@ -65,7 +65,6 @@ export interface LogReader {
   entries(lo: Index, hi: Index, bytesMax: number): readonly Entry[] | 'compacted' | 'pending';
 }
 
-// ---- messages between cores ---------------------------------------------------------------
 
 interface Addressed {
   readonly from: MemberId;
@@ -112,7 +111,7 @@ export interface HeartbeatRequest extends Addressed {
   readonly readRound: number;
 }
 
-/** Sent at once on heartbeat and append; carries no promise about the log. */
+/** Sent at once for a heartbeat or an append's read round. It promises nothing about the log. */
 export interface HeartbeatResponse extends Addressed {
   readonly kind: 'heartbeat-response';
   readonly readRound: number;
@@ -125,7 +124,7 @@ export interface VoteRequest extends Addressed {
   readonly transfer: boolean;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Identifies the sender's process life and try; responses to another one are dropped. */
+  /** Identify the sender's process and attempt. Responses to another attempt are dropped. */
   readonly incarnation: Incarnation;
   readonly campaign: number;
 }
@@ -134,8 +133,10 @@ export interface VoteResponse extends Addressed {
   readonly kind: 'vote-response';
   readonly preVote: boolean;
   readonly reject: boolean;
-  /** Granted by a member whose log may lack what it acknowledged (`mayVote` is false): counts
-   * only when every voter of both halves has granted, so that nobody's log is passed over. */
+  /**
+   * Granted by a member whose log may lack what it acknowledged (`mayVote` is false). It counts
+   * only if every voter of both halves grants, so that every log has been compared.
+   */
   readonly conditional: boolean;
   readonly incarnation: Incarnation;
   readonly campaign: number;
@@ -154,7 +155,7 @@ export interface ReadIndexResponse extends Addressed {
   readonly index: Index;
 }
 
-/** A follower asks the leader to hand over to `target`. */
+/** A follower asks the leader to transfer leadership to `target`. */
 export interface TransferRequest extends Addressed {
   readonly kind: 'transfer';
   readonly target: MemberId;
@@ -170,7 +171,6 @@ export interface ReadContext {
   readonly counter: number;
 }
 
-// ---- what the driver must do ---------------------------------------------------------------
 
 /** Work for the one log, executed strictly in order of `sequence`. */
 export interface AppendTask {
@@ -178,7 +178,7 @@ export interface AppendTask {
   /** Writing index i discards all stored entries ≥ i. */
   readonly entries: readonly Entry[];
   readonly hardState: HardState | undefined;
-  /** The log restarts behind this snapshot, whose state the driver has already installed. */
+  /** The log restarts after this snapshot, whose state the driver has already installed. */
   readonly snapshot: SnapshotMeta | undefined;
   /** False when only the commit hint changed: may wait for the next record. */
   readonly mustSync: boolean;
@@ -201,7 +201,7 @@ export interface Ready {
   /** May be sent now, in parallel with `append`. */
   readonly messages: readonly Message[];
   readonly append: AppendTask | undefined;
-  /** Committed and durable here, in order, each exactly once per process life. */
+  /** Committed and locally durable entries, in order, each exactly once per process. */
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
   /** Reads that certainly will not be answered (leader lost); ask again with a new context. */
@@ -223,50 +223,47 @@ export interface RaftConfig {
   readonly inflightBytesMax: number;
   /** Proposals are refused beyond this much that is not committed. */
   readonly uncommittedBytesMax: number;
-  /** Page of `Ready.committed`. */
+  /** Limit on one page of `Ready.committed`. */
   readonly committedBytesMax: number;
   /** The only randomness: uniform in 0 … 2^32 − 1. */
   readonly random: () => number;
   readonly log: LogReader;
   /**
-   * Data of the first entry of a term won by this member. `last` is the last entry of its log as
-   * it then stands, undefined when the log holds none (then the image's stamps count).
+   * Returns the data of this member's first entry as leader. `last` is its log's last entry. If
+   * that is undefined, the checkpoint's timestamps apply.
    */
   readonly termStart: (last: Entry | undefined, transferred: boolean) => Uint8Array;
-  /** False while this member must not lead (image being replaced, no room for the log). */
+  /** False while this member must not lead (checkpoint being replaced, no room for the log). */
   readonly mayCampaign: () => boolean;
   /**
-   * False while the log may lack what this member acknowledged, and the hard state a vote it gave
-   * (damaged log). It then wins, and its votes count, only in an election in which
-   * every voter takes part: whoever still holds more refuses.
+   * False while a damaged log may lack entries that this member acknowledged or a vote that it
+   * gave. It can then win, and its votes count, only in a unanimous election, so that any voter
+   * with a better log can refuse.
    */
   readonly mayVote: () => boolean;
   /**
-   * How much a member is preferred as leader, larger is more; left out: all alike. Asked at each
-   * election, so it may follow replicated state, but every member should give the same answers. A
-   * member leaves so many election timeouts to those preferred to it (three at most), no more: it
-   * never refuses a vote for this reason, and wins when they do not come forward.
+   * A member's preference as leader, higher first. Default: all equal. It may follow replicated
+   * state, but all members should agree. A member delays its campaign by one election timeout per
+   * preferred voter, up to three. It never refuses a vote because of priority.
    */
   readonly priorityOf?: (id: MemberId) => number;
   /**
-   * A member with more committed entries than this that it has not applied lets all others try
-   * first, as one of the lowest priority does, and does not take over at a leader's request: it
-   * could serve nobody for a while. Left out: any lag will do.
+   * A member with more unapplied committed entries than this could not serve for a while. It
+   * campaigns last, and declines a leadership transfer. Default: no limit.
    */
   readonly applyLagMax?: number;
   /**
-   * Whether no client of that member waits for news. Given, a leader sends entries and read rounds
-   * at once only to a quorum and to members that are not idle, and the driver must serve
-   * `DeferringRaft`. Left out: every member gets everything at once.
+   * Whether no client of that member waits for updates. If set, a leader sends entries and read
+   * rounds at once only to a quorum and to members that are not idle, and the driver must serve
+   * `DeferringRaft`. By default every member gets everything at once.
    */
   readonly isIdle?: ((id: MemberId) => boolean) | undefined;
   /**
-   * Called before a message is acted on that a correct leader could not send to a member whose
-   * disk kept its promises. The driver stops the member by throwing; otherwise the core goes on.
+   * Called before handling a leader's message that is impossible unless a disk lost synced data.
+   * The driver stops the member by throwing. Otherwise Raft continues.
    */
   readonly contradicted?: (contradiction: Contradiction) => void;
-  /** Told every step of the algorithm, for checking runs against a specification. No cost when
-   * left out. */
+  /** Receives every step of the algorithm, for checking runs against a specification. */
   readonly trace?: (event: TraceEvent) => void;
 }
 
@@ -310,7 +307,7 @@ export interface TraceEvent {
   readonly commit: Index;
   readonly lastIndex: Index;
   readonly configuration: Configuration;
-  /** Of `Send` and `Receive`; of an append only the number of its entries. */
+  /** Set for `Send` and `Receive`. An append has only the number of its entries. */
   readonly message: Exclude<Message, AppendRequest> | TracedAppend | undefined;
 }
 
@@ -327,10 +324,9 @@ export interface PeerStatus {
   readonly match: Index;
   readonly next: Index;
   readonly state: 'probe' | 'replicate' | 'snapshot';
-  /** Heard within the last one or two election timeouts. With `match` against the leader's
-   * `lastIndex` this tells whether a learner may be promoted. */
+  /** Heard within the last one or two election timeouts. */
   readonly recentlyActive: boolean;
-  /** What `RaftConfig.priorityOf` says of it; 0 without. */
+  /** The result of `RaftConfig.priorityOf`, or 0. */
   readonly priority: number;
 }
 
@@ -359,10 +355,9 @@ export interface Raft {
   propose(data: readonly Uint8Array[]): ProposeResult;
   proposeConfiguration(data: Uint8Array): ProposeResult;
   /**
-   * Must follow each applied Configuration entry, before the next page is applied; undefined for a
-   * change that the driver vetoes. The one in force may change by one voter, enter a joint
-   * configuration (its voters become the outgoing ones), or leave it (`kindOfChange`); anything
-   * else breaks an invariant, as quorums that need not overlap would follow.
+   * Must follow each applied Configuration entry, before the next page is applied. Pass undefined
+   * to veto the change. It must change one voter, or enter or leave a joint configuration
+   * (`kindOfChange`). Anything else breaks an invariant, because quorums might not overlap.
    */
   applyConfiguration(change: ConfChange | undefined): Configuration;
   /** Answered by a ReadState (perhaps through the leader) or by `readsDropped`. */
@@ -370,26 +365,26 @@ export interface Raft {
   campaign(): void;
   /** Aborted after one election timeout; proposals are refused meanwhile. */
   transferLeader(to: MemberId): void;
-  /** The socket to the leader was lost: shortens this member's timer to `ticks` (random below it)
-   * and ends its own stickiness; the others keep theirs. Rounds without result are repeated after
-   * `ticks`, then twice as many, up to the election timeout. */
+  /**
+   * Reports a lost connection to the leader. Ends this member's stickiness, and shortens its
+   * election timer to a random time within `ticks`. An undecided round is repeated after `ticks`,
+   * doubling up to the election timeout.
+   */
   leaderLinkLost(ticks: number): void;
   reportUnreachable(id: MemberId): void;
-  /** The stream of a snapshot to `id` ended; on success the follower holds state up to `index`. */
+  /** The snapshot stream to `id` has ended. `ok`: the follower installed it. */
   reportSnapshot(id: MemberId, ok: boolean): void;
   /**
-   * The driver has installed the state of `meta` (it holds back apply meanwhile, so
-   * `meta.index` is above the applied index). A log that holds (index, term) keeps its suffix;
-   * otherwise the log restarts behind it, by an AppendTask with `snapshot`, whose acknowledgement
-   * to the leader follows when that is durable.
-   * A leader too may get one, when it was elected for its log while its state was being replaced:
-   * then its log must hold (index, term).
+   * The driver has installed the state of `meta`, whose index must be above the applied index. A
+   * log that holds (index, term) keeps its suffix. Otherwise an AppendTask with `snapshot` restarts
+   * the log, and the leader is acknowledged once that is durable. A leader that was elected while
+   * its state was being replaced may call this too, but its log must hold (index, term).
    */
   snapshotInstalled(meta: SnapshotMeta): void;
   /**
-   * Gives back entries that this member's log held and lost to damage: exactly those, found here
-   * or at members that held the same log. Before the first message or tick. They follow on from
-   * the log, or from the snapshot installed before, and leave with the next append task.
+   * Puts back exactly the entries that this log lost to damage. Call it before the first message or
+   * tick. The entries must continue the log or the installed snapshot, and are written by the next
+   * append task.
    */
   restore(entries: readonly Entry[]): void;
   /** All append tasks up to this sequence are durable. */
@@ -411,13 +406,15 @@ export interface Raft {
   status(): RaftStatus;
 }
 
-/** What a driver that gives `RaftConfig.isIdle` needs besides. */
+/** The additional methods for a driver that sets `RaftConfig.isIdle`. */
 export interface DeferringRaft extends Raft {
   /** Messages are held back: the driver calls `sendDeferred` within a few milliseconds. */
   readonly deferring: boolean;
-  /** The next `Ready` has all that was held back. */
+  /** Makes the next `Ready` include everything that was held back. */
   sendDeferred(): void;
-  /** Commits take long: other followers are tried, until one of these is first to answer again. */
+  /**
+   * Commits are slow. The leader tries other followers until the current ones prove fastest again.
+   */
   reportSlowQuorum(): void;
   /** A client of that member waits for the entries proposed so far. */
   awaitedBy(id: MemberId): void;

@@ -8,7 +8,7 @@ import { Outbox } from './outbox.ts';
 import { ForwardedReads } from './read-index.ts';
 import { Tracer } from './trace.ts';
 
-/** `conditional`: granted, but counts only together with everybody's. */
+/** A `conditional` vote is granted, but counts only if the election is unanimous. */
 export type Vote = 'granted' | 'conditional' | 'refused';
 
 /** Votes received in one round of an election. */
@@ -16,15 +16,12 @@ export interface Candidacy {
   /** Names this round in requests; answers to another round are dropped. */
   readonly campaign: number;
   readonly preVote: boolean;
-  /** The former leader asked for this election: its leases need no grace. */
+  /** The former leader asked for this election, so leases need no grace. */
   readonly transfer: boolean;
   readonly votes: Map<MemberId, Vote>;
 }
 
-/**
- * The state of one member (Raft figure 2), without behaviour of any role. The files of the roles
- * change it; nothing else does.
- */
+/** The state of one member (Raft figure 2). Only the files of the roles change it. */
 export class Core {
   readonly config: RaftConfig;
   readonly id: MemberId;
@@ -32,23 +29,24 @@ export class Core {
   readonly membership: Membership;
   readonly outbox = new Outbox();
   readonly forwardedReads = new ForwardedReads();
-  /** Undefined unless somebody wants to know each step. */
   readonly tracer: Tracer | undefined;
   /** Term at the start of this process: an earlier process made no promise in a later one. */
   readonly termAtStart: Term;
   role: Role = 'follower';
   candidacy: Candidacy | undefined;
   leadership: Leadership | undefined;
-  /** Number of the last election round of this process life. */
+  /** Number of this process's last election round. */
   campaigns = 0;
   electionElapsed = 0;
   electionTimeout = 0;
-  /** Ticks over which the present timeout was drawn: a member of low priority waits as many more
-   * for each one that is preferred to it. */
+  /**
+   * The range from which the current timeout was drawn. A member waits this many further ticks for
+   * each voter that is preferred to it.
+   */
   timeoutSpan = 0;
-  /** The link to the leader is gone: this member no longer protects it from elections. */
+  /** The leader's connection is lost, so this member no longer shields it from elections. */
   leaderSuspect = false;
-  /** Since then nobody has led: ticks that the next round gets before it is repeated. Else 0. */
+  /** Ticks before the next round is repeated, after losing the leader's connection. Otherwise 0. */
   hasteTicks = 0;
   /** Newest read round of the leader that this member has confirmed in this term. */
   roundAnswered = 0;
@@ -57,7 +55,7 @@ export class Core {
   #term: Term;
   #vote: MemberId;
   #leader: MemberId = NO_MEMBER;
-  /** The leader seen in this term, also after it was given up: there can be no second. */
+  /** The leader seen in this term, kept after it is lost, to assert that there is no second. */
   #leaderOfTerm: MemberId = NO_MEMBER;
 
   constructor(config: RaftConfig) {
@@ -69,8 +67,8 @@ export class Core {
     this.#vote = hardState.vote;
     this.log = new RaftLog(config.log, hardState.commit, applied);
     this.membership = new Membership(configuration);
-    // Only an installed snapshot can be of a later term than the hard state; whoever crashed then
-    // had promised nothing in that term.
+    // Only an installed snapshot can have a later term than the hard state. A member that crashed
+    // at that point had promised nothing in that term.
     this.enterTerm(Math.max(hardState.term, this.log.lastTerm));
     this.termAtStart = this.#term;
     this.resetElectionTimer();
@@ -134,15 +132,14 @@ export class Core {
     this.leaderSuspect = false;
   }
 
-  /** The leader spoke. */
   heardLeader(): void {
     if (this.leaderSuspect) this.resetElectionTimer();
     else this.electionElapsed = 0;
   }
 
   /**
-   * Whether this member believes in a live leader and so leaves requests for votes unanswered
-   * (thesis §4.2.3). A leader is its own proof, since it steps down without a quorum.
+   * Whether this member believes in a live leader, and so ignores vote requests (thesis §4.2.3).
+   * Always true on a leader, since it steps down without a quorum.
    */
   get sticky(): boolean {
     if (this.role === 'leader') return true;

@@ -4,18 +4,18 @@ import type { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
 
 /**
- * Thrifty replication (docs/internals/replication.md). Entries and read rounds go at once to a
- * quorum and to the members where a client waits. Every other voter gets them, and the commit
- * index, in one batch when the driver calls `sendDeferred`. To Raft that is only a slow network:
- * the rules for commits and reads do not change.
+ * Deferred replication (docs/internals/replication.md). Entries and read rounds go at once to a
+ * quorum and to members where a client waits. Other voters get them, and the commit index, in one
+ * batch at `sendDeferred`. To Raft this is only a slow network: commit and read rules are
+ * unchanged.
  */
 
 /** A follower that lacks so many entries is catching up, and must not wait. */
 const DEFERRED_ENTRIES_MAX = 64;
 
 /**
- * Sets `inQuorum` and `mayWait` of every peer for this turn. Members that get the entries anyway
- * are chosen first, then those that have been sent the most.
+ * Sets every peer's `inQuorum` and `mayWait` for this `Ready`. Prefers members that get the entries
+ * anyway, then those that have been sent the most.
  */
 export function chooseQuorum(core: Core, leadership: Leadership): void {
   const { peers } = leadership;
@@ -40,8 +40,8 @@ export function chooseQuorum(core: Core, leadership: Leadership): void {
 }
 
 /**
- * Nothing waits during a change of leader or members. A removed member must learn that its removal
- * is committed before the leader applies it and sends no more.
+ * Nothing is deferred during a change of leader or members. A removed member must learn that its
+ * removal is committed before the leader applies it and stops sending.
  */
 function mayDefer({ config, log, membership }: Core, leadership: Leadership): boolean {
   if (config.isIdle === undefined || leadership.releasing) return false;
@@ -75,7 +75,7 @@ export function expedite(leadership: Leadership, id: MemberId, index: Index): vo
   if (leadership.deferring && peer.commitSent < index) leadership.appendsDue = true;
 }
 
-/** Something was held back. What has been sent so far is due by the next `releaseDeferred`. */
+/** Records a deferral. What was sent so far must be answered by the next `releaseDeferred`. */
 export function noteDeferred(leadership: Leadership): void {
   if (leadership.deferring) return;
   leadership.deferring = true;
@@ -85,7 +85,7 @@ export function noteDeferred(leadership: Leadership): void {
   }
 }
 
-/** This turn sends everything. A member that has not answered in time leaves the chosen quorum. */
+/** Makes the next `Ready` send everything. A member that answered late leaves the chosen quorum. */
 export function releaseDeferred(leadership: Leadership): void {
   if (!leadership.deferring) return;
   leadership.deferring = false;

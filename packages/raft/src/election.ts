@@ -7,15 +7,15 @@ import { quorumVote, unanimousVote, type VoteResult } from './quorum.ts';
 
 export type CampaignKind = 'pre-vote' | 'last-resort' | 'transfer';
 
-/** Further timeouts for which a member lets others try first, at most; also the last resort. */
+/** The most extra timeouts for which a member lets others campaign first. */
 const PATIENCE_MAX = 3;
 const INSTEAD_TICKS = 3;
 
 /**
- * The election timer ran out. A voter campaigns, as soon as those preferred to it had their turn.
- * Another member does so only when nobody else has led for long: it may hold the newest log because
- * it was a voter a moment ago, while the others do not know yet that they may elect without it.
- * A quorum of voters has to elect it all the same, and it hands over to one of them.
+ * A voter campaigns once preferred voters have had their chance. A non-voter does so only after a
+ * long time without a leader: it may have just been a voter and hold the newest log, while the
+ * others do not know yet that they may elect without it. It still needs a quorum of voters, and
+ * then transfers leadership to one of them.
  */
 export function electionTimeout(core: Core): void {
   const { electionElapsed, electionTimeout: timeout, config } = core;
@@ -37,17 +37,16 @@ function patience(core: Core): number {
   return Math.min(preferred, PATIENCE_MAX);
 }
 
-/** So much is committed and not applied that it could serve nobody for a while. */
+/** True if this member has so much to apply that it could not serve for a while. */
 function lags(core: Core): boolean {
   const { applyLagMax } = core.config;
   return applyLagMax !== undefined && core.log.commit - core.log.applied > applyLagMax;
 }
 
 /**
- * Starts a round of an election, if this member may lead: it is a voter (but for the last
- * resort), and it knows the newest committed configuration. A member whose log is
- * damaged does so only by a pre-vote of all voters, never at the leader's request or as the last
- * resort.
+ * Starts an election round if this member is a voter (except as the last resort) and knows the
+ * newest committed configuration. A member with a damaged log must win a unanimous pre-vote, so it
+ * never campaigns for a transfer or as the last resort.
  */
 export function campaign(core: Core, kind: CampaignKind): void {
   if (core.role === 'leader') return;
@@ -66,8 +65,8 @@ export function campaign(core: Core, kind: CampaignKind): void {
 }
 
 /**
- * Members that lost their leader's link campaign within few ticks and so split the vote more often;
- * that must not cost a whole timeout. Each round gets twice as long, for the sake of slow disks.
+ * Members that lose the leader's connection campaign within a few ticks, so they split the vote
+ * more often. That must not cost a whole timeout. Rounds double in length, to allow for slow disks.
  */
 function takeRoundTicks(core: Core): number {
   const { hasteTicks, config } = core;
@@ -84,8 +83,8 @@ function mayLead(core: Core): boolean {
 }
 
 /**
- * Pre-vote (thesis §9.6): would a majority vote for this member? Neither term nor vote changes,
- * so that a member that was cut off disturbs nobody. Gives up the leader and former votes.
+ * Pre-vote (thesis §9.6) asks whether a majority would vote for this member. Term and vote do not
+ * change, so a member that was cut off disturbs no leader.
  */
 function becomePreCandidate(core: Core): void {
   core.role = 'pre-candidate';
@@ -95,7 +94,7 @@ function becomePreCandidate(core: Core): void {
   core.tracer?.event('BecomePreCandidate');
 }
 
-/** Raft §5.2. Its own vote counts when it is durable, like everybody else's. */
+/** Raft §5.2. The candidate's own vote counts only once it is durable. */
 function becomeCandidate(core: Core, transfer: boolean): void {
   core.enterTerm(core.term + 1);
   core.role = 'candidate';
@@ -118,8 +117,8 @@ function becomeCandidate(core: Core, transfer: boolean): void {
 }
 
 /**
- * Requests announce the last entry, so they wait until it, term and vote are durable: a crash
- * must not let a grant for more than the disk holds count later.
+ * Requests announce the last entry, so they wait until it, the term and the vote are durable.
+ * Otherwise a vote could be granted for entries that a crash then loses.
  */
 function requestVotes(core: Core): void {
   const { candidacy, log } = core;
@@ -141,7 +140,7 @@ function requestVotes(core: Core): void {
   }
 }
 
-/** Would be, or is, voted for: same rule in every role (Raft §5.2, §5.4.1). */
+/** Handles a pre-vote or vote request, by the same rule in every role (Raft §5.2, §5.4.1). */
 export function handleVoteRequest(core: Core, request: VoteRequest): void {
   if (request.term > core.term) {
     // While a leader is alive, others cannot force an election (thesis §4.2.3).
@@ -153,7 +152,7 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
   }
   if (request.preVote) {
     const granted = request.term > core.term && core.isUpToDate(request);
-    // A grant is for the term asked for; a refusal carries ours, which the asker adopts.
+    // A grant carries the requested term. A refusal carries ours, which the requester adopts.
     respond(core, request, granted ? request.term : core.term, !granted);
     if (!granted && request.term > core.term) campaignInstead(core);
     return;
@@ -169,9 +168,9 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
 }
 
 /**
- * Both members have lost their leader, and the other's log is older. With deferred entries that is
- * the usual case, so this member does not wait for its own timer as well. Among more than three
- * voters others may do the same, and a few random ticks keep them apart.
+ * Both members have lost their leader, and the requester's log is older. Deferred entries make that
+ * common, so this member campaigns without waiting for its timer. With more than three voters
+ * others may do the same, and a few random ticks keep them apart.
  */
 function campaignInstead(core: Core): void {
   if (core.config.isIdle === undefined || core.leader === NO_MEMBER) return;
@@ -205,7 +204,7 @@ function respond(core: Core, request: VoteRequest, term: number, reject: boolean
   });
 }
 
-/** Counts a vote of this round and process life; any other is dropped. */
+/** Counts a vote only if it is for this round and this process. */
 export function handleVoteResponse(core: Core, response: VoteResponse): void {
   const { candidacy } = core;
   if (candidacy === undefined || response.campaign !== candidacy.campaign) return;
@@ -225,10 +224,10 @@ function voteOf(response: VoteResponse): Vote {
 }
 
 /**
- * A majority of votes that can be trusted, or everybody's. A committed entry that still exists is
- * held by some voter; when all grant, the candidate's log is no worse than that one. The same
- * holds for a forgotten vote: whoever it was given to remembers the term and refuses. A candidate
- * whose own log is damaged needs everybody: it may have led the very term it asks for.
+ * An election needs a majority of unconditional votes, or all votes. If all grant, the candidate's
+ * log is as new as that of any voter that still holds a committed entry. A forgotten vote is safe
+ * too: its recipient remembers the term and refuses. A candidate with a damaged log always needs
+ * all votes, since it may already have led the term that it asks for.
  */
 function tally(core: Core, votes: ReadonlyMap<MemberId, Vote>): VoteResult {
   const { configuration } = core.membership;

@@ -8,7 +8,7 @@ import type {
 } from './contract.ts';
 import type { Core } from './core.ts';
 
-/** Becomes follower of `leader` (or of nobody yet); whatever the former role held is ended. */
+/** `leader` may be NO_MEMBER. A former leader's open reads are refused. */
 export function becomeFollower(core: Core, term: Term, leader: MemberId): void {
   const ended = core.leadership?.reads.takeAll() ?? [];
   core.enterTerm(term);
@@ -21,7 +21,7 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId): void {
   for (const read of ended) refuseRead(core, read.context, read.from);
 }
 
-/** Tells the asker that its read will not be answered, so that it asks again. */
+/** Notifies the requester that its read will not be answered, so that it retries. */
 export function refuseRead(core: Core, context: ReadContext, from: MemberId): void {
   if (from === core.id) core.outbox.dropRead(context);
   else {
@@ -30,7 +30,7 @@ export function refuseRead(core: Core, context: ReadContext, from: MemberId): vo
   }
 }
 
-/** A message of this term's leader: whoever is no follower of it becomes one (Raft §5.2). */
+/** A message from this term's leader makes any member its follower (Raft §5.2). */
 export function followLeader(core: Core, leader: MemberId): void {
   if (core.role === 'follower') {
     core.setLeader(leader);
@@ -66,8 +66,8 @@ export function handleAppend(core: Core, message: AppendRequest): void {
   // Not beyond what this message verified: the rest of this log may be another leader's.
   const committed = log.commitTo(Math.min(message.commit, verified));
   if (committed) core.tracer?.event('Commit');
-  // The mere news of a commit needs no answer: what it verified was acknowledged, or is about to be
-  // when the disk has it. Should that get lost, the leader asks again, and has no news then.
+  // A commit notice needs no answer: its entries were acknowledged, or will be once durable. If
+  // that acknowledgement is lost, the leader asks again without a new commit, and is answered.
   const known = entries.length === 0 && verified <= core.promisedIndex;
   if (known && (committed || verified > log.stableIndex)) return;
   acceptUpTo(core, message.from, verified);
@@ -130,7 +130,7 @@ function confirmRound(core: Core, to: MemberId, readRound: number): void {
   core.outbox.send({ kind: 'heartbeat-response', from: id, to, term, readRound });
 }
 
-/** Hands a read to the leader (thesis §6.4); without one the asker is told to ask again. */
+/** Forwards a read to the leader (thesis §6.4), or drops it for a retry if there is none. */
 export function forwardRead(core: Core, context: ReadContext): void {
   const { id, leader, term } = core;
   if (leader === NO_MEMBER) {
@@ -152,9 +152,8 @@ export function handleReadIndexResponse(core: Core, message: ReadIndexResponse):
 }
 
 /**
- * The driver installed the state of `meta`. The leader learns of it when the log is durable; if it
- * gets lost, the next probe finds out. Pages of committed entries that were handed out before and
- * lie at or below `meta.index` are part of the snapshot: the driver drops them.
+ * The leader is acknowledged once the log is durable; if that is lost, its next probe finds out.
+ * The driver drops committed entries up to `meta.index` that it has not applied yet.
  */
 export function installSnapshot(core: Core, meta: SnapshotMeta): void {
   core.log.install(meta);

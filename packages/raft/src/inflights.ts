@@ -34,7 +34,6 @@ export class Inflights {
     return this.#count >= this.#countMax || this.#bytes >= this.#bytesMax;
   }
 
-  /** Records an append whose newest entry is `last`. */
   add(last: Index, bytes: number): void {
     invariant(!this.full, () => `append ${last} sent beyond the window of ${this.#count}`);
     if (this.#count === this.#indexes.length) this.#grow();
@@ -50,7 +49,7 @@ export class Inflights {
     while (this.#count > 0 && this.#indexes[this.#start]! <= index) this.freeFirst();
   }
 
-  /** Frees the oldest append: it may have been lost, and one message must be able to tell. */
+  /** Frees the oldest append, which may be lost, so that one message can be sent to find out. */
   freeFirst(): void {
     if (this.#count === 0) return;
     this.#bytes -= this.#sizes[this.#start]!;

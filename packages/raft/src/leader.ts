@@ -18,8 +18,8 @@ import {
 import { continueTransfer, tickTransfer } from './transfer.ts';
 
 /**
- * Won the election (Raft §5.2). The first entry of the term is appended at once: through it all
- * that former terms left behind is committed (§5.4.2), and reads wait for it (§8).
+ * Appends the term's first entry at once (Raft §5.2). Committing it commits the entries of former
+ * terms (§5.4.2), and reads wait for it (§8).
  */
 export function becomeLeader(core: Core): void {
   const { log, config, candidacy } = core;
@@ -54,7 +54,6 @@ function refusal(leadership: Leadership, bytes: number): ProposeResult | undefin
   return 'overloaded';
 }
 
-/** Appends the data as entries of this term, all or none. */
 export function propose(core: Core, data: readonly Uint8Array[]): ProposeResult {
   const { leadership, log, term } = core;
   if (leadership === undefined) return 'not-leader';
@@ -90,13 +89,13 @@ export function proposeConfiguration(core: Core, data: Uint8Array): ProposeResul
   return 'ok';
 }
 
-/** The configuration in force changed: the quorum may be smaller now, or exclude this member. */
+/** After a configuration change, the quorum may be smaller or exclude this member. */
 export function followConfiguration(core: Core, leadership: Leadership): void {
   leadership.follow(core.log.lastIndex + 1);
   leadership.appendsDue = true;
   if (!core.membership.isVoter(leadership.transferTarget)) leadership.transferTarget = NO_MEMBER;
-  // Stepping down at once could leave nobody to lead: those that stay may lack entries that this
-  // log has, and not know yet that they may elect without it.
+  // Stepping down at once could leave no electable member: the remaining voters may lack entries of
+  // this log, and not know yet that they may elect without it.
   leadership.leaving = !core.membership.isVoter(core.id);
   leadership.leavingTicks = 0;
   advanceCommit(core, leadership);
@@ -107,7 +106,7 @@ export function tickLeader(core: Core, leadership: Leadership): void {
   const { electionTicks, heartbeatTicks } = core.config;
   if (++leadership.quorumTicks >= electionTicks) {
     leadership.quorumTicks = 0;
-    // Check-quorum (thesis §6.2): a leader that reaches no majority makes way.
+    // Check-quorum (thesis §6.2): a leader that cannot reach a majority steps down.
     if (!leadership.takeQuorumActive()) {
       mark('leader without a quorum steps down');
       becomeFollower(core, core.term, NO_MEMBER);
@@ -155,17 +154,17 @@ export function readOnLeader(
     leadership.reads.hold(context, from);
     return;
   }
-  // Whoever forwards a read was in this term after the read began: no round could tell more of it.
+  // The forwarder was in this term after the read began, which is all that a round would prove.
   if (from !== core.id && leadership.isQuorumWith(from)) {
     answerRead(core, context, from, core.log.commit);
     return;
   }
   leadership.reads.add(context, from, core.log.commit);
-  // A single voter needs nobody's confirmation.
+  // A single voter needs no confirmation.
   if (core.membership.voters.size === 1) answerReads(core, leadership);
 }
 
-/** End of a turn: what gathered leaves, one append per member, one round for all reads. */
+/** Sends what has gathered since the last `Ready`: appends, and one round for all reads. */
 export function flushLeader(core: Core, leadership: Leadership): void {
   const { reads, appendsDue } = leadership;
   if (!appendsDue && !reads.open) return;
@@ -192,7 +191,7 @@ function sendRound(core: Core, leadership: Leadership): boolean {
   return deferred;
 }
 
-/** Messages of this term to a leader; the rest has nothing to tell it. */
+/** Handles a message of the current term on the leader. */
 export function stepLeader(core: Core, leadership: Leadership, message: Message): void {
   switch (message.kind) {
     case 'append-response':

@@ -5,24 +5,26 @@ import { Progress } from './progress.ts';
 import { quorumIndex, quorumVote } from './quorum.ts';
 import { LeaderReads } from './read-index.ts';
 
-/** Everything a member knows only while it leads; made at election, dropped at step-down. */
+/** State that exists only while this member leads. */
 export class Leadership {
   readonly id: MemberId;
-  /** Index of the first entry of this term: the only ones whose replicas count (Raft §5.4.2). */
+  /**
+   * Index of this term's first entry. Only entries from here on commit by counting (Raft §5.4.2).
+   */
   readonly termStart: Index;
   readonly reads = new LeaderReads();
   /** All members but this one, in ascending order. */
   peers: readonly Progress[] = [];
   /** Newest configuration entry proposed in this term. */
   configurationIndex: Index = 0;
-  /** Something changed that may let an append be sent; looked at once per turn. */
+  /** Something changed that may allow an append. Checked once per `Ready`. */
   appendsDue = true;
-  /** Messages are held back from idle followers; and this turn sends them. */
+  /** `deferring`: messages are held back from idle followers. `releasing`: send them now. */
   deferring = false;
   releasing = false;
   transferTarget: MemberId = 0;
   transferTicks = 0;
-  /** This member is no voter: it takes no proposals and hands over to one that is. */
+  /** This leader is not a voter: it refuses proposals and transfers leadership. */
   leaving = false;
   leavingTicks = 0;
   heartbeatTicks = 0;
@@ -30,7 +32,7 @@ export class Leadership {
   #progress = new Map<MemberId, Progress>();
   readonly #config: RaftConfig;
   readonly #membership: Membership;
-  // Sizes of the entries (commit, last] of this term: what was added is what is taken off.
+  // Sizes of this term's uncommitted entries, so that a commit subtracts exactly what was added.
   #sizes: number[] = [];
   #uncommittedFirst: Index;
   #uncommittedBytes = 0;
@@ -48,11 +50,11 @@ export class Leadership {
     this.termStart = termStart;
     this.#uncommittedFirst = termStart;
     this.follow(termStart);
-    // Whoever just voted is alive: the first check of the quorum must not find silence.
+    // Start with all peers active, so that the first check-quorum does not fail.
     for (const peer of this.peers) peer.active = true;
   }
 
-  /** Tracks the members of the configuration in force; those that stay keep their progress. */
+  /** Tracks the members of the current configuration. Those that stay keep their progress. */
   follow(next: Index): void {
     const progress = new Map<MemberId, Progress>();
     for (const id of this.#membership.members) {

@@ -10,21 +10,20 @@ export type EntriesOrReason = readonly Entry[] | 'compacted' | 'pending';
 const SCAN_BYTES = 1 << 20;
 
 /**
- * The log as the core sees it: the durable part behind a `LogReader`, the tail in memory above,
- * and the marks commit and applied. Invariants: applied ≤ commit ≤ last; nothing at or below
- * commit is ever discarded (Raft §5.3 leader append-only, §5.4 state machine safety).
+ * The log as Raft sees it: the durable part in a `LogReader`, and the tail in memory. Invariants:
+ * applied ≤ commit ≤ last, and nothing at or below commit is ever discarded (Raft §5.3, §5.4).
  */
 export class RaftLog {
   readonly #reader: LogReader;
   readonly #tail: Tail;
-  /** The log restarts behind this; not yet durable, so the reader is not asked meanwhile. */
+  /** The log restarts after this snapshot. The reader is stale until that is durable. */
   #snapshot: SnapshotMeta | undefined;
   #snapshotSequence = 0;
   #last: Index;
   #commit: Index;
   #applied: Index;
   #lastEntry: Entry | undefined;
-  // The newest slice of the tail: followers in step are sent one and the same array.
+  // The newest slice of the tail, cached so that up-to-date followers share one array.
   #slice: readonly Entry[] = [];
   #sliceLow: Index = 0;
   #sliceHigh: Index = 0;
@@ -151,8 +150,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries lo ≤ index < hi, at least one, up to both limits. May stop at the seam between disk
-   * and memory. The array is shared: nobody may change it.
+   * Entries lo ≤ index < hi, at least one, up to both limits. May stop at the boundary between disk
+   * and memory. The array is shared, and must not be changed.
    */
   slice(lo: Index, hi: Index, bytesMax: number, countMax: number): EntriesOrReason {
     invariant(lo < hi && hi <= this.#last + 1, () => `slice ${lo}…${hi} of ${this.#last}`);
@@ -222,7 +221,7 @@ export class RaftLog {
     }
   }
 
-  /** The state of `meta` is installed, and this log continues it or restarts behind it. */
+  /** Continues this log after the installed snapshot if it matches, and restarts it otherwise. */
   install(meta: SnapshotMeta): void {
     const { index } = meta;
     invariant(index > this.#applied, () => `snapshot ${index} ≤ applied ${this.#applied}`);

@@ -3,8 +3,8 @@ import { describeConfiguration, isWellFormed, kindOfChange } from './configurati
 import type { Configuration } from './contract.ts';
 
 /**
- * The configuration in force and the questions asked of it. It is a pure function of the applied
- * index: it changes only when the driver applies an entry or installs a snapshot.
+ * The current configuration. It is a pure function of the applied index: it changes only when the
+ * driver applies an entry or installs a snapshot.
  */
 export class Membership {
   #configuration: Configuration;
@@ -25,7 +25,7 @@ export class Membership {
     return this.#members;
   }
 
-  /** The next configuration by an applied entry; its quorums must overlap with the present ones. */
+  /** Takes an applied entry's configuration, whose quorums must overlap with the current ones. */
   changeTo(next: Configuration): void {
     const from = this.#configuration;
     invariant(
@@ -35,7 +35,7 @@ export class Membership {
     this.#take(next);
   }
 
-  /** Whatever a snapshot says: it stands for any number of changes. */
+  /** Takes a snapshot's configuration, which may be any number of changes away. */
   restore(configuration: Configuration): void {
     invariant(
       isWellFormed(configuration),

@@ -4,7 +4,7 @@ import type { Tracer } from './trace.ts';
 
 const NOTHING: readonly never[] = [];
 
-/** Output gathered during a turn; each list is handed over once and then belongs to the driver. */
+/** Output gathered for the next `Ready`. Each list belongs to the driver once it is taken. */
 export class Outbox {
   #messages: Message[] = [];
   #promises: Message[] = [];
@@ -19,7 +19,7 @@ export class Outbox {
     this.#messages.push(message);
   }
 
-  /** For messages others may rely on after a crash: leave when all before is durable. */
+  /** For messages that must hold after a crash: sent once all earlier writes are durable. */
   promise(message: Message): void {
     this.tracer?.event('Send', message);
     this.#promises.push(message);
@@ -51,7 +51,7 @@ export class Outbox {
     );
   }
 
-  /** Nothing is being written: promises need no waiting. */
+  /** With no write in flight, promises can be sent at once. */
   releasePromises(): void {
     for (const message of this.takePromises()) this.#messages.push(message);
   }

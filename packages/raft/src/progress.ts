@@ -25,7 +25,7 @@ export class Progress {
   #wasActive = false;
   /** The entries needed must first come from disk. */
   awaitingLog = false;
-  /** Commit index this member has been told. */
+  /** Newest commit index sent to this member. */
   commitSent: Index = 0;
   /** Newest read round sent to, and confirmed by, this member. */
   roundSent = 0;
@@ -36,13 +36,13 @@ export class Progress {
   checkDue = false;
   /** Newest index for which a client of this member waits. */
   awaited: Index = 0;
-  /** This turn: it belongs to the chosen quorum; and otherwise its messages may be deferred. */
+  /** For this `Ready`: whether it is in the chosen quorum, and may otherwise be deferred. */
   inQuorum = true;
   mayWait = false;
   /** What it must have answered when deferred messages are next released. */
   indexDue: Index = 0;
   roundDue = 0;
-  /** It missed that, and has not been part of a commit's quorum since. */
+  /** It missed that deadline, and has not been part of a commit's quorum since. */
   slow = false;
   #matchAtHeartbeat: Index = -1;
   readonly inflights: Inflights;
@@ -57,7 +57,6 @@ export class Progress {
     return this.active || this.#wasActive;
   }
 
-  /** The quorum is checked: a new period begins. */
   beginPeriod(): void {
     this.#wasActive = this.active;
     this.active = false;
@@ -114,8 +113,8 @@ export class Progress {
   }
 
   /**
-   * The member refused the append behind `rejected`; its log could match at `hint`. False when
-   * the rejection is stale, that is, not caused by the append now in question.
+   * The member refused the append after `rejected`; its log could match at `hint`. False when the
+   * rejection is stale, that is, not caused by the append now in question.
    */
   reject(rejected: Index, hint: Index): boolean {
     if (this.state === 'snapshot') return false;
@@ -126,8 +125,8 @@ export class Progress {
     }
     if (this.next - 1 !== rejected) return false;
     const next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
-    // It lost what it had acknowledged: asking again at once would go round for ever. A member
-    // with a damaged log requests a snapshot; any other stops (`findContradiction`).
+    // The member lost entries that it had acknowledged, so probing again would loop forever. A
+    // member with a damaged log requests a snapshot; any other stops (`findContradiction`).
     if (next === this.next) return false;
     this.next = next;
     this.probeSent = false;
@@ -135,7 +134,6 @@ export class Progress {
     return true;
   }
 
-  /** Called with each periodic heartbeat. */
   heartbeat(): void {
     this.stalled = this.match === this.#matchAtHeartbeat;
     this.#matchAtHeartbeat = this.match;

@@ -28,7 +28,7 @@ export function majorityIndex(
     for (; at > 0 && scratch[at - 1]! > value; at--) scratch[at] = scratch[at - 1]!;
     scratch[at] = value;
   }
-  // Ascending, so the majority's lowest member stands `floor(count / 2) + 1` from the end.
+  // In ascending order, a majority's lowest index is `floor(count / 2) + 1` from the end.
   return scratch[count - (Math.floor(count / 2) + 1)]!;
 }
 

@@ -28,12 +28,12 @@ import { Readiness } from './ready.ts';
 import { step } from './step.ts';
 import { beginTransfer, forwardTransfer } from './transfer.ts';
 
-/** Makes a member of a cluster from what its log says; it starts as follower (Raft §5.2). */
+/** Creates a member from its log. It starts as a follower (Raft §5.2). */
 export function createRaft(config: RaftConfig): DeferringRaft {
   return new Member(config);
 }
 
-/** The one door to the core: checks arguments and hands on to the role in charge. */
+/** Checks arguments and dispatches to the current role. */
 class Member implements DeferringRaft {
   readonly #core: Core;
   readonly #readiness: Readiness;
@@ -161,9 +161,9 @@ class Member implements DeferringRaft {
     const { leadership, log } = this.#core;
     const peer = leadership?.of(id);
     if (peer?.state !== 'snapshot') return;
-    // With success its log should continue ours wherever it begins; else it starts over.
+    // After a successful snapshot, probe at the start of our log. Otherwise start over.
     peer.becomeProbe(ok ? log.firstIndex : peer.match + 1);
-    // Its acknowledgement is under way; only a heartbeat response tells that it got lost.
+    // Wait for its acknowledgement. If that is lost, a heartbeat response resumes probing.
     peer.probeSent = true;
   }
 

@@ -3,7 +3,6 @@ import type { ReadContext } from './contract.ts';
 
 export interface PendingRead {
   readonly context: ReadContext;
-  /** The member that asked; the answer goes there. */
   readonly from: MemberId;
   /** Commit index when the read arrived. */
   readonly index: Index;
@@ -11,15 +10,15 @@ export interface PendingRead {
 }
 
 /**
- * Linearizable reads on the leader (thesis §6.4). All reads of one turn share a round; a quorum
- * that confirms a round sent after their arrival proves that no newer leader existed at arrival.
- * The counter belongs to one term of one leader and is never taken from a request, so that a
- * retried or delayed message can confirm nothing new.
+ * Linearizable reads on the leader (thesis §6.4). All reads of one `Ready` share a round. A quorum
+ * that confirms a round sent after they arrived proves that no newer leader existed then. The
+ * counter belongs to one term and is never taken from a request, so that a retried or delayed
+ * message can confirm nothing new.
  */
 export class LeaderReads {
   /** Newest round; messages carry it. */
   round = 0;
-  /** The newest round gathers reads until the turn ends. */
+  /** The newest round accepts reads until the next `Ready`. */
   open = false;
   #waiting: PendingRead[] = [];
   /** Reads that came before the first commit of the term: held, not dropped. */

@@ -91,7 +91,9 @@ export class Readiness {
     return log.hasUnhanded || log.hasUnhandedSnapshot || term !== this.#term || vote !== this.#vote;
   }
 
-  /** A hint alone is written only while the log is idle; else the next record takes it along. */
+  /**
+   * A commit index alone is written only while the log is idle. Otherwise the next record has it.
+   */
   get #commitHintDue(): boolean {
     return this.#idle && this.#core.log.commit > this.#commit;
   }
@@ -105,7 +107,7 @@ export class Readiness {
     const { outbox, log } = core;
     const changed = this.#mustSync;
     if (!changed && outbox.hasPromises && this.#idle) outbox.releasePromises();
-    // Promises made while older tasks are being written wait behind them, in a task of their own.
+    // Promises made during an earlier write wait for it, in a task of their own.
     const mustSync = changed || outbox.hasPromises;
     if (!mustSync && !this.#commitHintDue) return undefined;
     const sequence = ++this.#sequence;
@@ -117,7 +119,7 @@ export class Readiness {
     return { sequence, entries, hardState, snapshot, mustSync, after: outbox.takePromises() };
   }
 
-  /** The leader counts itself like any other: when its own disk says so (thesis §10.2.1). */
+  /** The leader counts its own entries only once they are durable (thesis §10.2.1). */
   #promiseToSelf(index: Index): void {
     const { id, term } = this.#core;
     this.#core.outbox.promise({
@@ -133,10 +135,10 @@ export class Readiness {
   }
 
   /**
-   * The commit index in a task is never ahead of the entries that are durable once the task is,
-   * since the task carries all that were not handed out yet (rule 10). It must be as new as these
-   * entries: whoever holds a configuration entry has to know after a restart that the one before
-   * is committed, or it could be elected by voters of a configuration long replaced.
+   * A task's commit index is never ahead of the durable log, since the task carries all entries not
+   * yet handed out. It must also be as new as those entries. A member that restarts with a
+   * configuration entry must know that the previous one is committed, or the voters of an obsolete
+   * configuration could elect it.
    */
   #takeHardState(): HardState | undefined {
     const { term, vote, log } = this.#core;
@@ -155,7 +157,7 @@ export class Readiness {
     this.#core.log.stabilise(sequence);
   }
 
-  /** Apply only what this member's own disk holds (rule 8): state never gets ahead of the log. */
+  /** Only locally durable entries are applied, so the state never gets ahead of the log. */
   get #deliverable(): Index {
     const { commit, stableIndex } = this.#core.log;
     return Math.min(commit, stableIndex);

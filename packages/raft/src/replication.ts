@@ -10,8 +10,7 @@ const NO_ENTRIES: readonly Entry[] = [];
 
 /**
  * Sends what each member can take now (Raft §5.3; pipelined as in thesis §10.2.2). Runs once per
- * turn, so that all proposals and commits of the turn share one append per member. True when
- * something was deferred.
+ * `Ready`, so that its proposals and commits share appends. True if something was deferred.
  */
 export function sendAppends(core: Core, leadership: Leadership): boolean {
   leadership.appendsDue = false;
@@ -70,7 +69,7 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   return true;
 }
 
-/** The log no longer reaches back to this member. A silent one is not worth a stream yet. */
+/** The entries that this member needs are compacted. A silent member gets no snapshot yet. */
 function needSnapshot(core: Core, peer: Progress): false {
   if (peer.recentlyActive) {
     peer.becomeSnapshot();
@@ -109,7 +108,7 @@ export function handleAppendResponse(
     if (!moved && message.index !== peer.match) return;
     peer.becomeReplicate();
   } else if (peer.state === 'snapshot') {
-    // Whatever it installed, its log now meets ours.
+    // Resume replication if its log now reaches ours, whichever snapshot it installed.
     if (peer.match + 1 >= core.log.firstIndex) peer.becomeReplicate();
   } else {
     peer.inflights.freeTo(message.index);
@@ -130,7 +129,7 @@ export function handleHeartbeatResponse(
     peer.probeSent = false;
     leadership.appendsDue = true;
   } else if (peer.state === 'replicate' && peer.stalled && peer.match < core.log.lastIndex) {
-    // Alive, yet nothing was acknowledged for a heartbeat: ask, past a full window too.
+    // Alive, but nothing acknowledged for a heartbeat: send a check, even if the window is full.
     peer.stalled = false;
     peer.checkDue = true;
     mark('alive but nothing acknowledged');

@@ -15,9 +15,9 @@ import { readOnLeader, stepLeader } from './leader.ts';
 import { beginTransfer } from './transfer.ts';
 
 /**
- * The one dispatch: first terms (Raft §5.1), then the role. Every kind of message is handled in
- * every role. Responses count only from members of the configuration; requests are served
- * for anybody, since this member's configuration may be the older one.
+ * Dispatches by term (Raft §5.1), then by role. Responses count only from members of the
+ * configuration. Requests are served for any sender, since this member's configuration may be
+ * stale.
  */
 export function step(core: Core, message: Message): void {
   if (message.to !== core.id) return;
@@ -47,7 +47,7 @@ export function step(core: Core, message: Message): void {
   stepInTerm(core, message);
 }
 
-/** A message of an earlier term: whoever sent it must learn of the present one. */
+/** Answers a message of an earlier term, so that its sender learns the current one. */
 function answerStale(core: Core, message: Message): void {
   const { id, term } = core;
   if (message.kind === 'append' || message.kind === 'heartbeat') {

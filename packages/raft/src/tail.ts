@@ -2,10 +2,9 @@ import { type Index, invariant } from '@lockstep/model';
 import type { Entry } from './contract.ts';
 
 /**
- * The entries not yet known to be durable, and which append task carries the present version of
- * each. An acknowledgement of a task makes exactly those entries stable whose carrier is not
- * newer, so that an entry which was overwritten while being written, and perhaps written back
- * (ABA), is never taken for durable too early.
+ * The entries not yet known to be durable, and the append task that carries the current version of
+ * each. A completed task stabilises only entries carried by it or an older task. So an entry that
+ * was overwritten during its write, and perhaps written back (ABA), is never durable too early.
  */
 export class Tail {
   /** Index of the first entry held here; everything before is durable. */
@@ -90,7 +89,6 @@ export class Tail {
     this.first = stable + 1;
   }
 
-  /** The log restarts behind `index`; nothing is left. */
   restart(index: Index): void {
     this.first = index + 1;
     this.entries = [];

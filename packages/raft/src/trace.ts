@@ -1,10 +1,7 @@
 import type { Message, RaftConfig, TraceEvent, TraceName } from './contract.ts';
 import type { Core } from './core.ts';
 
-/**
- * Tells `RaftConfig.trace` what happens. Exists only when somebody listens; every place that calls
- * it does so through `?.`, so that nothing is built otherwise.
- */
+/** Reports events to `RaftConfig.trace`. Callers use `?.`, so that nothing is built without one. */
 export class Tracer {
   readonly #core: Core;
   readonly #sink: NonNullable<RaftConfig['trace']>;
@@ -30,7 +27,6 @@ export class Tracer {
   }
 }
 
-/** The message without the bytes of its entries. */
 function plain(message: Message): TraceEvent['message'] {
   if (message.kind !== 'append') return message;
   return { ...message, entries: message.entries.length };

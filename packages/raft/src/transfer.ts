@@ -2,7 +2,7 @@ import { type MemberId, mark, NO_MEMBER } from '@lockstep/model';
 import type { Core } from './core.ts';
 import type { Leadership } from './leadership.ts';
 
-/** Election timeouts for which a leader that is no voter any more tries to hand over. */
+/** Election timeouts for which a leader that is no longer a voter tries to transfer leadership. */
 const LEAVING_TIMEOUTS = 3;
 
 /**
@@ -20,17 +20,17 @@ export function beginTransfer(core: Core, leadership: Leadership, target: Member
 }
 
 /**
- * Called whenever the target is heard: as soon as it holds the whole log it is told, and told
- * again if it still follows, since the one message may have been lost.
+ * Called on each response. Sends `timeout-now` once the target has the whole log, and again while
+ * it still follows, since the message may be lost.
  */
 export function continueTransfer(core: Core, leadership: Leadership, heard: MemberId): void {
   if (leadership.of(heard)?.match !== core.log.lastIndex) {
-    // It must not miss an entry, or the others would refuse it.
+    // The target must have every entry, or the others would refuse their votes.
     return;
   }
   if (leadership.leaving && leadership.transferTarget === NO_MEMBER) {
     mark('leader that is no voter hands over');
-    // Any voter that has it all will do.
+    // Any voter with the whole log will do.
     beginTransfer(core, leadership, heard);
     return;
   }
@@ -52,7 +52,7 @@ export function tickTransfer(core: Core, leadership: Leadership): boolean {
   return true;
 }
 
-/** Asks the leader to hand over to `target`; without a leader there is nobody to ask. */
+/** Asks the leader, if there is one, to transfer leadership to `target`. */
 export function forwardTransfer(core: Core, target: MemberId): void {
   const { id, leader, term } = core;
   if (leader === NO_MEMBER) return;
