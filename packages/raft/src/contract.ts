@@ -65,7 +65,6 @@ export interface LogReader {
   entries(lo: Index, hi: Index, bytesMax: number): readonly Entry[] | 'compacted' | 'pending';
 }
 
-
 interface Addressed {
   readonly from: MemberId;
   readonly to: MemberId;
@@ -170,7 +169,6 @@ export interface ReadContext {
   readonly incarnation: Incarnation;
   readonly counter: number;
 }
-
 
 /** Work for the one log, executed strictly in order of `sequence`. */
 export interface AppendTask {

@@ -302,7 +302,6 @@ class Member implements MemberReplica {
     else loop.writer.drain(() => this.#later(finish));
   }
 
-
   get #stopping(): boolean {
     return this.#closing || this.#loop.stopped;
   }

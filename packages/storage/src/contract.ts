@@ -20,8 +20,8 @@ export interface LogState {
   /**
    * - `clean`: every record verified.
    * - `torn`: the last record was never acknowledged, and was cut off.
-   * - `damaged`: a record that may have been acknowledged is bad. The member's votes are conditional
-   *   until it has caught up, and a one-member cluster refuses to start.
+   * - `damaged`: a record that may have been acknowledged is bad. The member's votes are
+   *   conditional until it has caught up, and a one-member cluster refuses to start.
    */
   readonly health: 'clean' | 'torn' | 'damaged';
   /** File and offset of the damage, for the message. */

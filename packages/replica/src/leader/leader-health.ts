@@ -53,11 +53,11 @@ export class LeaderHealth {
     const outOfSpace = log.outOfSpace || writer.store.outOfSpace === true;
     if (outOfSpace !== trust.outOfSpace) this.space(outOfSpace);
     else this.#transferIfUnhealthy();
-    this.#makeWay();
+    this.#transferToPreferred();
   }
 
   /** Transfers leadership to a preferred member that has kept up for long enough. */
-  #makeWay(): void {
+  #transferToPreferred(): void {
     const { raft, machine, transfers, nowMs, settings, options } = this.#loop;
     const successor = this.#preferred.due(raft, machine, nowMs);
     if (successor === undefined) return;

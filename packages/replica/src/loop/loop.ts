@@ -296,7 +296,6 @@ export class Loop implements NetworkHandler {
     this.options.onFatal(error);
   }
 
-
   linkUp(info: LinkInfo): void {
     this.#links.set(info.member, info);
     this.contact.linkChanged(info.member);
@@ -322,7 +321,6 @@ export class Loop implements NetworkHandler {
     this.#input.push(info, frame);
     this.wake();
   }
-
 
   #armTick(): void {
     const dueMs = this.nowMs + this.settings.tickMs;

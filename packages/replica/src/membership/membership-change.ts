@@ -163,7 +163,7 @@ function settle(
   member: MemberId,
   done: (result: MembershipResult) => void,
 ): void {
-  const isSettled = (): boolean => inForce(replica.status(), change.kind, member);
+  const isSettled = (): boolean => hasTakenEffect(replica.status(), change.kind, member);
   if (isSettled()) {
     done({ kind: 'changed', member });
     return;
@@ -185,7 +185,7 @@ function settle(
   );
 }
 
-function inForce(
+function hasTakenEffect(
   { configuration, member: self }: ReplicaStatus,
   kind: MembershipChange['kind'],
   member: MemberId,

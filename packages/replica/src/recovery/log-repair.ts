@@ -153,7 +153,6 @@ export class LogRepair {
     this.#send(from, encodeRepair(answer));
   }
 
-
   get #gap(): Gap | undefined {
     return this.#salvage === undefined ? undefined : gapIn(this.#salvage, this.#start);
   }
@@ -204,7 +203,6 @@ export class LogRepair {
     }
     return runs;
   }
-
 
   #answered(from: MemberId, answer: RepairAnswer): void {
     const gap = this.#gap;
@@ -265,7 +263,6 @@ export class LogRepair {
     mark('lost log entries are nowhere');
     this.#loop.fatal(new LockstepError('LOG_LOST', first, last, file, offset, reason, said));
   }
-
 
   /** Restores the entries. One record, the first after the damage, makes the repair durable. */
   #finish(): void {

@@ -24,12 +24,12 @@ export class RepairResponder {
   /** Undefined while entries are being read from disk. The requester will ask again. */
   answer(request: RepairRequest, isTrusted: boolean): RepairAnswer | undefined {
     const { first, last, term } = request;
-    const meeting = this.#meeting(request.known);
+    const lastCommon = this.#lastCommon(request.known);
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = first; index <= last && bytes < ANSWER_BYTES_MAX; index++) {
       const own = this.#term(index);
-      if (own === undefined || (index > meeting && own !== term)) continue;
+      if (own === undefined || (index > lastCommon && own !== term)) continue;
       const entry = this.#entry(index);
       if (entry === 'pending') {
         if (entries.length === 0) return undefined;
@@ -43,7 +43,7 @@ export class RepairResponder {
   }
 
   /** Index of the last entry known to be in both logs, or 0. */
-  #meeting(known: readonly TermRun[]): Index {
+  #lastCommon(known: readonly TermRun[]): Index {
     for (let at = known.length - 1; at >= 0; at--) {
       const { first, last, term } = known[at]!;
       for (let index = Math.min(last, this.#last); index >= first; index--) {

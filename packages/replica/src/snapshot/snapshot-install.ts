@@ -76,7 +76,7 @@ export class SnapshotInstall {
     loop.options.directory.switchImage(this.#name, (error) => {
       if (loop.stopped) return;
       if (error !== undefined) loop.fatal(new Error(`data directory: ${error.message}`));
-      else this.#inForce(machine, writer);
+      else this.#activate(machine, writer);
     });
   }
 
@@ -88,7 +88,7 @@ export class SnapshotInstall {
     return !this.#loop.checkpointLost && machine.appliedIndex <= this.#loop.machine.appliedIndex;
   }
 
-  #inForce(machine: StateMachine, writer: CheckpointWriter): void {
+  #activate(machine: StateMachine, writer: CheckpointWriter): void {
     const loop = this.#loop;
     const former = { machine: loop.machine, writer: loop.writer };
     const { configuration } = this.#meta;

@@ -11,7 +11,7 @@ import { SnapshotSender } from './snapshot-sender.ts';
 const TIMEOUT_ELECTIONS = 30;
 /** Election timeouts before unacknowledged chunks are resent. */
 const RESEND_ELECTIONS = 2;
-const STREAMS_PER_LIFE = 1_000_000;
+const STREAMS_PER_INCARNATION = 1_000_000;
 /** A member that receives a snapshot logs its progress at this interval. */
 const PROGRESS_MS = 5000;
 
@@ -86,7 +86,7 @@ export class SnapshotTransfer {
   /** Includes the incarnation, so that stream numbers are unique across restarts. */
   #nextStream(): number {
     this.#streams += 1;
-    return this.#loop.options.incarnation * STREAMS_PER_LIFE + this.#streams;
+    return this.#loop.options.incarnation * STREAMS_PER_INCARNATION + this.#streams;
   }
 
   #sent(member: MemberId, index: Index, ok: boolean, reason: string): void {
@@ -116,7 +116,7 @@ export class SnapshotTransfer {
         else this.#forgotten(from, message.stream);
         return;
       case 'snapshot-request':
-        if (message.from === from && this.#givesTo(from)) this.needed(from);
+        if (message.from === from && this.#maySendTo(from)) this.needed(from);
         return;
     }
     const sender = this.#senders.get(from);
@@ -140,7 +140,7 @@ export class SnapshotTransfer {
     this.#senders.get(member)?.resend(this.#loop.nowMs);
     const receiver = this.#receiver;
     if (receiver?.from !== member) return;
-    if (Math.floor(receiver.stream / STREAMS_PER_LIFE) !== incarnation) {
+    if (Math.floor(receiver.stream / STREAMS_PER_INCARNATION) !== incarnation) {
       receiver.fail('the sender restarted');
     }
   }
@@ -154,10 +154,10 @@ export class SnapshotTransfer {
     const idle = this.#receiver === undefined && !this.#installing;
     if (!this.#wanted(nowMs) || !idle) return;
     if (nowMs - this.#askedMs < loop.settings.electionMs) return;
-    const giver = this.#giver;
-    if (giver === undefined) return;
+    const source = this.#source;
+    if (source === undefined) return;
     this.#askedMs = nowMs;
-    loop.outbox.add(giver, { kind: 'snapshot-request', from: loop.settings.member });
+    loop.outbox.add(source, { kind: 'snapshot-request', from: loop.settings.member });
   }
 
   #reportProgress(nowMs: number): void {
@@ -175,7 +175,7 @@ export class SnapshotTransfer {
   /**
    * Also serves a leader that was elected for its log alone, and any member if none can be elected.
    */
-  #givesTo(member: MemberId): boolean {
+  #maySendTo(member: MemberId): boolean {
     const { leads, raft, checkpointLost, leaderHealth } = this.#loop;
     return leads || raft.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);
   }
@@ -185,7 +185,7 @@ export class SnapshotTransfer {
    * does a member that an election may be waiting for: with a membership change in its log, it
    * cannot campaign until it has a state.
    */
-  get #giver(): MemberId | undefined {
+  get #source(): MemberId | undefined {
     const { raft, settings, configuration, checkpointLost, leaderHealth, log } = this.#loop;
     const isAwaited =
       checkpointLost && leaderHealth.lastResortFailed && log.lastIndex() >= log.firstIndex();
@@ -228,7 +228,6 @@ export class SnapshotTransfer {
     this.#senders.clear();
     this.#receiver = undefined;
   }
-
 
   /** Answers a stream that has ended here, or was sent to an earlier process of this member. */
   #forgotten(from: MemberId, stream: number): void {

@@ -202,7 +202,6 @@ class LocalMember implements LocalReplica, ApplySink {
     this.#options.scheduler.post(() => done(error));
   }
 
-
   step(): void {
     if (!this.inContact || this.#closed || this.#stepping) return;
     this.#stepping = true;
@@ -265,7 +264,6 @@ class LocalMember implements LocalReplica, ApplySink {
     this.failPending('STOPPING');
   }
 
-
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean {
     if (origin !== this.member || incarnation !== this.incarnation) return false;
     return this.#pending.get(sequence)?.waiter !== undefined;
@@ -288,7 +286,6 @@ class LocalMember implements LocalReplica, ApplySink {
       waiter.renewed(alive[i] ?? false);
     });
   }
-
 
   #hello(): Uint8Array {
     const { member, incarnation } = this;

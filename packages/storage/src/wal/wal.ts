@@ -134,7 +134,6 @@ export class Wal extends ViewedLog implements LogStore {
     });
   }
 
-
   append(task: AppendTask, done: (sequence: number) => void): void {
     invariant(this.#closing === undefined, `append of task ${task.sequence} to a closed log`);
     this.#queue.push({ task, done });
@@ -327,7 +326,6 @@ export class Wal extends ViewedLog implements LogStore {
     this.#settle();
   }
 
-
   protected stored(lo: Index, hi: Index, bytesMax: number): readonly Entry[] | 'pending' {
     return this.#old.page(lo, hi, bytesMax) ?? 'pending';
   }
@@ -353,7 +351,6 @@ export class Wal extends ViewedLog implements LogStore {
   get outOfSpace(): boolean {
     return this.#spare.outOfSpace;
   }
-
 
   close(done: Done): void {
     invariant(this.#closing === undefined, 'the log is closed twice');
