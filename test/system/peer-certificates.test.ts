@@ -3,9 +3,10 @@ import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
+import { issue, Scratch, type Shape } from '../support/pki.ts';
 import { previousBuild } from '../support/previous-build.ts';
 import { until } from '../support/until.ts';
 
@@ -99,3 +100,28 @@ describe.runIf(previous.main !== undefined)('members whose CA also signs clients
     await cluster.allHealthy();
   });
 });
+
+it.each(['an intermediate without its root', 'a second certificate for outgoing connections'])(
+  'members form a cluster with %s',
+  async (situation) => {
+    const scratch = new Scratch();
+    onTestFinished(() => scratch.remove());
+    const root = await issue('root', { isCa: true });
+    const issuer = await issue('issuing', { isCa: true, issuer: root });
+    const pair = async (prefix: string, shape: Shape): Promise<string[]> => {
+      const { cert, key } = await issue('member', { issuer, ...shape });
+      return [`--${prefix}cert-file`, scratch.file(cert), `--${prefix}key-file`, scratch.file(key)];
+    };
+    const hosts = ['127.0.0.1'];
+    const [ca, ...flags] = situation.includes('intermediate')
+      ? [issuer.pem, ...(await pair('peer-', { hosts }))]
+      : [
+          root.pem,
+          ...(await pair('peer-', { hosts, usages: ['server'] })),
+          ...(await pair('peer-client-', { usages: ['client'] })),
+        ];
+    const formed = await Cluster.start(2, [...flags, '--peer-trusted-ca-file', scratch.file(ca!)]);
+    onTestFinished(() => formed.stop());
+    expect(await formed.members[1]!.healthy()).toBe(true);
+  },
+);

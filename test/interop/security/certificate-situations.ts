@@ -306,6 +306,13 @@ export const SETUPS: readonly Setup[] = [
     ],
   },
   { flags: listing(listAsPem(rootList) + listAsPem(list)), rows: listRows('two lists in PEM') },
+  one('revocation: PEM, of the issuing CA only', listing(listAsPem(list))),
+  one(
+    'revocation: PEM, past nextUpdate',
+    listing(listAsPem(await revocationList(root, [], -DAY_MS))),
+    'served',
+    as(await leaf({ issuer: root })),
+  ),
   one('revocation: file without a list', listing('none yet\n'), 'no start'),
   await revokedSince(),
   one('CA file: text around it, CRLF', trusting(windows(`subject=root\n${root.pem}\nend\n`))),

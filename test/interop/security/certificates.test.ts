@@ -86,7 +86,7 @@ describe.runIf(ETCD_NEWEST !== undefined || process.env.CI !== undefined)('as in
     }
   });
 
-  it('outgoing peer connections', async () => {
+  it.runIf(isLong)('outgoing peer connections', async () => {
     const [ours, etcd] = await Promise.all(
       [startLockstep, startEtcd].map(async (start) => {
         const others = await Promise.all(OUTGOING.rows.map(([, issued]) => otherMember(issued)));

@@ -4,6 +4,7 @@
  * a listed one that no longer differs.
  */
 
+const ONLY_DER = 'etcd reads one list in DER, and with any other file refuses everyone.';
 const NOT_A_MEMBER =
   "A certificate that may be a client's must name a member's host. etcd takes it for a member's.";
 
@@ -29,7 +30,9 @@ export const CERTIFICATES: Readonly<Record<string, string>> = {
   "allowed host: a server's common name": 'Node.js takes it for a host if there is no DNS name.',
   'allowed name and allowed host': 'A certificate must pass both lists. etcd takes only one.',
   'revocation: same serial number from another CA': 'etcd ignores who issued the list.',
-  'revocation: two lists in PEM, valid client': 'etcd reads one list in DER, or refuses everyone.',
+  'revocation: two lists in PEM, valid client': ONLY_DER,
+  'revocation: PEM, of the issuing CA only': ONLY_DER,
+  'revocation: PEM, past nextUpdate': ONLY_DER,
   'CA file: byte order mark': 'Editors on Windows write one. etcd skips the first certificate.',
   'CA file: replaced while running': 'etcd reads CA files only at the start.',
   'server: emptied while running': 'The previous certificate stays in use. etcd refuses everyone.',
