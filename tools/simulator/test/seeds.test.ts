@@ -71,6 +71,22 @@ describe('a simulated cluster', () => {
     expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
   });
 
+  it('removes bridges among slow pollers and unknown recipes', () => {
+    const alone = { members: 3, clientsPerNode: 0, doorClients: 0, repeatingClients: 0 };
+    const varied = { consulClients: 0, hasVariedBridges: true, thinkMs: 40, faultsMs: 8000 };
+    const adjust = (settings) => ({ ...withBridge(settings), ...alone, ...varied });
+    const { violation, counts, marks } = runSeed({ seed: 4, kinds: ['kill'], adjust });
+    expect(violation).toBe(undefined);
+    const wanted = [
+      'stranger refused: etcd',
+      'stranger refused: ZooKeeper',
+      'bridge unbind: busy',
+      'bridge unbind: done',
+      'bridged turn opened',
+    ];
+    expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
+  });
+
   it('keeps the promises of the Consul port, with every kind of lock and query', () => {
     const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
     const adjust = (settings) => ({ ...withConsul(settings), ...alone });

@@ -56,7 +56,10 @@ export class ConfirmedLocks {
     });
   }
 
-  /** A request sent at `sentUs` was granted; `ttlMs` is infinite for SESSION without a time. */
+  /**
+   * A request sent at `sentUs` was granted; `ttlMs` is infinite for SESSION without a time.
+   * `connection` is NaN if a starting member answered CLIENT ID with an error.
+   */
   confirmed(holding: Holding, sentUs: number, ttlMs: number, connection?: number): void {
     this.#confirmed.set(keyOf(holding), { untilUs: earliestEndUs(sentUs, ttlMs), connection });
     this.#check(keyOf(holding));
@@ -84,6 +87,8 @@ export class ConfirmedLocks {
     const [known, lost] = [this.#confirmed.get(key), this.#lost.get(key)];
     if (known === undefined || lost === undefined || lost.atUs >= known.untilUs) return;
     const ended = known.connection === undefined ? undefined : this.#ended.get(known.connection);
+    // An unnamed connection can be any that ended together with the lock.
+    if (Number.isNaN(known.connection) && [...this.#ended.values()].includes(lost.ordinal)) return;
     if (ended !== undefined && ended <= lost.ordinal) return;
     const earlyMs = ((known.untilUs - lost.atUs) / 1000).toFixed(1);
     this.#world.fail('ConfirmedStands', `${key} is taken back ${earlyMs} ms early`);

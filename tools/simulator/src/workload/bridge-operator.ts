@@ -16,25 +16,30 @@ import { DoorClient, type DoorContext } from './door-client.ts';
 
 /** For so long the same kinds of client come to a lock. */
 const SEASON_US = 2_500_000;
-/** Slow pollers must meet a lock that nobody else takes, and a removal one that few use. */
+/**
+ * Slow pollers must meet a lock that nobody else takes, a removal one that few use, and a new
+ * bridge one that only ZooKeeper's libraries use.
+ */
 const SEASONS: readonly (readonly Visitor[])[] = [
-  ['queueing', 'redis', 'slow'],
+  ['zookeeper'],
+  ['other', 'zookeeper', 'redis', 'slow'],
   ['slow'],
-  ['queueing', 'redis', 'slow'],
-  ['queueing', 'slow'],
+  ['other', 'zookeeper', 'redis', 'slow'],
+  ['other', 'zookeeper', 'slow'],
 ];
 
-type Visitor = 'queueing' | 'redis' | 'slow';
+type Visitor = 'zookeeper' | 'redis' | 'slow' | 'other';
 
 /** A lock to contend for. Clients mostly avoid an unbound one, or it could never be bound. */
 export function pickBridgedLock(
   { oracle, stream, settings, world }: DoorContext,
-  visitor: Visitor = 'queueing',
+  visitor: Visitor = 'other',
 ): BridgedLock | undefined {
   const lock = stream.pick(oracle.bridgedLocks);
-  const season = Math.floor(world.nowUs / SEASON_US) + oracle.bridgedLocks.indexOf(lock);
-  const comes = !settings.hasVariedBridges || SEASONS[season % SEASONS.length]!.includes(visitor);
-  return comes && (lock.isBound || stream.chance(0.15)) ? lock : undefined;
+  const at = Math.floor(world.nowUs / SEASON_US) + oracle.bridgedLocks.indexOf(lock);
+  const season = settings.hasVariedBridges ? SEASONS[at % SEASONS.length]! : undefined;
+  if (season?.includes(visitor) === false) return undefined;
+  return lock.isBound || season?.length === 1 || stream.chance(0.15) ? lock : undefined;
 }
 
 /** Binds the bridged locks, and now and then unbinds one, whoever contends for it. */

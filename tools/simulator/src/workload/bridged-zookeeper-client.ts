@@ -40,7 +40,7 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
 
   #enter(): void {
     const { stream, world, name } = this.context;
-    const lock = pickBridgedLock(this.context);
+    const lock = pickBridgedLock(this.context, 'zookeeper');
     if (lock === undefined) {
       this.done();
       return;

@@ -132,6 +132,7 @@ export class Workload {
     }
     if (bridged > 0 && settings.hasVariedBridges) {
       clients.push(new EtcdStranger(context('es')), new ZooKeeperStranger(context('zs')));
+      clients.push(new BridgedZooKeeperClient(context(`bz${bridged}`)));
       for (const name of ['bs0', 'bs1']) clients.push(new BridgedRedisClient(context(name), true));
     }
     const consul = settings.consulClients ?? 0;
