@@ -23,7 +23,9 @@ const SASL = 'authProvider.1=org.apache.zookeeper.server.auth.SASLAuthentication
 
 describe('lockstep config', () => {
   it('accepts good settings, and creates nothing', async () => {
-    const zooCfg = file('clientPort=2181\nsnapCount=5\ndigest.enabled=true\ncnxTimeout=1');
+    const zooCfg = file(
+      'clientPort=2181\nsnapCount=5\ndigest.enabled=true\nobserver.syncEnabled=1\nssl.quorum.crl=1',
+    );
     const { code } = await config(
       ...TLS,
       '--listen-redis-tls',

@@ -50,10 +50,13 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))("a JVM's defau
     },
   );
 
-  it.each(['windows-1252', 'KOI8-R', 'GBK'])('%s: the digest is verified', async (charset) => {
-    const { output, errors } = await status(await dataIn(charset));
-    expect(output, errors).toContain("matches ZooKeeper's own digest");
-  });
+  it.each(['windows-1252', 'KOI8-R', 'GBK', 'EUC-JP'])(
+    '%s: the digest is verified',
+    async (charset) => {
+      const { output, errors } = await status(await dataIn(charset));
+      expect(output, errors).toContain("matches ZooKeeper's own digest");
+    },
+  );
 
   it('that is unknown is named as a possible cause, with a remedy that works', async () => {
     const data = await dataIn('IBM850');

@@ -56,9 +56,12 @@ const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
 
 /** Keys that end in a number or name of the operator's choice. */
 const FAMILIES = ['server', 'authProvider', 'superUser'];
+/** ZooKeeper's own keys that resemble one that Lockstep reads. */
+const LOOKALIKE = /^(observer|ssl\.quorum)\./;
 
 /** The key that `key` is probably a misspelling of. */
 function meantBy(key: string, known: readonly string[]): string | undefined {
+  if (LOOKALIKE.test(key)) return undefined;
   const bare = key.replace(/^(-D)?(zookeeper\.)?/i, '');
   const [, family = '', member] =
     /^([a-z]+)[._-]?(\d+)$/i.exec(bare) ?? /^(\w+)\.(\w+)$/.exec(bare) ?? [];

@@ -8,8 +8,12 @@ export type PathEncoder = (path: ByteString) => ByteString;
 const CHARSETS = [
   ...[2, 1, 0, 3, 4, 5, 6, 7, 8].map((last) => `windows-125${last}`),
   ...[15, 2, 3, 4, 5, 6, 7, 8, 13].map((part) => `iso-8859-${part}`),
-  ...['koi8-r', 'koi8-u', 'windows-874', 'gbk', 'shift_jis', 'euc-jp', 'euc-kr', 'big5'],
+  ...['koi8-r', 'koi8-u', 'windows-874'],
+  ...['gbk', 'gb18030', 'shift_jis', 'euc-jp', 'euc-kr', 'big5'],
 ];
+
+/** Begins the characters of three bytes. */
+const EUC_JP_SHIFT = 0x8f;
 
 /** Java writes a question mark for a character that the charset lacks. */
 const encoderOf =
@@ -27,7 +31,7 @@ export function* legacyPathEncoders(): Generator<PathEncoder> {
   }
 }
 
-/** Node.js only decodes these charsets, so this decodes every sequence of one or two bytes. */
+/** Node.js only decodes these charsets, so this decodes every short sequence of bytes. */
 function tableOf(charset: string): ReadonlyMap<string, ByteString> {
   const table = new Map<string, ByteString>();
   let decoder: InstanceType<typeof TextDecoder>;
@@ -45,8 +49,12 @@ function tableOf(charset: string): ReadonlyMap<string, ByteString> {
     return true;
   };
   for (let first = 0x80; first <= 0xff; first++) {
-    if (add(first)) continue;
-    for (let second = 0x40; second <= 0xfe; second++) add(first, second);
+    // Only Windows has the euro sign at 0x80. Java's GBK has it where GB 18030 does.
+    if (charset !== 'gb18030' && add(first)) continue;
+    for (let second = 0x40; second <= 0xfe; second++) {
+      add(first, second);
+      if (charset === 'euc-jp') add(EUC_JP_SHIFT, first, second);
+    }
   }
   return table;
 }
