@@ -9,10 +9,7 @@ export class JsonEntries {
 
 const isFlat = (value: unknown): boolean => typeof value !== 'object' && typeof value !== 'bigint';
 
-/**
- * The text of `JSON.stringify(value, null, indent)` for plain data, in small pieces. A bigint is
- * written as a number.
- */
+/** `JSON.stringify(value, null, indent)` for plain data, in pieces. A bigint becomes a number. */
 export function* jsonPieces(value: unknown, indent = '', margin = ''): Generator<string, void> {
   if (typeof value !== 'object' || value === null) {
     yield typeof value === 'bigint' ? String(value) : (JSON.stringify(value) ?? 'null');

@@ -29,10 +29,7 @@ export interface Scheduler {
   post(callback: () => void): void;
 }
 
-/**
- * Carries frames between members. Frames may be lost, and duplicated or reordered across
- * connections. Each connection is FIFO.
- */
+/** Frames may be lost, and duplicated or reordered across connections. A connection is FIFO. */
 export interface Network {
   /** Starts listening and connecting. Called once. */
   start(handler: NetworkHandler): void;
@@ -135,10 +132,7 @@ export interface CheckpointStore {
    * flight. `changes` may be iterated repeatedly until `done`.
    */
   write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void;
-  /**
-   * Returns the values as of this call. Later writes do not affect them, so a history read that has
-   * begun survives a compaction.
-   */
+  /** Later writes do not affect the result, so a running history read survives a compaction. */
   getMany(
     keys: readonly Uint8Array[],
     done: (error: FileError | undefined, values: (Uint8Array | undefined)[]) => void,

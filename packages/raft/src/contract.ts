@@ -410,9 +410,7 @@ export interface DeferringRaft extends Raft {
   readonly deferring: boolean;
   /** Makes the next `Ready` include everything that was held back. */
   sendDeferred(): void;
-  /**
-   * Commits are slow. The leader tries other followers until the current ones prove fastest again.
-   */
+  /** Makes the leader try other followers, until the current ones prove fastest again. */
   reportSlowQuorum(): void;
   /** A client of that member waits for the entries proposed so far. */
   awaitedBy(id: MemberId): void;

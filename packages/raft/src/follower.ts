@@ -114,10 +114,7 @@ function rejectAppend(core: Core, message: AppendRequest): void {
   });
 }
 
-/**
- * Heartbeat: the leader bounds `commit` by what this log is known to match. The answer says
- * nothing of the log, so it leaves at once.
- */
+/** The answer promises nothing about the log, so it is sent at once. */
 export function handleHeartbeat(core: Core, message: HeartbeatRequest): void {
   const { log } = core;
   if (log.commitTo(Math.min(message.commit, log.lastIndex))) core.tracer?.event('Commit');

@@ -8,9 +8,7 @@ import { LeaderReads } from './read-index.ts';
 /** State that exists only while this member leads. */
 export class Leadership {
   readonly id: MemberId;
-  /**
-   * Index of this term's first entry. Only entries from here on commit by counting (Raft §5.4.2).
-   */
+  /** This term's first entry. Only entries from here on commit by counting (Raft §5.4.2). */
   readonly termStart: Index;
   readonly reads = new LeaderReads();
   /** All members but this one, in ascending order. */

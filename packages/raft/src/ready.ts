@@ -91,9 +91,7 @@ export class Readiness {
     return log.hasUnhanded || log.hasUnhandedSnapshot || term !== this.#term || vote !== this.#vote;
   }
 
-  /**
-   * A commit index alone is written only while the log is idle. Otherwise the next record has it.
-   */
+  /** A commit index is written alone only while the log is idle. */
   get #commitHintDue(): boolean {
     return this.#idle && this.#core.log.commit > this.#commit;
   }

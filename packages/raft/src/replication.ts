@@ -142,9 +142,7 @@ export function handleHeartbeatResponse(
   }
 }
 
-/**
- * Raft §5.4.2: only an entry of this term commits by counting, and carries all before it.
- */
+/** Only an entry of this term commits by counting, and commits all before it (Raft §5.4.2). */
 export function advanceCommit(core: Core, leadership: Leadership): void {
   const index = leadership.durableIndex();
   if (index < leadership.termStart || index <= core.log.commit) return;

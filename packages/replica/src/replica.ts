@@ -43,10 +43,7 @@ export interface MemberReplica extends Replica {
   handOver(done: () => void): void;
   /** Stops the member if the incarnation on record at a peer shows that its directory is older. */
   checkIncarnation?(recorded: Incarnation): void;
-  /**
-   * Orderly stop: tries to transfer leadership, answers waiting requests, syncs the checkpoint and
-   * closes the files.
-   */
+  /** Transfers leadership if possible, answers waiters, syncs the checkpoint and closes files. */
   close(done: () => void): void;
 }
 

@@ -111,9 +111,7 @@ export class NodeFileSystem implements FileSystem {
     this.#run(file, (next) => writeAll(file, buffers, offset, next), done);
   }
 
-  /**
-   * Uses one system call where possible: a round trip through the pool costs more than the write.
-   */
+  /** Uses one system call if it can: a trip through the pool costs more than the write. */
   writeDurably(file: FileHandle, buffers: readonly Uint8Array[], offset: number, done: Done): void {
     const durable = this.#durable.get(file);
     const start = (next: Done): void => {

@@ -20,19 +20,14 @@ import type { ImageSink } from '@lockstep/state-machine';
 import { CheckpointChanges } from './checkpoint-changes.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 
-/**
- * The checkpoint's log position. Every batch stores it, so it changes atomically with the state.
- */
+/** Every batch stores the log position, so it changes atomically with the state. */
 export interface CheckpointPosition {
   readonly index: Index;
   readonly term: Term;
   readonly configuration: Configuration;
 }
 
-/**
- * Key of the position row. It sorts before all state machine keys, which begin with a 16-bit table
- * number.
- */
+/** Sorts before all state machine keys, which begin with a 16-bit table number. */
 export const POSITION_KEY: Uint8Array = Uint8Array.of(0);
 const POSITION_FORMAT = 1;
 

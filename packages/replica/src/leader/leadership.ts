@@ -50,10 +50,7 @@ function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
   return [...restored.commands(machine, options.wallMs()), ...level];
 }
 
-/**
- * True if the leader must append an empty entry to run due expiries, or to continue compaction or
- * the freeing of a cleared keyspace.
- */
+/** True if due expiry, compaction or the freeing of a cleared keyspace needs an empty entry. */
 export function tickDue(raft: Raft, machine: StateMachine, clusterMs: number): boolean {
   if (raft.role !== 'leader' || raft.lastIndex !== machine.appliedIndex) return false;
   if (machine.expiryPending || machine.backgroundPending) return true;

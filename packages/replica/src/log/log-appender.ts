@@ -40,10 +40,7 @@ export class LogAppender {
     this.#hint = undefined;
   }
 
-  /**
-   * Called after the iteration's frames are sent, because the followers' disks take longer to
-   * reach.
-   */
+  /** Call after sending the iteration's frames: the followers' disks take longer to reach. */
   write(): void {
     if (this.#tasks.length === 0) return;
     const tasks = this.#tasks;

@@ -7,10 +7,7 @@ const SLOW_COMMITS_MAX = 3;
 /** All followers may be that slow: trying the others more often would only cost frames. */
 const REPORT_PAUSE_MS = 250;
 
-/**
- * Times deferred replication. Makes the leader send held-back messages within `delayMs`, and
- * reports when the chosen quorum is slow.
- */
+/** Releases deferred messages within `delayMs`, and reports when the chosen quorum is slow. */
 export class DeferralTimer {
   readonly #raft: DeferringRaft;
   readonly #clock: Clock;

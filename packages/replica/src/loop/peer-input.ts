@@ -70,9 +70,7 @@ export class PeerInput {
     return this.#times;
   }
 
-  /**
-   * No frame means a disconnect. It is queued, or earlier frames would look like later activity.
-   */
+  /** No frame means a disconnect, which is queued to stay after that connection's frames. */
   push(link: LinkInfo, frame: Uint8Array | undefined): void {
     this.#queue.push({ link, frame });
   }

@@ -88,9 +88,7 @@ export class HashChecks {
     return hashes;
   }
 
-  /**
-   * Logs that no hash can reach a majority. No member is stopped, since any may be the wrong one.
-   */
+  /** No hash can reach a majority. No member is stopped, since any may be the wrong one. */
   #dispute(index: number, hashes: Map<MemberId, string>, configuration: Configuration): void {
     if (index <= this.#disputedIndex) return;
     for (const hash of new Set(hashes.values())) {

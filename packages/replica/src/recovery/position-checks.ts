@@ -168,9 +168,7 @@ export class PositionChecks {
     return this.#host.machine.members().find(({ id }) => id === member)?.incarnation ?? 0;
   }
 
-  /**
-   * Runs before each apply. Raft compares only terms, and a lost vote allows two leaders in a term.
-   */
+  /** Runs before each apply: a lost vote allows two leaders in a term, which Raft cannot see. */
   compareHistories(): void {
     const { raft, outbox } = this.#host;
     for (const [peer, connection] of this.#connections) {

@@ -172,9 +172,7 @@ export class SnapshotTransfer {
     this.#loop.options.log?.(text, 'snapshot');
   }
 
-  /**
-   * Also serves a leader that was elected for its log alone, and any member if none can be elected.
-   */
+  /** Also serves a leader elected for its log alone, and any member if none can be elected. */
   #maySendTo(member: MemberId): boolean {
     const { leads, raft, checkpointLost, leaderHealth } = this.#loop;
     return leads || raft.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);

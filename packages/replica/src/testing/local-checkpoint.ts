@@ -56,9 +56,7 @@ export class LocalCheckpoint implements ImageSink {
   }
 }
 
-/**
- * Reads the values at once, so that a later compaction does not affect them, as in a real member.
- */
+/** Reads at once, so that a later compaction has no effect, as in a real member. */
 export function readLocalHistory(
   checkpoint: LocalCheckpoint,
   state: StateMachine,

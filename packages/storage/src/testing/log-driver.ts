@@ -30,9 +30,7 @@ export const TEST_CONFIGURATION: Configuration = {
   autoLeave: false,
 };
 
-/**
- * Entries `first` to `last` of one term, whose data name their index and term. `bytes` pads them.
- */
+/** Entries of one term, whose data name their index and term. `bytes` pads them. */
 export function testEntries(first: Index, last: Index, term: number, bytes = 0): Entry[] {
   const entries: Entry[] = [];
   for (let index = first; index <= last; index++) {

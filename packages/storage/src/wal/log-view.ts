@@ -20,9 +20,7 @@ export class LogView {
   readonly records = new RecordIndex();
   readonly cache: TailCache;
   readonly #terms = new TermRuns();
-  /**
-   * Incremented on each truncation, so that a running read can tell that its result may be stale.
-   */
+  /** Incremented on each truncation, so that a running read can detect a stale result. */
   #generation = 0;
 
   constructor(hardState: HardState, base: LogBase, cacheBytesMax: number) {

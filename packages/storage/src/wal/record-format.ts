@@ -55,10 +55,7 @@ export function recordBytesMax(record: LogRecord): number {
   return recordLength(SECTOR_BYTES - RECORD_HEAD_BYTES - 8, bytes);
 }
 
-/**
- * Encodes records into one reusable buffer. Entry data is copied once, here. The result is valid
- * until the next call.
- */
+/** Encodes records into one reusable buffer, so a result is valid only until the next call. */
 export class RecordEncoder {
   static readonly #retainedBytesMax = 4 * 1024 * 1024;
   #buffer = Buffer.alloc(64 * 1024);

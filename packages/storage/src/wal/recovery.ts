@@ -142,9 +142,7 @@ class Recovery {
     });
   }
 
-  /**
-   * Undefined if a newer version wrote the file. Opening then fails and leaves the log untouched.
-   */
+  /** Fails the open, leaving the log untouched, if a newer version wrote the file. */
   #decodeHeader(name: string, bytes: Uint8Array): ReturnType<typeof decodeHeader> | undefined {
     try {
       return decodeHeader(bytes);

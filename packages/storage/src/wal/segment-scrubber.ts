@@ -104,9 +104,7 @@ export class SegmentScrubber {
     this.#crc = decoded.crc;
   }
 
-  /**
-   * Returns the bytes verified. If the first record is longer than `bytes`, `wanted` is its end.
-   */
+  /** `read`: bytes verified. `wanted`: the first record's end, if it exceeds `bytes`. */
   #checkRecords(segment: SealedSegment, bytes: Uint8Array): { read: number; wanted: number } {
     const start = this.#offset;
     while (this.#offset < segment.endOffset) {

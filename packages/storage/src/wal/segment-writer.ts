@@ -77,10 +77,7 @@ export class SegmentWriter {
     });
   }
 
-  /**
-   * Turns the spare into the next segment. The header is synced before the rename, so that a named
-   * segment always has one.
-   */
+  /** Syncs the spare's header before the rename, so that a named segment always has one. */
   begin(spare: Spare, header: SegmentHeader, done: Done): void {
     const former = this.#open;
     const { fileSystem } = this.#files;
