@@ -129,7 +129,7 @@ describe.runIf(canRunService)("ZooKeeper's data", () => {
     async (_, step, instead) => {
       const { machine, children } = await withZooKeeper();
       await machine.follow(GUIDE.replace(step, instead).replace(/systemctl.*/, ''));
-      machine.shell(await remedyOf(machine, /empty store/));
+      machine.shell(await remedyOf(machine, /exited with 2: .*empty store/s));
       await machine.start();
       expect(await children()).toContain('kept');
     },
@@ -199,7 +199,8 @@ describe.runIf(canRunService && isLong)('three machines', () => {
       machine.shell(`cp ${office.root}/lockstep-cluster/${name}/member.pem etc/lockstep/`);
     }
     await isWell('n1', 'n2', 'n3');
-    expect(machines.n1.output).toMatch(/member\.pem/);
+    const served = administer(`admin/run curl -sw '%{certs}' https://127.0.0.1:${base + 5}/livez`);
+    expect(served).toContain(administer('cat n1/member.pem'));
   });
 
   it('recover from a survivor, and grow again', async () => {

@@ -45,5 +45,7 @@ const FINAL: readonly ErrorCode[] = [
 /** Exit code that tells supervisors not to start this member again; undefined for other errors. */
 export function exitCodeOf(error: unknown): number | undefined {
   if (!(error instanceof LockstepError)) return undefined;
+  // A supervisor must not start the member while somebody moves the data into place.
+  if (error.code === 'DATA_ELSEWHERE') return EXIT_CODES.usage.code;
   return FINAL.includes(error.code) ? EXIT_NOT_A_MEMBER : undefined;
 }

@@ -120,6 +120,8 @@ it('renews every certificate with its names and key, or none', async () => {
   const paths = ['n1/member.pem', 'admin/client.pem', 'clients/shop/client.pem'];
   const former = paths.map((path) => certificate(dir, path));
   await lockstep('init', 'renew', '--dir', dir);
+  expect(Date.parse(certificate(dir, paths[2]).validTo)).toBeLessThan(Date.now() + 2 * 86_400_000);
+  await lockstep('init', 'renew', '--dir', dir, '--days', '365');
   for (const [i, path] of paths.entries()) {
     const { subject, subjectAltName, issuer, keyUsage } = former[i];
     const renewed = certificate(dir, path);

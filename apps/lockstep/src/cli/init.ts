@@ -61,8 +61,9 @@ const withFolderFlags = (command: Command): Command =>
   command
     .option('--dir <dir>', 'Directory of the folders. Defaults to ./lockstep-cluster.', expandHome)
     .addOption(
-      new Flag('--days <n>', 'Days until the certificates expire. Defaults to 365.').argParser(
-        wholeNumber(1, 3650),
-      ),
+      new Flag(
+        '--days <n>',
+        'Lifetime of the certificates. Defaults to 365, or their former one.',
+      ).argParser(wholeNumber(1, 3650)),
     )
     .addOption(outputOption());

@@ -90,18 +90,20 @@ export async function createCertificate(
   return { certPem: await sign(authority, subject, keys.publicKey, days), keyPem: keyPemOf(keys) };
 }
 
-/** The same names and key with new dates. Throws unless this CA signed the certificate. */
+/** The same names, key and lifetime, from now. Throws unless this CA signed the certificate. */
 export async function renewCertificate(
   authority: Authority,
   file: string,
-  days = DAYS,
+  days?: number,
 ): Promise<string> {
   const certificate = readCertificate(file);
   const { publicKey } = authority.certificate;
   if (!(await certificate.verify({ publicKey, signatureOnly: true }))) {
     throw new Error(`${file} was signed by another CA, so it cannot be renewed here`);
   }
-  return sign(authority, subjectOf(certificate), certificate.publicKey, days);
+  const formerDays =
+    (certificate.notAfter.getTime() - certificate.notBefore.getTime()) / DAY_MS - 1;
+  return sign(authority, subjectOf(certificate), certificate.publicKey, days ?? formerDays);
 }
 
 export function readCertificate(file: string): X509Certificate {

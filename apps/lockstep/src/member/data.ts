@@ -57,7 +57,8 @@ export async function openMemberData(
   const path = settings['data-dir'];
   // Bad flags leave no directory behind.
   if (!existsSync(path)) formationOf(settings);
-  else checkAccess(path, ['lock', 'identity.json']);
+  // Its remedy changes every owner, so it is only for a directory that Lockstep has used.
+  if (existsSync(join(path, 'lock'))) checkAccess(path, ['lock', 'identity.json']);
   if (isRootAsGuest(path)) {
     say(`Running as root in another user's directory: a clean stop returns ${path} to that user.`);
   }

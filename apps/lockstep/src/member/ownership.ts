@@ -1,6 +1,14 @@
 // Root runs the offline commands of a service, because only root can enter its data directory.
 // Switching to the service's user would therefore not work: root changes the files' owner instead.
-import { accessSync, constants, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lchownSync,
+  lstatSync,
+  readdirSync,
+  statSync,
+} from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import { shellWord } from '../client/output.ts';
@@ -12,7 +20,7 @@ const isRoot = (): boolean => process.geteuid?.() === 0;
 
 /** Whether this is root in another user's directory. */
 export const isRootAsGuest = (directory: string): boolean =>
-  isRoot() && (statSync(directory, { throwIfNoEntry: false })?.uid ?? 0) !== 0;
+  isRoot() && existsSync(directory) && statSync(directory).uid !== 0;
 
 /** Gives the files that root wrote into a data directory to the owner of that directory. */
 export function returnToOwner(directory: string): void {
@@ -52,7 +60,7 @@ export function chownCommand(directory: string): string {
   const path = shellWord(`${resolve(directory)}/`);
   const [uid, gid] = [process.geteuid?.(), process.getegid?.()];
   // Outside a systemd service, its dynamic user may have another number.
-  const isOwner = statSync(directory, { throwIfNoEntry: false })?.uid === uid;
+  const isOwner = existsSync(directory) && statSync(directory).uid === uid;
   const owner = isOwner && process.platform === 'linux' ? `--reference=${path}` : `${uid}:${gid}`;
   return `chown -R ${owner} ${path}`;
 }
