@@ -15,6 +15,9 @@ const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'test/chaos/leader-kill.test.ts': {
     'leader killed: until all protocols serve, ms': 2000,
   },
+  'test/interop/bridge/matrix/matrix.test.ts': {
+    'bridged lock: take-over beyond one poll, ms': 1000,
+  },
   'test/interop/etcd/depth.test.ts': {
     'etcd lock: hand-over, in commits': 2,
     'etcd watch: p99 of delivery, ms': 100,
