@@ -107,12 +107,16 @@ describe('getting the token', () => {
     expect(await ask()).toBe(`token ${successor}`);
   });
 
-  it.runIf(isTested(REDISSON))('Redisson: tokens from a counter of its own', async () => {
+  it.runIf(isTested(REDISSON))('Redisson: rising tokens from a counter of its own', async () => {
     const { redis, ask, key } = await start(REDISSON);
-    expect(await ask()).toBe('token 1');
-    await redis.del(key);
-    expect(await ask()).toBe('token 2');
-    expect(await redis.get(`redisson_lock_token:{${key}}`)).toBe('2');
+    const counter = `redisson_lock_token:{${key}}`;
+    const tokenOf = async () => Number((await ask()).replace('token ', ''));
+    const first = await tokenOf();
+    // A restore can lose the counter.
+    await redis.del(key, counter);
+    const second = await tokenOf();
+    expect(second).toBeGreaterThan(first);
+    expect(await redis.get(counter)).toBe(String(second));
   });
 });
 

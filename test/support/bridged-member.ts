@@ -59,11 +59,11 @@ function kept<T extends { close(): void }>(client: T): T {
 export type BridgedMember = Awaited<ReturnType<typeof bridgedMember>>;
 
 /** The lock `job` is bridged at its default places, or at `key` in Redis. */
-export async function bridgedMember(level: number, key = 'job') {
+export async function bridgedMember(level: number, key = 'job', create = createStateMachine) {
   const [clock, image] = [new ManualClock(), new LocalImage()];
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {}, electionTimeoutMs: 1_000_000_000 };
-  const stateMachine = createStateMachine({ extensions: EXTENSIONS, image, bootstrap });
+  const stateMachine = create({ extensions: EXTENSIONS, image, bootstrap });
   const replica = createLocalReplica({ stateMachine, clock, scheduler, image });
   onTestFinished(() => replica.close());
   const apply = (command: Uint8Array): Promise<CommandOutcome> =>

@@ -64,8 +64,9 @@ const REFUSED: readonly [name: string, words: (string | number)[], cause: RegExp
   ],
   ["redis-semaphore's Semaphore at the key", sortedSetSemaphore('job'), /semaphore/],
   ["redis-semaphore's Semaphore of the name", sortedSetSemaphore('semaphore:job'), /semaphore/],
-  ["Ruby's redis-semaphore", ['GETSET', 'job:EXISTS', 1], /semaphore/],
+  ["Ruby's redis-semaphore", ['GETSET', 'SEMAPHORE:job:EXISTS', 1], /semaphore/],
   ["DistributedLock's reader", ['SADD', 'job.readers', 'me'], /read-write/],
+  ["DistributedLock's writer", ['SET', 'job.writer', 'me', 'NX'], /read-write/],
   ['INCR', ['INCR', 'job'], /counter/],
   ['INCR under pcall', script("return pcall(redis.pcall, 'incr', 'job')", []), /counter/],
   ['GETSET', ['GETSET', 'job', 1], /GETSET/],
@@ -105,15 +106,19 @@ describe('a Redis claim that cannot be queued', () => {
     expect(await setNx(member, 'next')).toBeGreaterThan(0);
   });
 
-  it('is not refused at level 3, nor without a bridge', async () => {
+  it('is only noted at level 3, and passes without a bridge', async () => {
     const [old, unbridged] = [await bridgedMember(3), await bridgedMember(4, 'other')];
+    const noted = () => old.state.foreseenClaims().reduce((sum, { count }) => sum + count, 0);
     for (const [name, words] of REFUSED.filter(([name]) => name !== 'BLPOP')) {
+      const before = noted();
       for (const { redis } of [old, unbridged]) {
         await redis('FLUSHALL');
         await redis('SET', 'mine', 'me');
         expect(String(await redis(...words)), name).not.toMatch(/^NOPERM/);
       }
+      expect(noted(), name).toBeGreaterThan(before);
     }
+    expect([old.causes(), unbridged.causes()]).toEqual([[], []]);
   });
 
   it("refuses Symfony's read lock, and a set that SWAPDB brings", async () => {
@@ -223,6 +228,22 @@ describe('a Redis claim that can be queued', () => {
     expect((await message).at(-1)).toBe(key);
   });
 
+  it("does not answer -1 to Redisson's fenced lock, which takes that for a grant", async () => {
+    const { redis } = await bridgedMember(4);
+    await redis('SETNX', 'job', 'holder');
+    expect(await redis(...script("return redis.call('pttl', KEYS[1])", ['job']))).toBeGreaterThan(
+      0,
+    );
+    expect(await redis('PTTL', 'job')).toBe(-1);
+  });
+
+  it('lets rueidislock add its further votes while it holds the first', async () => {
+    const { redis } = await bridgedMember(4, 'rueidislock:0:job');
+    await redis('SET', 'rueidislock:0:job', 'me', 'NX');
+    expect(await redis('SET', 'rueidislock:1:job', 'me', 'NX')).toBe('OK');
+    expect(await redis('SET', 'rueidislock:2:job', 'other', 'NX')).toMatch(/^NOPERM/);
+  });
+
   it("shows Symfony's holder to other libraries, and gives its own checks no turn", async () => {
     const member = await bridgedMember(4);
     await member.redis(...symfonyLock('the-token'));
@@ -259,6 +280,7 @@ describe('a Consul claim that cannot be queued', () => {
     }
     const old = await bridgedMember(3);
     expect((await old.consul(...claims[name](await old.session()))).status).toBe(200);
+    expect(old.state.foreseenClaims().map(({ cause }) => cause)).toEqual(member.causes());
   });
 
   it("lets the holder write its key by cas, and names the cause of a mirror's refusal", async () => {

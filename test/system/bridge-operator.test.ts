@@ -65,7 +65,7 @@ describe('an operator of bridges', () => {
     return put(`http://${consulAddress}/v1/kv/${key}?acquire=${ID}`);
   }
   async function redisLock(key: string) {
-    releases.push(() => redis.call('DEL', key));
+    releases.push(() => redis.call('DELIFEQ', key, 'owner'));
     expect(await redis.call('SET', key, 'owner', 'NX', 'PX', LONG)).toBe('OK');
   }
   async function etcdLock(name: string) {
@@ -376,12 +376,18 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     onTestFinished(() => zookeeper.close());
     await zookeeper.call(Op.create, body.create('/nest', ''));
     await zookeeper.call(Op.create, body.create('/nest/n_', '', EPHEMERAL_SEQUENTIAL));
+    // This claim leaves no record, and goes through the member that is not upgraded.
+    const redis = await Redis.open(members[1].ports.redis);
+    onTestFinished(() => redis.close());
+    await redis.call('AUTH', 'secret');
+    await redis.call('LPOP', 'nest');
     await operator.names();
     const found = await operator.doctor();
     expect(reasons(found('bridge-unserved'))).toEqual([
       expect.stringContaining(
         "zookeeper '/nest/n_0000000000' of the bridged lock 'nest' will be refused once the last",
       ),
+      expect.stringMatching(/redis 'nest' of the bridged lock 'nest' will be refused .* a list/),
     ]);
     expect(reasons(found('bridge-spelling'))).toEqual([
       expect.stringContaining(

@@ -459,6 +459,19 @@ describe('a bridged lock', () => {
     ]);
   });
 
+  it('is listed as closed during a delay, which an administrator can end', async () => {
+    const name = 'job/closed';
+    const get = async (path) => (await fetch(`http://127.0.0.1:${ports().admin}${path}`)).json();
+    const [holder, waiter] = [await etcdContender(name), await etcdContender(name)];
+    await redis.call('LOCK', 'FORCE', name, 'DELAY', LONG);
+    expect((await get(`/api/locks?prefix=${name}`)).locks).toMatchObject([{ closed: true }]);
+    expect([await holder.holds(), await waiter.holds()]).toEqual([false, false]);
+    await setNx(name);
+    expect((await remove('job/*')).error).toMatch(/needs its bridge: clients of \w+ and /);
+    expect((await post('/api/unlock', { name, token: holder.token })).status).toBe(200);
+    expect(await waiter.holds()).toBe(true);
+  });
+
   it('counts its contenders under the bridge alone', async () => {
     const gauges = async () => {
       const text = await (await fetch(`http://127.0.0.1:${ports().admin}/metrics`)).text();
@@ -493,12 +506,18 @@ describe('a bridged lock', () => {
     const waiter = await etcdContender(name);
     expect((await etcd.prefix(`${name}/`)).kvs).toHaveLength(4);
     const file = join(cluster.directory, 'backup');
+    const fencedToken = (client) =>
+      client.call('EVAL', "return redis.call('incr', KEYS[1])", 1, 'redisson_lock_token:{a}');
+    await fencedToken(redis);
     await lockstep('snapshot', 'save', file);
+    const lostToken = await fencedToken(redis);
     const restored = await startRestored(1, file);
     onTestFinished(() => restored.stop());
     const { kvs } = await kept(new Etcd(restored.members[0]!.ports.etcd)).prefix(`${name}/`);
     const tickets = kvs.map(({ createRevision }) => createRevision).sort((a, b) => a - b);
     expect(tickets).toEqual([holder.token, waiter.token]);
+    const client = kept(await Redis.open(restored.members[0]!.ports.redis));
+    expect(await fencedToken(client)).toBeGreaterThan(lostToken);
   });
 
   it("leaves its mirrors out of a snapshot in etcd's format", async () => {

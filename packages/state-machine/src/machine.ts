@@ -133,8 +133,13 @@ class Machine extends StoreReader implements StateMachine {
     return this.#refusals.list();
   }
 
+  foreseenClaims(): readonly RefusedClaims[] {
+    return this.#tx.bridge.foreseen.list();
+  }
+
   noteRefusal(claim: UnservedClaim): void {
-    this.#refusals.add(claim, this.time);
+    const { isStrict, foreseen } = this.#tx.bridge;
+    (isStrict ? this.#refusals : foreseen).add(claim, this.time);
   }
 
   get memoryBytes(): number {

@@ -75,7 +75,8 @@ function refusalOf(
 ): UnservedClaim | undefined {
   const unserved = unservedOperation(tx, operations);
   const failure = failures.find(({ fault }) => fault === 'mirror' || fault === 'evades-bridge');
-  if (unserved !== undefined || failure === undefined) return unserved;
+  // Below the strict level these fail already, as part of the result.
+  if (unserved !== undefined || failure === undefined || !tx.bridge?.isStrict) return unserved;
   const { verb, key } = operations[failure.at]!;
   if (failure.fault !== 'mirror') return claimOn(tx, key, Unserved.Suffix);
   const mirror =
@@ -100,8 +101,8 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   run(tx, txn) {
     const draft = new Draft(tx, tx.nextRevision);
     const evaluation = evaluate(draft, txn.operations);
-    const refusal = tx.bridge?.isStrict && refusalOf(tx, txn.operations, evaluation);
-    if (refusal) tx.bridge?.reject?.(refusal);
+    const refusal = tx.bridge?.isActive && refusalOf(tx, txn.operations, evaluation);
+    if (refusal) tx.bridge?.rejectIfStrict?.(refusal);
     for (const { at, fault } of evaluation.failures) {
       if (fault !== 'held' && fault !== 'lock-delay') continue;
       tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { isMirrorKey, TURN_MS_OPTION } from '@lockstep/state-machine';
+import { hasStrictBindings, isMirrorKey, spotAtKey, TURN_MS_OPTION } from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import type { RedisRecord } from '../state/value.ts';
@@ -87,7 +87,11 @@ function remaining(show: (execution: Execution, record: RedisRecord) => number) 
     const record = execution.get(argv[1]!);
     if (record === undefined) return -2;
     const { reader, db, time } = execution;
-    if (!isMirrorKey(reader, keyspaceOf(db), argv[1]!)) return show(execution, record);
+    const isAsked = execution.inScript && show === millisecondsLeft && record.deadline === 0;
+    // Redisson's fenced lock takes a script's -1 for a grant.
+    const misleads =
+      isAsked && hasStrictBindings(reader) && spotAtKey(reader, keyspaceOf(db), argv[1]!);
+    if (!misleads && !isMirrorKey(reader, keyspaceOf(db), argv[1]!)) return show(execution, record);
     // Redisson waits out this time before it asks again, and for ever if there is none.
     return show(execution, withDeadline(record, time + reader.option(TURN_MS_OPTION)));
   };

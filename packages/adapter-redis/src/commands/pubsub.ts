@@ -32,11 +32,11 @@ export function refusesMore({ counts }: DoorSession, more: number): Reply | unde
 /** portalocker holds the lock NAME by a subscription, on a connection called `NAME-lock…`. */
 function refuseChannelLock({ name, db, door }: DoorSession, key: ByteString): void {
   const { state } = door.replica;
-  if (!hasStrictBindings(state) || !name.startsWith(`${key}-lock`)) return;
+  if (!name.startsWith(`${key}-lock`)) return;
   const spot = spotAtKey(state, keyspaceOf(db), key);
   if (spot === undefined) return;
   state.noteRefusal?.({ lock: spot.lock.name, place: placeName(db), key, cause: Unserved.Channel });
-  throw new CommandError(bridgedBecause(Unserved.Channel));
+  if (hasStrictBindings(state)) throw new CommandError(bridgedBecause(Unserved.Channel));
 }
 
 function subscriber(kind: SubscriptionKind, word: string) {

@@ -2,7 +2,7 @@
 // checked at the end of the transaction, by the place's `objection`.
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
-import { databasesFrom, scriptKeyspace } from '../state/keyspaces.ts';
+import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import {
   REDISSON_COMPANIONS,
   redissonName,
@@ -31,17 +31,20 @@ const CAUSES = new Map<string, string>([
 ]);
 
 const MOVES = new Set(['rename', 'renamenx', 'copy', 'move']);
-const SIDE_KEY_OF = new Map(SIDE_KEYS.map((side) => [side.command, side]));
 
 /** Refuses a write of a key that is not bridged itself, but is part of a claim on one. */
 export function checkSideKey(
   execution: Execution,
   { name }: CommandSpec,
-  [, key = '']: readonly ByteString[],
+  [, key = '', text]: readonly ByteString[],
 ): void {
-  const side = SIDE_KEY_OF.get(name);
-  for (const bridged of side?.locksOf(key) ?? []) {
-    refuseIfBridged(execution, bridged, side!.cause, key);
+  for (const { command, locksOf, cause, isVote } of SIDE_KEYS) {
+    if (command !== name) continue;
+    for (const bridged of locksOf(key)) {
+      const held = execution.reader.get(keyspaceOf(execution.db), bridged)?.value;
+      const follows = isVote && bridged !== key && held?.kind === 'string' && held.text === text;
+      if (!follows) refuseIfBridged(execution, bridged, cause, key);
+    }
   }
 }
 
@@ -62,7 +65,7 @@ export function checkMove(
 export function checkWrite(execution: Execution, spec: CommandSpec, key: ByteString): void {
   const { name } = spec;
   if (!hasFlag(spec, 'write') || name.startsWith('lock|') || MOVES.has(name)) return;
-  const kind = execution.get(key)?.value.kind;
+  const kind = execution.reader.get(keyspaceOf(execution.db), key)?.value.kind;
   if (SERVED.has(name)) {
     const needs = SERVED.get(name);
     // A script could swallow WRONGTYPE, and poll for ever.
@@ -77,6 +80,8 @@ export function checkWrite(execution: Execution, spec: CommandSpec, key: ByteStr
 
 /** Redisson's semaphores only read the key while they wait, so the source has to show them. */
 const COUNTED_KEY = /['"](?:in|de)cr(?:by)?['"]\s{0,8},\s{0,8}KEYS\[(\d{1,4})\]/gi;
+
+const UNPAID_BYTES_MAX = 4096;
 
 /** Refuses a script that has `bridged` among its `keys` and is not the holder's. */
 export function checkScript(
@@ -96,7 +101,9 @@ export function checkScript(
   const kept =
     name === 'eval' ? undefined : execution.reader.get(scriptKeyspace, called.toLowerCase());
   const source = kept?.value.body ?? called;
-  execution.spendBytes(source.length);
+  // Below the strict level, the search must not change what a command costs.
+  if (execution.tx?.bridge?.isStrict) execution.spendBytes(source.length);
+  else if (source.length > UNPAID_BYTES_MAX) return;
   for (const [, number] of source.matchAll(COUNTED_KEY)) {
     const key = keys[Number(number) - 1];
     if (key !== undefined) refuseIfBridged(execution, key, Unserved.Counter);

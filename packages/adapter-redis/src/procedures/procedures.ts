@@ -238,9 +238,9 @@ function runBridged(
   commands: readonly QueuedCommand[],
   run: (watcher?: CommandWatcher) => Reply[],
 ): Reply[] {
-  if (!tx.bridge?.isStrict) return runAttempts(tx, commands, run);
   const attempts = new StrictAttempts(tx);
-  return attempts.run(commands, () => run(attempts));
+  const watched = (): Reply[] => run(attempts);
+  return tx.bridge?.isStrict ? attempts.run(commands, watched) : runAttempts(tx, commands, watched);
 }
 
 const runOneBridged = (tx: Transaction, args: CommandArguments): Reply =>

@@ -1,5 +1,6 @@
 // From STRICT_BRIDGE_LEVEL on, each command of a transaction is seen before it runs, also inside
 // scripts and GUARD. Whatever could be a claim on a bridged key gets a turn or is refused.
+// Below that level, `before` alone runs, and only notes what will be refused.
 import { type ByteString, NameMap } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, spotAtKey, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
@@ -82,9 +83,10 @@ export class StrictAttempts implements CommandWatcher {
 
   before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void {
     const { db } = execution;
+    const isStrict = this.#tx.bridge?.isStrict === true;
     if (spec.wraps !== undefined) {
       const isHolder =
-        !raisesFence(argv) && heldLock(execution, argv[1]!)?.token === Number(argv[2]);
+        isStrict && !raisesFence(argv) && heldLock(execution, argv[1]!)?.token === Number(argv[2]);
       if (isHolder) this.#tx.bridge?.renews?.(keyspaceOf(db), argv[1]!);
       return;
     }
@@ -97,7 +99,7 @@ export class StrictAttempts implements CommandWatcher {
     this.#hasScriptLooked ||= execution.inScript === true;
     const script = isScript || execution.inScript ? this.#runningScript() : undefined;
     const isHolder = (key: ByteString): boolean =>
-      script !== undefined && namedHolder(script, execution.get(key)) !== undefined;
+      script !== undefined && namedHolder(script, this.#tx.get(keyspaceOf(db), key)) !== undefined;
     if (isScript) {
       const others = bridged.filter((key) => !isHolder(key));
       if (others.length > 0) checkScript(execution, spec, argv, spec.keysOf!(argv)!, others);
@@ -109,7 +111,7 @@ export class StrictAttempts implements CommandWatcher {
         refuseIfBridged(execution, key, Unserved.ReadWrite);
       }
       // A script need not declare its keys.
-      if (script !== undefined) this.#tries(db, key, script);
+      if (script !== undefined && isStrict) this.#tries(db, key, script);
     }
   }
 

@@ -25,7 +25,7 @@ export const Unserved = {
   Fair: "A client used Redisson's fair lock, which keeps a queue of its own.",
   ReadWrite: 'A client used the read-write lock of Redisson or DistributedLock.',
   Semaphore: 'A client used a semaphore of Redisson or redis-semaphore under this name.',
-  Majority: 'A client took the lock in several keys, as rueidislock does unless KeyMajority is 1.',
+  Majority: 'rueidislock voted without holding its first key. Bridge only rueidislock:0:NAME.',
   Channel: "A client took the lock by subscribing to a channel, as portalocker's RedisLock does.",
   Stranger: 'ShedLock tried to extend a lock that another host or library holds.',
 } as const;
@@ -47,6 +47,8 @@ interface SideKey {
   /** The command that adds a holder. */
   readonly command: string;
   readonly cause: string;
+  /** It is a further vote, which the holder of the bridged key may add with its own value. */
+  readonly isVote?: true;
   /** Its key for the lock at a bridged key. */
   of(bridged: ByteString): ByteString;
   /** The inverse of `of`: none for the keys of others. */
@@ -66,8 +68,10 @@ export const SIDE_KEYS: readonly SideKey[] = [
   {
     command: 'getset',
     cause: Unserved.Semaphore,
-    of: (bridged) => `${bridged}:EXISTS`,
-    locksOf: (key) => (key.endsWith(':EXISTS') ? [key.slice(0, -7)] : []),
+    of: (bridged) => `SEMAPHORE:${bridged}:EXISTS`,
+    // Under a namespace, Ruby's redis-semaphore leaves its own prefix out.
+    locksOf: (key) =>
+      key.endsWith(':EXISTS') ? [key.slice(0, -7).replace(/^SEMAPHORE:/, '')] : [],
   },
   {
     command: 'sadd',
@@ -78,7 +82,14 @@ export const SIDE_KEYS: readonly SideKey[] = [
   },
   {
     command: 'set',
+    cause: Unserved.ReadWrite,
+    of: (bridged) => `${bridged}.writer`,
+    locksOf: (key) => (key.endsWith('.writer') ? [key.slice(0, -7)] : []),
+  },
+  {
+    command: 'set',
     cause: Unserved.Majority,
+    isVote: true,
     of: (bridged) => `rueidislock:1:${bridged.replace(/^rueidislock:\d+:/, '')}`,
     locksOf: (key) =>
       RUEIDIS_VOTE.test(key) ? [key, key.replace(RUEIDIS_VOTE, 'rueidislock:0:')] : [],
@@ -125,9 +136,9 @@ function claimsAt(
     ...REDISSON_COMPANIONS.map(
       ({ prefix, cause }) => [redissonName(prefix, bridged), cause] as const,
     ),
-    ...SIDE_KEYS.filter((side) => side.locksOf(side.of(bridged)).includes(bridged)).map(
-      (side) => [side.of(bridged), side.cause] as const,
-    ),
+    ...SIDE_KEYS.filter(
+      (side) => !side.isVote && side.locksOf(side.of(bridged)).includes(bridged),
+    ).map((side) => [side.of(bridged), side.cause] as const),
   ].filter(([key]) => reader.get(keyspace, key) !== undefined);
   return cause === undefined ? others : [[bridged, cause], ...others];
 }

@@ -5,7 +5,7 @@ import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { Unserved } from '../state/unserved-claims.ts';
 
-/** Undoes the client's whole transaction if `bridged` is a bridged key. */
+/** Undoes the client's whole transaction if `bridged` is a bridged key under the strict rules. */
 export function refuseIfBridged(
   { tx, db: selected }: Execution,
   bridged: ByteString,
@@ -14,7 +14,7 @@ export function refuseIfBridged(
   db = selected,
 ): void {
   const spot = tx && spotAtKey(tx, keyspaceOf(db), bridged);
-  if (spot) tx.bridge?.reject?.({ lock: spot.lock.name, place: placeName(db), key, cause });
+  if (spot) tx.bridge?.rejectIfStrict?.({ lock: spot.lock.name, place: placeName(db), key, cause });
 }
 
 /** ShedLock's values are `ADDED:TIME@HOST`, since version 6 with a colon and an id after that. */

@@ -1,6 +1,6 @@
 // What `doctor` asks a member about bridges. It reads local state, so it needs no quorum.
 import type { Sliced } from '@lockstep/model';
-import type { Extension } from '@lockstep/state-machine';
+import { type Extension, STRICT_BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import type { ApiCall, ApiRoute } from '../route.ts';
@@ -91,6 +91,12 @@ function* storedFindings(
       yield;
     }
     yield;
+  }
+  const { state } = replica;
+  const foreseen = state.featureLevel < STRICT_BRIDGE_LEVEL ? (state.foreseenClaims?.() ?? []) : [];
+  for (const claim of foreseen.filter(({ lastAt }) => state.time - lastAt < REFUSAL_FINDING_MS)) {
+    const alarm = unservedAlarm(state, claim);
+    if (!unserved.some(({ reason }) => reason === alarm.reason)) unserved.push(alarm);
   }
   return [...unserved, ...misspelled, ...crossing];
 }

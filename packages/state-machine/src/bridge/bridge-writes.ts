@@ -43,7 +43,7 @@ import {
   showHead,
   takeOver,
 } from './queue-writes.ts';
-import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
+import { BridgeRefusal, Cause, RefusalLog, unservedClaim } from './refusals.ts';
 import {
   ANYONE,
   dropSilentTurns,
@@ -72,6 +72,8 @@ interface Touched extends Spot {
  * docs/internals/bridge.md.
  */
 export class BridgeWrites implements BridgeRequests {
+  /** The claims that the strict rules would have refused. */
+  readonly foreseen = new RefusalLog();
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
   /** Events before this one are dealt with, or are the bridge's own. */
@@ -167,6 +169,11 @@ export class BridgeWrites implements BridgeRequests {
     throw new BridgeRefusal(claim);
   }
 
+  rejectIfStrict(claim: UnservedClaim): void {
+    if (this.isStrict) this.reject(claim);
+    this.foreseen.add(claim, this.#tx.time);
+  }
+
   /** False unless that ticket is at the head of the lock's queue. */
   evictHead(name: ByteString, ticket: Token): boolean {
     const lock = bridgedLock(this.#tx, name);
@@ -226,7 +233,7 @@ export class BridgeWrites implements BridgeRequests {
     for (const keyspace of cleared) this.#cleared(keyspace);
     const changes = [...touched.values()];
     for (const change of changes) this.#checkMirror(change);
-    if (this.isStrict) for (const change of changes) this.#checkRecord(change);
+    if (this.#mayRefuse) for (const change of changes) this.#checkRecord(change);
     for (const change of changes) this.#leave(change);
     for (const change of changes) this.#join(change);
     for (const request of this.#requests.splice(0)) request();
@@ -292,11 +299,11 @@ export class BridgeWrites implements BridgeRequests {
   }
 
   #checkRecord(change: Touched): void {
-    const { kind, key, before } = change;
+    const { lock, kind, key, before } = change;
     const record = this.#tx.get(kind.keyspace, key);
     if (record === undefined || kind.form !== 'key' || isClosedAt(this.#tx, kind, key)) return;
     const cause = change.wasClosed ? Cause.Closed : kind.objection?.(record, before);
-    if (cause !== undefined) this.#refuse(change, key, cause);
+    if (cause !== undefined) this.rejectIfStrict(unservedClaim(lock.name, kind, key, cause));
   }
 
   #leave(change: Touched): void {

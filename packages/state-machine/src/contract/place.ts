@@ -180,4 +180,6 @@ export interface BridgeRequests {
    * only from a procedure, never from an expiry.
    */
   reject?(claim: UnservedClaim): never;
+  /** As `reject` under the strict rules. Before, it only notes the claim for `doctor`. */
+  rejectIfStrict?(claim: UnservedClaim): void;
 }
