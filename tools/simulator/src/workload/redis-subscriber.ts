@@ -1,6 +1,7 @@
 import type { Subscription } from '../invariants/messages.ts';
 import { DoorClient, type DoorContext } from './door-client.ts';
-import { RedisConnection, type RespValue } from './redis-connection.ts';
+import { RedisConnection, RespError, type RespValue } from './redis-connection.ts';
+import { isOperating } from './redis-door-client.ts';
 
 /** Channels with messages of the workload, and of keys that expire or are deleted. */
 const CHANNELS = ['news', 'script', '__keyevent@0__:expired', '__keyevent@0__:del'];
@@ -59,7 +60,14 @@ export class RedisSubscriber extends DoorClient {
         if (this.#due > 0) this.#confirmed(0);
       },
       push: (items) => this.#push(items),
-      surplus: () => world.fail('AnsweredOnce', `${name} gets a reply to no request`),
+      surplus: (value) => {
+        // A member without a leader refuses SUBSCRIBE.
+        if (this.#due > 0 && value instanceof RespError && isOperating(value)) {
+          connection.close();
+          this.#connection = undefined;
+          this.#confirmed(0);
+        } else world.fail('AnsweredOnce', `${name} gets a reply to no request`);
+      },
     });
     this.#connection = connection;
     const channels = CHANNELS.filter(() => stream.chance(0.7));
