@@ -84,6 +84,11 @@ export const zookeeperPlace: QueuePlace = {
     change.commit();
     return nodeKey(path);
   },
+  holderLost(tx, location) {
+    // kazoo saw the holder's node, and must now see its mirror.
+    const change = adminChange(tx);
+    if (renameMirrors(change, location)) change.commit();
+  },
   remove(tx, queued) {
     const key = isStrict(tx) ? presentKey(tx, queued) : queued;
     const node = nodeAt(tx, key);
@@ -103,8 +108,10 @@ const canShowAt = (reader: StateReader, location: ByteString): boolean =>
 /** Gives the mirrors the names that a new contender's library reads. False if that fails. */
 function renameMirrorsFor(change: TreeChange, contender: ByteString): boolean {
   const recipe = recipeOf(baseName(contender));
-  if (recipe !== 'kazoo' && recipe !== 'go') return true;
-  const parent = parentPath(contender);
+  return (recipe !== 'kazoo' && recipe !== 'go') || renameMirrors(change, parentPath(contender));
+}
+
+function renameMirrors(change: TreeChange, parent: ByteString): boolean {
   return renamedMirrors(childrenIndex(change.tx).list(parent)).every(([from, to]) => {
     const data = change.dataOf(`${parent}/${from}`);
     if (change.find(nodeKey(`${parent}/${from}`))!.children > 0) return false;

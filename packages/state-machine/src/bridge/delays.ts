@@ -51,6 +51,7 @@ export function closeHead(
     const lost = { ticket: head.ticket, owner, ownKey: head.key, isLost: true };
     mirrors[head.place] = own.addMirror(tx, lock.places[head.place]!.location, lost) ?? '';
   }
+  if (own.form === 'queue') own.holderLost?.(tx, lock.places[head.place]!.location);
   const key = lock.places[place]!.location;
   (kindOf(tx, lock, place) as KeyPlace).delays!.close(tx, key, ms);
   takeOver(tx, lock, { ...head, mirrors }, { place, role: Role.Record, key }, owner);

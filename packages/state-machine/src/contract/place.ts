@@ -91,6 +91,8 @@ export interface QueuePlace extends Place {
    * begins with its location.
    */
   locate(key: ByteString, reader?: StateReader): Located | undefined;
+  /** The holder's record is gone, but its mirror stays while the lock is closed. */
+  holderLost?(tx: Transaction, location: ByteString): void;
   /** Contenders of different recipes exclude each other only through the bridge. */
   recipeOf?(key: ByteString): string | undefined;
   /** Whether clients will sort this new contender behind all others. Left out: always. */
