@@ -83,7 +83,7 @@ export interface Replica {
   /** False until local replay is done; then local (serializable) reads may be answered. */
   readonly serving: boolean;
   /** See `hasJoined`. Defaults to `serving`. */
-  readonly joined?: boolean;
+  readonly joined?: boolean | undefined;
 
   /** Transfers leadership to `target`, or to the most caught-up voter. */
   transferLeadership(

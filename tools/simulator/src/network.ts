@@ -6,6 +6,7 @@ import type {
   NetworkHandler,
   PeerAddress,
 } from '@lockstep/model';
+import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { decodeFrame } from '@lockstep/transport';
 import type { Stream } from './seed.ts';
 import type { Weather } from './weather.ts';
@@ -335,6 +336,7 @@ function infoOf(link: Link, other: End): LinkInfo {
     member: other.network.member,
     incarnation: other.network.incarnation,
     link: link.id,
+    featureLevel: FEATURE_LEVEL,
   };
 }
 

@@ -349,6 +349,7 @@ export class SimNode {
           dataDirectory: this.#dataDirectory,
           addresses: {},
         }),
+      ...(settings.setsFirstLevel && { featureLevel: FEATURE_LEVEL }),
       hashCheck: encodeCheckHash,
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,

@@ -58,6 +58,8 @@ export interface Settings {
   readonly unhurriedShare?: number;
   /** Consul clients of each kind; left out: none. */
   readonly consulClients?: number;
+  /** The first entry sets the feature level, and adapters wait until their member has joined. */
+  readonly setsFirstLevel?: boolean;
 }
 
 /** Ids of the initial observers, which follow those of the initial voters. */
@@ -107,6 +109,7 @@ export function drawSettings(world: World): Settings {
     bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
     hasVariedBridges: world.seed >= VARIED_BRIDGES_FROM,
     consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
+    setsFirstLevel: world.seed >= FIRST_LEVEL_FROM && world.stream('first level').chance(0.75),
   };
 }
 
@@ -132,6 +135,8 @@ const BRIDGED_FROM = 1_000_000;
 const CONSUL_FROM = 2_000_000;
 /** Likewise. Consul's mutants name seeds between the two. */
 const VARIED_BRIDGES_FROM = 3_000_000;
+/** Smaller seeds start at feature level 1, and so keep their history. */
+const FIRST_LEVEL_FROM = 4_000_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);

@@ -1,7 +1,6 @@
 import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
-import { hasJoined } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { READ } from '../acl/key-access.ts';
 import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from '../acl/user-table.ts';
@@ -283,7 +282,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
   #awaitsJoining(request: Request): boolean {
     const { replica } = this.door;
-    if (hasJoined(replica) || this.#current !== undefined) return false;
+    if (replica.joined !== false || this.#current !== undefined) return false;
     if (PROBES.test(request.argument(0))) return false;
     this.#postponed = true;
     replica.barrier({

@@ -82,6 +82,7 @@ export class Commands {
   /** The replica as the doors of a member get it: all that they ask for is checked. */
   watched(node: SimNode, replica: MemberReplica): Replica {
     return new WatchedReplica(replica, {
+      reportsJoining: this.#settings.setsFirstLevel === true,
       isAlwaysIdle: this.#settings.isAlwaysIdle === true,
       submit: (...submission) => this.#submit(node, replica, ...submission),
       barrier: (waiter) => this.#barrier(node, replica, waiter),

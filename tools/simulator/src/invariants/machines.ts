@@ -1,6 +1,7 @@
 import type { ByteString, LogEntry } from '@lockstep/model';
 import { toByteString } from '@lockstep/model';
 import type { ApplySink, ImageSink, StateMachine } from '@lockstep/state-machine';
+import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
@@ -95,6 +96,9 @@ export class MachineWatch {
       const more = next();
       if (!more && this.#life.alive && applying !== undefined) {
         history.finish(who, cursor, machine.stateHash());
+        if (settings.setsFirstLevel && machine.featureLevel < FEATURE_LEVEL) {
+          world.fail('FirstLevel', `${who} has applied an entry at level ${machine.featureLevel}`);
+        }
         checkLockQueues(world, who, machine);
         checkBridgedWaiters(world, who, machine);
         this.#compare(who, machine, applying, said);

@@ -14,6 +14,7 @@ import type { StateView } from '@lockstep/state-machine';
 export interface Watch {
   /** The member says that it is idle whatever its clients do, which may only delay them. */
   readonly isAlwaysIdle: boolean;
+  readonly reportsJoining: boolean;
   submit(command: Uint8Array, waiter: CommandWaiter, unhurried: boolean): Sequence;
   barrier(waiter: BarrierWaiter): void;
 }
@@ -42,6 +43,9 @@ export class WatchedReplica implements Replica {
   }
   get serving(): boolean {
     return this.#replica.serving;
+  }
+  get joined(): boolean | undefined {
+    return this.#watch.reportsJoining ? this.#replica.joined : undefined;
   }
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
     if (waiter === undefined) return this.#replica.submit(command);
