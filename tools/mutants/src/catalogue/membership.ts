@@ -83,4 +83,17 @@ export const MEMBERSHIP: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'new-cluster-at-level-1',
+    title: 'a new cluster serves before it has raised its feature level',
+    firstSeed: 4_000_000,
+    killedBy: ['FirstLevel'],
+    edits: [
+      {
+        file: 'packages/replica/src/leader/leadership.ts',
+        find: 'return [...formation, ...level];',
+        replace: 'return formation;',
+      },
+    ],
+  },
 ];

@@ -9,7 +9,7 @@ import type { CanonicalResult, History } from './history.ts';
 import { UNDONE } from './history.ts';
 import { WatchedReplica } from './watched-replica.ts';
 
-type Haste = Pick<Settings, 'isAlwaysIdle' | 'unhurriedShare'>;
+type Haste = Pick<Settings, 'isAlwaysIdle' | 'setsFirstLevel' | 'unhurriedShare'>;
 
 interface Submission {
   readonly key: string;
