@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { MemoryBudget } from '@lockstep/listener';
 import { InvariantError } from '@lockstep/model';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -12,7 +13,6 @@ import { HTTP2_LIMITS } from '../src/http2/limits.ts';
 import { ErrorCode, Flag, FrameType, frame, PREFACE, uint32 } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import type { OpenStream } from '../src/http2/streams.ts';
-import { Unfinished } from '../src/http2/unfinished.ts';
 
 /** Gives back what it gets, and its headers' `tag` as a trailer. */
 const echo: OpenStream = (stream, headers) => {
@@ -37,7 +37,7 @@ describe('beside another implementation', () => {
   let session: ClientHttp2Session;
 
   beforeEach(async () => {
-    const unfinished = new Unfinished(HTTP2_LIMITS.unfinishedBytesMax);
+    const unfinished = new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax);
     server = createServer(
       { noDelay: true },
       (socket) => void new Http2Connection(socket, unfinished, echo),
@@ -171,7 +171,7 @@ describe('the bandwidth probe of grpc-go', () => {
   beforeEach(async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     socket = new TestSocket();
-    const unfinished = new Unfinished(HTTP2_LIMITS.unfinishedBytesMax);
+    const unfinished = new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax);
     new Http2Connection(socket as unknown as Socket, unfinished, echo);
     await send(PREFACE, settings);
   });
@@ -205,13 +205,13 @@ describe('the bandwidth probe of grpc-go', () => {
 
 describe('against clients that mean harm', () => {
   let opened: Http2Stream[];
-  let unfinished: Unfinished;
+  let unfinished: MemoryBudget;
   let connection: Http2Connection;
   const sockets: TestSocket[] = [];
 
   beforeEach(() => {
     opened = [];
-    unfinished = new Unfinished(HTTP2_LIMITS.unfinishedBytesMax);
+    unfinished = new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax);
   });
 
   afterEach(() => {

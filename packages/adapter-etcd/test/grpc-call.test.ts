@@ -1,10 +1,9 @@
 import { gzipSync } from 'node:zlib';
-import { Turns } from '@lockstep/listener';
+import { MemoryBudget, WorkQueue } from '@lockstep/listener';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { nodeClock } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { ErrorCode } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
-import { Unfinished } from '../src/http2/unfinished.ts';
 import { GrpcCall } from '../src/session/grpc/grpc-call.ts';
 import { MessageReader } from '../src/session/grpc/message-reader.ts';
 import type { Method } from '../src/session/grpc/methods.ts';
@@ -17,9 +16,9 @@ let peer: Peer;
 beforeEach(() => {
   posted = [];
   const scheduler = { post: (run: () => void) => void posted.push(run) };
-  const turns = new Turns({ clock: { ...nodeClock, monotonicMs: () => 0 }, scheduler });
-  const [unfinished, unread] = [new Unfinished(10_000), new Unfinished(10_000)];
-  peer = { shared: { turns, scheduler, unfinished, unread } } as Peer;
+  const workQueue = new WorkQueue({ clock: { ...nodeClock, monotonicMs: () => 0 }, scheduler });
+  const [unfinished, unread] = [new MemoryBudget(10_000), new MemoryBudget(10_000)];
+  peer = { shared: { workQueue, scheduler, unfinished, unread } } as Peer;
 });
 
 /** A call whose client takes no answer. */

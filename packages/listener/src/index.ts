@@ -4,6 +4,7 @@ export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
 export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
 export { keepFilesFree } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
+export * from './deprecated.ts';
 export { endSocket } from './end-socket.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer } from './http-server.ts';
@@ -16,6 +17,7 @@ export {
   placeOf as listenPlaceOf,
   type SecureAddress,
 } from './listener.ts';
+export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
@@ -40,4 +42,4 @@ export {
   mayAdminister,
   restrictTrust,
 } from './trust.ts';
-export { Turns } from './turns.ts';
+export { WorkQueue } from './work-queue.ts';

@@ -1,7 +1,7 @@
 import type { Clock, Scheduler, Sliced } from '@lockstep/model';
 
 const SLICE_MS = 5;
-/** Ends a slice also where the clock stands still, as in the simulator. */
+/** Ends a slice also if the clock does not advance, as in the simulator. */
 const SLICE_STEPS_MAX = 4096;
 
 interface Job {
@@ -10,8 +10,8 @@ interface Job {
 }
 
 /**
- * Runs long work in slices, one slice per turn of the event loop. Jobs run one after the other, so
- * any number of requests costs one slice per turn and the memory of one job.
+ * Runs long work in slices, one slice per iteration of the event loop. Jobs run in sequence, so
+ * any number of requests costs one slice per iteration and the memory of one job.
  */
 export class TimeSlicer {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
 import { chunksOf } from '@lockstep/model';
 import type { Reply } from '../wire/call.ts';
 
@@ -14,9 +15,8 @@ const ITEM_BYTES = 80;
 
 /** Sends replies, and bounds the memory of those that clients have not read yet. */
 export class Sender {
-  /** The longest waiting first. */
-  readonly #unread = new Map<Socket, number>();
-  #unreadBytes = 0;
+  readonly #unread = new MemoryBudget(UNREAD_BYTES_MAX);
+  readonly #holders = new WeakMap<Socket, BudgetHolder>();
 
   /** Of a long reply, only the next chunks are in memory, and other work runs between them. */
   send(response: ServerResponse, reply: Reply, more: readonly string[]): void {
@@ -54,31 +54,21 @@ export class Sender {
 
   /** The connection is closed. */
   forget(socket: Socket): void {
-    this.#unreadBytes -= this.#unread.get(socket) ?? 0;
-    this.#unread.delete(socket);
+    const holder = this.#holders.get(socket);
+    if (holder !== undefined) this.#unread.hold(holder, 0);
   }
 
   #hold(response: ServerResponse, bytes: number): void {
     const { socket } = response.req;
+    const holder = this.#holders.get(socket) ?? { giveUp: () => void socket.destroy() };
+    this.#holders.set(socket, holder);
     // Node.js destroys a socket whose timeout has no listener.
     socket.setTimeout(STALL_MS);
-    this.#unread.set(socket, (this.#unread.get(socket) ?? 0) + bytes);
-    this.#unreadBytes += bytes;
-    response.once('finish', () => this.#read(socket, bytes));
-    for (const [oldest, held] of this.#unread) {
-      // One reply alone may be larger.
-      if (this.#unreadBytes <= UNREAD_BYTES_MAX || (oldest === socket && held === bytes)) return;
-      this.forget(oldest);
-      oldest.destroy();
-    }
-  }
-
-  #read(socket: Socket, bytes: number): void {
-    const held = this.#unread.get(socket);
-    if (held === undefined) return;
-    this.#unreadBytes -= bytes;
-    this.#unread.delete(socket);
-    if (held > bytes) this.#unread.set(socket, held - bytes);
-    else socket.setTimeout(0);
+    response.once('finish', () => {
+      const left = Math.max(0, this.#unread.heldBy(holder) - bytes);
+      this.#unread.hold(holder, left);
+      if (left === 0) socket.setTimeout(0);
+    });
+    this.#unread.add(holder, bytes);
   }
 }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import type { BudgetHolder, MemoryBudget } from '@lockstep/listener';
 import { stopIfWrong } from '../wire/stop-if-wrong.ts';
 import { Allowance } from './allowance.ts';
 import { FrameReader } from './frame-reader.ts';
@@ -19,7 +20,6 @@ import {
   WINDOW_BYTES_MAX,
 } from './protocol.ts';
 import { type OpenStream, Streams } from './streams.ts';
-import type { Holder, Unfinished } from './unfinished.ts';
 
 const { protocolError, frameSizeError, flowControlError, enhanceYourCalm } = ErrorCode;
 const EMPTY = Buffer.alloc(0);
@@ -52,9 +52,9 @@ interface OpenBlock {
  * The server's end of an HTTP/2 connection (RFC 9113), on a socket that somebody else accepted.
  * Whatever comes ends in an answer or in the end of this connection, never in an error thrown.
  */
-export class Http2Connection implements Holder {
+export class Http2Connection implements BudgetHolder {
   readonly #socket: Socket;
-  readonly #unfinished: Unfinished;
+  readonly #unfinished: MemoryBudget;
   readonly #output: Output;
   readonly #streams: Streams;
   readonly #headers = new HeaderReader();
@@ -72,7 +72,7 @@ export class Http2Connection implements Holder {
   #isAsked = true;
   #isOver = false;
 
-  constructor(socket: Socket, unfinished: Unfinished, open: OpenStream) {
+  constructor(socket: Socket, unfinished: MemoryBudget, open: OpenStream) {
     this.#socket = socket;
     this.#unfinished = unfinished;
     this.#output = new Output(socket);

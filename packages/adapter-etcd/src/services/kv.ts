@@ -1,4 +1,4 @@
-import { Turns } from '@lockstep/listener';
+import { WorkQueue } from '@lockstep/listener';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import type {
   CompactionRequest,
@@ -55,14 +55,14 @@ const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canc
 /** The KV service: validate, then propose or read. Nothing here waits on a promise. */
 export class KvService {
   readonly #door: Door;
-  readonly #turns: Turns;
+  readonly #workQueue: WorkQueue;
   /** Who wants one key does not wait for those who want thousands. */
-  readonly #keyTurns: Turns;
+  readonly #keyWorkQueue: WorkQueue;
 
   constructor(door: Door) {
     this.#door = door;
-    this.#turns = new Turns(door.ports);
-    this.#keyTurns = new Turns(door.ports);
+    this.#workQueue = new WorkQueue(door.ports);
+    this.#keyWorkQueue = new WorkQueue(door.ports);
   }
 
   range(request: RangeRequest, call: Call, done: Done<RangeResponse>): void {
@@ -81,8 +81,8 @@ export class KvService {
         else done(undefined, rangeResponse(header, selection));
       });
     };
-    const turns = operation.rangeEnd === '' ? this.#keyTurns : this.#turns;
-    this.#read(request.serializable, call, done, answer, turns);
+    const workQueue = operation.rangeEnd === '' ? this.#keyWorkQueue : this.#workQueue;
+    this.#read(request.serializable, call, done, answer, workQueue);
   }
 
   /** One slice in each turn of the event loop. */
@@ -90,7 +90,7 @@ export class KvService {
     const { scheduler } = this.#door.ports;
     const next = (): void => {
       if (call.cancelled) done(CANCELLED);
-      else if (answer.encodeSlice()) scheduler.post(() => this.#turns.run(next));
+      else if (answer.encodeSlice()) scheduler.post(() => this.#workQueue.run(next));
       else done(undefined, answer);
     };
     next();
@@ -120,10 +120,10 @@ export class KvService {
     call: Call,
     failed: (error: RpcError) => void,
     answer: () => void,
-    turns = this.#turns,
+    workQueue = this.#workQueue,
   ): void {
     const inTurn = (): void =>
-      turns.run(() => {
+      workQueue.run(() => {
         if (call.cancelled) failed(CANCELLED);
         else answer();
       });

@@ -1,4 +1,4 @@
-import { TimeSlicer, Turns } from '@lockstep/listener';
+import { TimeSlicer, WorkQueue } from '@lockstep/listener';
 import {
   type ByteString,
   type LeaseHandle,
@@ -40,12 +40,12 @@ const KEEP_ALIVES_MAX = 1000;
 
 export class LeaseService {
   readonly #door: Door;
-  readonly #turns: Turns;
+  readonly #workQueue: WorkQueue;
   readonly #slicer: TimeSlicer;
 
   constructor(door: Door) {
     this.#door = door;
-    this.#turns = new Turns(door.ports);
+    this.#workQueue = new WorkQueue(door.ports);
     this.#slicer = new TimeSlicer(door.ports);
   }
 
@@ -104,7 +104,7 @@ export class LeaseService {
   }
 
   keepAlive(call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
-    new KeepAliveStream(this.#door, call, this.#turns);
+    new KeepAliveStream(this.#door, call, this.#workQueue);
   }
 
   /** The leader's cluster time tells what is left; an unknown lease is no error but TTL -1. */
@@ -210,15 +210,15 @@ class KeepAliveStream {
   #halfClosed = false;
   #ended = false;
 
-  /** `turns`: a user with limits is asked about each key of a lease, and there may be very many. */
+  /** `workQueue`: permissions are checked for each key of a lease, and there may be many. */
   constructor(
     door: Door,
     call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
-    turns: Turns,
+    workQueue: WorkQueue,
   ) {
     this.#door = door;
     this.#call = call;
-    call.onRequest(({ ID }) => this.#request(ID, turns));
+    call.onRequest(({ ID }) => this.#request(ID, workQueue));
     call.onHalfClose(() => {
       this.#halfClosed = true;
       this.#flush();
@@ -229,12 +229,12 @@ class KeepAliveStream {
     });
   }
 
-  #request(id: bigint, turns: Turns): void {
+  #request(id: bigint, workQueue: WorkQueue): void {
     this.#door.settings.meter?.count();
     const slot: Slot = { answer: undefined };
     this.#slots.push(slot);
     if (this.#slots.length >= KEEP_ALIVES_MAX) this.#call.pause();
-    turns.run(() => {
+    workQueue.run(() => {
       if (!this.#ended) this.#renew(id, slot);
     });
   }

@@ -134,7 +134,7 @@ export class GrpcJsCall implements MethodCall {
 
   /** Runs in order, in time slices that all connections share, unless the call has ended. */
   #inTurn(work: () => void): void {
-    this.#context.peer.shared.turns.run(() => {
+    this.#context.peer.shared.workQueue.run(() => {
       if (this.cancelled) return;
       try {
         work();

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
+import type { BudgetHolder } from '@lockstep/listener';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
-import type { Holder } from '../../http2/unfinished.ts';
 import type { Shared } from '../grpc/peer.ts';
 import { SMALL_RESPONSE_BYTES } from '../grpc/status.ts';
 
@@ -14,7 +14,7 @@ const IDLE_BYTES = 1024;
  * grpc-js does not report incomplete requests, so their size is estimated: the bytes that the
  * socket has read, less the messages that were delivered. Over a limit the connection is closed.
  */
-export class ConnectionMemory implements Holder {
+export class ConnectionMemory implements BudgetHolder {
   readonly #socket: Socket;
   readonly #shared: Shared;
   #measuredBytesRead = 0;

@@ -1,7 +1,7 @@
+import type { BudgetHolder } from '@lockstep/listener';
 import type { Headers } from '../../http2/header-reader.ts';
 import { ErrorCode, WINDOW_BYTES_FIRST } from '../../http2/protocol.ts';
 import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
-import type { Holder } from '../../http2/unfinished.ts';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
@@ -26,7 +26,7 @@ const REQUESTS_PER_TURN = 100;
 const REFUSED = Symbol('refused');
 
 /** One gRPC call, from its headers to its status, whatever kind it is. */
-export class GrpcCall implements MethodCall, StreamListener, Holder {
+export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   readonly #stream: Http2Stream;
   readonly #headers: Headers;
   #method: Method;
@@ -151,7 +151,7 @@ export class GrpcCall implements MethodCall, StreamListener, Holder {
   ready(): void {
     if (!this.#isQueued) {
       this.#isQueued = true;
-      this.#peer.shared.turns.run(() => this.#work());
+      this.#peer.shared.workQueue.run(() => this.#work());
     }
     this.#hold();
   }

@@ -1,27 +1,32 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { commonNameOf, describeSocket, isTrustedSocket, Turns } from '@lockstep/listener';
+import {
+  commonNameOf,
+  describeSocket,
+  isTrustedSocket,
+  MemoryBudget,
+  WorkQueue,
+} from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
-import { Unfinished } from '../../http2/unfinished.ts';
 import type { DoorPorts } from '../../wire/call.ts';
 
 /** What all connections of a door share. */
 export interface Shared {
-  /** Requests are begun in turns: thousands fit into what comes at once. */
-  readonly turns: Turns;
+  /** Requests are begun in slices: thousands fit into what comes at once. */
+  readonly workQueue: WorkQueue;
   readonly scheduler: Scheduler;
-  readonly unfinished: Unfinished;
+  readonly unfinished: MemoryBudget;
   /** Answers whose clients have not taken them. */
-  readonly unread: Unfinished;
+  readonly unread: MemoryBudget;
 }
 
 export function createShared(ports: DoorPorts): Shared {
   return {
     scheduler: ports.scheduler,
-    turns: new Turns(ports),
-    unfinished: new Unfinished(HTTP2_LIMITS.unfinishedBytesMax),
-    unread: new Unfinished(HTTP2_LIMITS.unreadBytesMax),
+    workQueue: new WorkQueue(ports),
+    unfinished: new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax),
+    unread: new MemoryBudget(HTTP2_LIMITS.unreadBytesMax),
   };
 }
 

@@ -1,13 +1,13 @@
 import type { Clock, Scheduler } from '@lockstep/model';
 
-/** For so long pieces of work are done in a row; then everybody else has a turn. */
-const TURN_MS = 10;
+/** After this much work, the queue yields to the event loop. */
+const SLICE_MS = 10;
 
 /**
- * Does what many clients want in the order it comes, and lets go of the event loop in between when
- * that takes long: heartbeats and all other clients would else be held up.
+ * Runs many short tasks in order, in slices, so that a burst does not delay heartbeats and other
+ * clients. For one long task, use `TimeSlicer`.
  */
-export class Turns {
+export class WorkQueue {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #waiting: (() => void)[] = [];
@@ -19,7 +19,7 @@ export class Turns {
   }
 
   run(work: () => void): void {
-    if (this.#spentMs < TURN_MS && this.#waiting.length === 0) {
+    if (this.#spentMs < SLICE_MS && this.#waiting.length === 0) {
       this.#do(work);
       return;
     }
@@ -29,7 +29,7 @@ export class Turns {
 
   #next(): void {
     this.#spentMs = 0;
-    while (this.#waiting.length > 0 && this.#spentMs < TURN_MS) this.#do(this.#waiting.shift()!);
+    while (this.#waiting.length > 0 && this.#spentMs < SLICE_MS) this.#do(this.#waiting.shift()!);
     if (this.#waiting.length > 0) this.#scheduler.post(() => this.#next());
   }
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { Turns } from '../src/turns.ts';
+import { WorkQueue } from '../src/work-queue.ts';
 
-it('a burst of long reads is answered in order and lets others have their turn', () => {
+it('a burst of long reads is answered in order and lets other work run in between', () => {
   let nowMs = 0;
   const posted: (() => void)[] = [];
   const clock = {
@@ -9,17 +9,17 @@ it('a burst of long reads is answered in order and lets others have their turn',
     wallMs: () => nowMs,
     setTimer: () => ({ cancel() {} }),
   };
-  const turns = new Turns({ clock, scheduler: { post: (callback) => posted.push(callback) } });
+  const queue = new WorkQueue({ clock, scheduler: { post: (callback) => posted.push(callback) } });
   const answered: number[] = [];
   const read = (number: number, ms: number) =>
-    turns.run(() => {
+    queue.run(() => {
       answered.push(number);
       nowMs += ms;
     });
   for (let number = 0; number < 9; number++) read(number, 4);
-  expect(answered, 'the first turn').toEqual([0, 1, 2]);
+  expect(answered, 'the first slice').toEqual([0, 1, 2]);
   posted.shift()!();
-  expect(answered, 'the second turn').toEqual([0, 1, 2, 3, 4, 5]);
+  expect(answered, 'the second slice').toEqual([0, 1, 2, 3, 4, 5]);
   read(9, 0);
   posted.shift()!();
   posted.shift()!();
