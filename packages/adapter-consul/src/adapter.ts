@@ -1,7 +1,7 @@
 import { type Adapter, inspectedLocks } from '@lockstep/replica';
 import { type ConsulOptions, openConsul } from './listener.ts';
 import { consulKeyStore, nameSession } from './local/key-store.ts';
-import { inspectConsulLocks } from './local/lock-inspector.ts';
+import { inspectConsulLocks } from './local/locks/inspector.ts';
 import { consulExtension } from './procedures/extension.ts';
 
 export const consulAdapter: Adapter<ConsulOptions> = {

@@ -11,7 +11,7 @@ export {
 } from './local/door.ts';
 export { WatchHub } from './local/hub.ts';
 export { LeaderMonitor } from './local/leader-monitor.ts';
-export { listEtcdLocks } from './local/lock-inspector.ts';
+export { listEtcdLocks } from './local/locks/inspector.ts';
 export { encodeMemberCompact, writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
 export { ProcedureId } from './procedures/outcome.ts';

@@ -5,8 +5,8 @@ import {
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import { afterEach, describe, expect, it } from 'vitest';
-import { etcdPlace } from '../src/state/bridge-place.ts';
 import { ETCD } from '../src/state/keyspace.ts';
+import { etcdPlace } from '../src/state/locks/bridge.ts';
 import { ELECTION, KV, LEASE, LOCK } from '../src/wire/api.ts';
 import { b, DoorFixture } from './door-fixture.ts';
 

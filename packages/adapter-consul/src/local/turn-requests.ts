@@ -9,8 +9,8 @@ import {
   useLeftMs,
 } from '@lockstep/state-machine';
 import { encodeAskForTurn } from '../procedures/turn.ts';
-import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
 import { SESSION_LEASE } from '../state/keyspaces.ts';
+import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/locks/recognize.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
 
 /**

@@ -1,7 +1,4 @@
-import { type Extension, forcedReleaseProcedure } from '@lockstep/state-machine';
-import { consulPlaces } from '../state/bridge-place.ts';
-import { breakHold } from '../state/entry-writes.ts';
-import { holdOf } from '../state/holds.ts';
+import type { Extension } from '@lockstep/state-machine';
 import {
   ENTRIES,
   KEY_HOLDS,
@@ -11,20 +8,11 @@ import {
   SESSIONS,
   TOMBSTONES,
 } from '../state/keyspaces.ts';
-import { ProcedureId } from './ids.ts';
+import { consulPlaces } from '../state/locks/bridge.ts';
+import { forcedRelease } from './forced-release.ts';
 import { createSession, destroySession, sessionEnded } from './sessions.ts';
 import { askForTurn } from './turn.ts';
 import { txnProcedure } from './txn.ts';
-
-const forcedRelease = forcedReleaseProcedure(
-  ProcedureId.ForcedRelease,
-  'consul.forced-release',
-  (tx, { key, token }) => {
-    if (holdOf(tx, key)?.token !== token) return false;
-    breakHold(tx, key);
-    return true;
-  },
-);
 
 export const consulExtension: Extension = {
   name: 'consul',

@@ -8,7 +8,6 @@ import {
 } from '@lockstep/model';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
 import { vacate } from '../state/entry-writes.ts';
-import { heldKeyAt, holdOf, holdPlaceOf } from '../state/holds.ts';
 import {
   CONSUL_LEVEL,
   leaseOfSession,
@@ -16,6 +15,7 @@ import {
   SESSIONS,
   type Session,
 } from '../state/keyspaces.ts';
+import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { millisecondsOf } from '../wire/duration.ts';
 import { ProcedureId } from './ids.ts';
 

@@ -1,7 +1,7 @@
 import { BinaryWriter, type ByteString, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { holdOf, holdPlaceOf } from '../state/holds.ts';
 import { CONSUL_LEVEL, SESSION_LEASE } from '../state/keyspaces.ts';
+import { holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { ProcedureId } from './ids.ts';
 
 export function encodeAskForTurn(key: ByteString): Uint8Array {

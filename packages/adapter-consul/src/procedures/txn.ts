@@ -12,11 +12,11 @@ import {
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import { Draft } from '../state/draft.ts';
-import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
 import { keyIndexes, pairsUnder } from '../state/indexes.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/locks/recognize.ts';
+import { claimOn, Unserved, unservedOperation } from '../state/locks/unserved-claims.ts';
 import { type Operation, readOperation, writeOperation } from '../state/operation.ts';
-import { claimOn, Unserved, unservedOperation } from '../state/unserved-claims.ts';
 import { type Evaluation, evaluate } from '../state/verbs.ts';
 import { ProcedureId } from './ids.ts';
 

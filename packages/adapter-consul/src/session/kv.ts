@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { Read } from '../local/blocking-queries.ts';
-import { holdOf } from '../state/holds.ts';
 import { keyIndexes, pairsUnder, prefixIndexes } from '../state/indexes.ts';
 import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import {

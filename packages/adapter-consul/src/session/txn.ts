@@ -1,7 +1,7 @@
 import type { StateView } from '@lockstep/state-machine';
 import { Draft } from '../state/draft.ts';
-import { holdOf } from '../state/holds.ts';
 import { KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { holdOf } from '../state/locks/recognize.ts';
 import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
 import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
 import { type Call, JSON_TYPE, jsonReply, type Reply, TOKEN_HEADER } from '../wire/call.ts';

@@ -1,9 +1,9 @@
 import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { deleteEntries, putEntry } from './entry-writes.ts';
-import { holdPlaceOf } from './holds.ts';
 import { pairsUnder } from './indexes.ts';
 import { ENTRIES, type Entry, type EntryRecord, leaseOfSession, type Pair } from './keyspaces.ts';
+import { holdPlaceOf } from './locks/recognize.ts';
 
 /** The keys as a transaction's operations have left them so far. Only `commit` writes. */
 export class Draft {

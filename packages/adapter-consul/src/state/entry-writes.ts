@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
-import { holdOf, holdPlaceOf } from './holds.ts';
 import { FORGOTTEN } from './indexes.ts';
 import { ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
+import { holdOf, holdPlaceOf } from './locks/recognize.ts';
 
 /** Dropping them all at once wakes a blocking query needlessly at most once per so many deletes. */
 export const TOMBSTONES_MAX = 10_000;

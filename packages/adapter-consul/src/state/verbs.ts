@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from '@lockstep/model';
 import type { Draft } from './draft.ts';
-import { evadesBridge, holdOf, MIRROR_SESSION } from './holds.ts';
 import { type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.ts';
+import { evadesBridge, holdOf, MIRROR_SESSION } from './locks/recognize.ts';
 import type { Operation } from './operation.ts';
 
 /** A transaction may begin no further scan of a prefix after so many keys. */

@@ -16,8 +16,8 @@ import {
   Table,
   type VersionRow,
 } from '@lockstep/state-machine';
-import { etcdPlace } from '../state/bridge-place.ts';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
+import { etcdPlace } from '../state/locks/bridge.ts';
 import { stateBuckets } from './etcd-buckets.ts';
 import { type ImageRow, imageRows, tableOf } from './image-rows.ts';
 import { revisionKey, revisionValue } from './revision-key.ts';

@@ -2,8 +2,8 @@ import { LeaseKind } from '@lockstep/model';
 import type { AnyProcedure, Extension } from '@lockstep/state-machine';
 import { ALARMS } from '../state/alarms.ts';
 import { AUTH, TOKENS } from '../state/auth/keyspaces.ts';
-import { etcdPlace } from '../state/bridge-place.ts';
 import { ETCD } from '../state/keyspace.ts';
+import { etcdPlace } from '../state/locks/bridge.ts';
 import type { Operation, TxnOperation } from '../state/operation.ts';
 import {
   autoCompactionPeriod,

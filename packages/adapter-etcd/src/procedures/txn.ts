@@ -11,7 +11,7 @@ import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseTxn } from '../state/auth/operation-access.ts';
 import { ETCD, valueBytes } from '../state/keyspace.ts';
-import { mayBeLockKey } from '../state/locks.ts';
+import { mayBeLockKey } from '../state/locks/recognize.ts';
 import {
   CompareResult,
   CompareTarget,

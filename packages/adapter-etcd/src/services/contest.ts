@@ -7,7 +7,7 @@ import { ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdRecord, valueBytes } from '../state/keyspace.ts';
-import { leaseHex } from '../state/locks.ts';
+import { leaseHex } from '../state/locks/recognize.ts';
 import { writeDelete, writeTxn } from '../state/operation.ts';
 import { type Call, type RpcError, rpcError } from '../wire/call.ts';
 import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Misspelling, PlaceAddress } from '@lockstep/state-machine';
-import { LOCK_SUFFIX } from './holds.ts';
+import { LOCK_SUFFIX } from './recognize.ts';
 
 /** Consul's clients drop it, and the server redirects those that do not. */
 const withoutFirstSlash = (key: ByteString): ByteString => key.replace(/^\//, '');

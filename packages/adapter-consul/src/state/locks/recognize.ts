@@ -6,7 +6,7 @@ import type {
   StateReader,
 } from '@lockstep/state-machine';
 import { spotAtKey } from '@lockstep/state-machine';
-import { type Hold, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
+import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../keyspaces.ts';
 
 /** `consul lock NAME` and Terraform acquire the key `NAME/.lock`. */
 export const LOCK_SUFFIX = '/.lock';

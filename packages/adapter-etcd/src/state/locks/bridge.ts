@@ -1,8 +1,8 @@
 import { fromByteString, NO_LEASE, toByteString } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, type QueuePlace } from '@lockstep/state-machine';
+import { ETCD, valueBytes } from '../keyspace.ts';
 import { etcdAddress } from './bridge-address.ts';
 import { isOccupied, MIRROR, unservedKeys } from './bridge-claims.ts';
-import { ETCD, valueBytes } from './keyspace.ts';
 
 /** etcd's recipe: of the keys under `NAME/`, the one with the lowest create revision holds. */
 export const etcdPlace: QueuePlace = {

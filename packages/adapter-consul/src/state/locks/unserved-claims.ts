@@ -7,9 +7,9 @@ import {
   spotAtKey,
   type UnservedClaim,
 } from '@lockstep/state-machine';
-import { heldKeyAt, holdOf, holdPlaceOf, LOCK_SUFFIX, MIRROR_SESSION } from './holds.ts';
-import { ENTRIES, type Entry, type Hold, KEY_HOLDS, NAMED_HOLDS } from './keyspaces.ts';
-import type { Operation } from './operation.ts';
+import { ENTRIES, type Entry, type Hold, KEY_HOLDS, NAMED_HOLDS } from '../keyspaces.ts';
+import type { Operation } from '../operation.ts';
+import { heldKeyAt, holdOf, holdPlaceOf, LOCK_SUFFIX, MIRROR_SESSION } from './recognize.ts';
 
 /** Go's Semaphore writes each of its keys with these. */
 const SEMAPHORE_FLAGS = 16210313421097356768n;

@@ -9,9 +9,9 @@ import {
   UNSERVED_VISITS_MAX,
   type UnservedClaim,
 } from '@lockstep/state-machine';
-import { keyRange, prefixEnd } from '../wire/key-range.ts';
-import { ETCD, valueLeaseId } from './keyspace.ts';
-import { leaseHex } from './locks.ts';
+import { keyRange, prefixEnd } from '../../wire/key-range.ts';
+import { ETCD, valueLeaseId } from '../keyspace.ts';
+import { leaseHex } from './recognize.ts';
 
 /** How the last part of a mirror's key begins. */
 export const MIRROR = 'bridge-';

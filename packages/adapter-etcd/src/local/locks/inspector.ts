@@ -11,10 +11,10 @@ import {
   RELEASED,
 } from '@lockstep/replica';
 import { encodeForcedRelease, type LockRow, type StateView } from '@lockstep/state-machine';
-import { ProcedureId } from '../procedures/outcome.ts';
-import { ETCD, type EtcdRecord, valueLeaseId } from '../state/keyspace.ts';
-import { leaseHex, mayBeLockKey } from '../state/locks.ts';
-import type { DeleteOperation } from '../state/operation.ts';
+import { ProcedureId } from '../../procedures/outcome.ts';
+import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';
+import { leaseHex, lockOwnerOf, mayBeLockKey } from '../../state/locks/recognize.ts';
+import type { DeleteOperation } from '../../state/operation.ts';
 
 const RULES: QueueRules<Contender> = {
   holdersOf: (contenders) => [contenders[0]!],
@@ -38,13 +38,11 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
   const queues = new LockQueues(state, observer, RULES);
 
   function join(key: ByteString, record: EtcdRecord, askedAt: number | undefined): void {
-    const { lease, token, value } = record;
-    if (lease === 0 || !mayBeLockKey(key)) return;
-    const owner = leaseHex(valueLeaseId(value));
-    const slash = key.lastIndexOf('/');
-    if (slash !== key.length - owner.length - 1 || !key.endsWith(owner)) return;
+    const owner = lockOwnerOf(key, record);
+    if (owner === undefined) return;
+    const { lease, token } = record;
     const contender = { key, owner, token, lease, askedAt, grantedAt: undefined, holds: false };
-    queues.join(key.slice(0, slash), contender);
+    queues.join(key.slice(0, key.lastIndexOf('/')), contender);
   }
 
   return {

@@ -13,10 +13,10 @@ import {
   type LiveRecord,
   type StateView,
 } from '@lockstep/state-machine';
-import { ProcedureId } from '../procedures/ids.ts';
-import type { Txn } from '../procedures/txn.ts';
-import { heldKeyAt, holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/holds.ts';
-import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../state/keyspaces.ts';
+import { ProcedureId } from '../../procedures/ids.ts';
+import type { Txn } from '../../procedures/txn.ts';
+import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../../state/keyspaces.ts';
+import { heldKeyAt, holdOf, holdPlaceOf, MIRROR_SESSION } from '../../state/locks/recognize.ts';
 
 const TREE_DELETED: LockEnding = {
   kind: 'forced',
