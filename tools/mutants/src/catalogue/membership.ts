@@ -91,8 +91,8 @@ export const MEMBERSHIP: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/leader/leadership.ts',
-        find: 'return [...formation, ...level];',
-        replace: 'return formation;',
+        find: 'return [...bootstrapCommands, ...level];',
+        replace: 'return bootstrapCommands;',
       },
     ],
   },
