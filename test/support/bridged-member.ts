@@ -122,12 +122,15 @@ export async function bridgedMember(level: number, key = 'job', create = createS
       return { token, holds, release: () => etcd.revoke(lease) };
     },
 
-    async zookeeper(lastsMs = LONG): Promise<Contender> {
+    /** With a `mark`, it sees only the children that have it, as kazoo does. */
+    async zookeeper(lastsMs = LONG, mark = ''): Promise<Contender> {
       const client = kept(await ZooKeeper.open(zookeeperPort, lastsMs));
-      const request = body.create('/job/_c_f-lock-', '', EPHEMERAL_SEQUENTIAL);
+      const request = body.create(`/job/_c_f${mark || '-lock-'}`, '', EPHEMERAL_SEQUENTIAL);
       const path = new BodyReader((await client.call(Op.create, request)).body).text();
       const holds = async (): Promise<boolean> =>
-        (await client.children('/job')).every((child) => child.slice(-10) >= path.slice(-10));
+        (await client.children('/job'))
+          .filter((child) => child.includes(mark))
+          .every((child) => child.slice(-10) >= path.slice(-10));
       const token = Number((await client.get(path))!.czxid);
       return { token, holds, release: () => client.call(Op.closeSession, body.none()) };
     },

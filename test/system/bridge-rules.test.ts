@@ -214,6 +214,14 @@ describe('a lock delay', () => {
     await expectClosed(member, next, DELAY_MS);
   });
 
+  it('keeps kazoo waiting after a kazoo holder', async () => {
+    const member = await bridgedMember(4);
+    await member.contenders.zookeeper(undefined, '__lock__');
+    const next = await member.contenders.zookeeper(undefined, '__lock__');
+    await member.redis('LOCK', 'FORCE', 'job', 'DELAY', DELAY_MS);
+    await expectClosed(member, next, DELAY_MS);
+  });
+
   it.each(pairs)('follows the expiry of a %s holder, while %s waits', async (first, second) => {
     const member = await bridgedMember(4);
     await member.redis('LOCK', 'DELAY', 'jo', DELAY_MS);
