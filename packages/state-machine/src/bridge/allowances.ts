@@ -1,5 +1,6 @@
 // What an operator has allowed one bridge. Only the admin port reads it, to decide on warnings.
 import {
+  BinaryFormatError,
   BinaryWriter,
   type ByteString,
   ProcedureFamily,
@@ -46,7 +47,11 @@ export const allow: Procedure<{ name: ByteString; bits: number }, { kind: 'done'
   since: STRICT_BRIDGE_LEVEL,
   name: 'bridge.allow',
   readOnly: false,
-  decode: (reader) => ({ name: reader.byteString(), bits: reader.u8() & KNOWN }),
+  decode(reader) {
+    const [name, bits] = [reader.byteString(), reader.u8()];
+    if (bits !== 0 && (bits & ~KNOWN) === 0) return { name, bits };
+    throw new BinaryFormatError(`bridge allowances ${bits} are empty or unknown`);
+  },
   run(tx, { name, bits }) {
     if (tx.get(BINDINGS, name) === undefined) return { kind: 'unknown' };
     tx.put(ALLOWANCES, name, allowancesOf(tx, name) | bits);
