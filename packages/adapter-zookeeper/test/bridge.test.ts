@@ -1,5 +1,8 @@
 import {
+  Allowance,
+  allowancesOf,
   type BindOutcome,
+  encodeAllow,
   encodeBind,
   encodeRaiseFeatureLevel,
   STRICT_BRIDGE_LEVEL,
@@ -308,6 +311,22 @@ describe('other nodes below a bridged path', () => {
     expect(bridge.join('go-zookeeper/zk', '/job/c')).toBe(ErrorCode.NoAuth);
   });
 
+  test('a lock whose path would be over 4 KiB is refused at every place', () => {
+    const bridge = new Bridge(STRICT_BRIDGE_LEVEL);
+    const places = ['/job/', `/far/${'x'.repeat(1000)}`].map((location) => ({
+      keyspace: ZOOKEEPER_KEYSPACE.id,
+      location,
+    }));
+    bridge.submit(encodeBind({ name: 'job/*', places }));
+    const deep = (levels: number) => `/job${'/a'.repeat(levels)}`;
+    expect(bridge.create(`${deep(2047)}/b`, PERSISTENT)).toBe(ErrorCode.NoAuth);
+    expect(bridge.join('Curator mutex', deep(2047))).toBe(ErrorCode.NoAuth);
+    expect(bridge.cause).toMatch(/4 KiB/);
+    expect(bridge.join('Curator mutex', deep(2046))).toBe(ErrorCode.NoAuth);
+    expect(bridge.cause).toMatch(/mirror cannot be made/);
+    expect(bridge.join('Curator mutex', `/job/${'a'.repeat(3000)}`)).toMatch(/-lock-\d{10}$/);
+  });
+
   test('the list for doctor ends at its limit', () => {
     const bridge = new Bridge(LENIENT, '');
     for (let count = 0; count < 5; count++) bridge.create('/job/n_', BOTH);
@@ -334,4 +353,14 @@ test('the mirrors of the level before keep their names, and their contenders the
     bridge.delete(paths.shift()!);
   }
   expect(bridge.children()).toEqual([]);
+});
+
+test('allowances that are empty or have an unknown bit are malformed', () => {
+  const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+  for (const bits of [0, 4, Allowance.Literal | 128]) {
+    expect(bridge.submit(encodeAllow('job', bits))).toMatchObject({ reason: 'malformed' });
+  }
+  expect(allowancesOf(bridge.world.machine, 'job')).toBe(0);
+  bridge.submit(encodeAllow('job', Allowance.Literal));
+  expect(allowancesOf(bridge.world.machine, 'job')).toBe(Allowance.Literal);
 });

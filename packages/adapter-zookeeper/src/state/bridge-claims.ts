@@ -46,7 +46,11 @@ const CAUSE = {
     'Give each library its own parent, and keep other nodes out of it.',
   nested: 'A client created a node among the contenders of a lock, as a nested lock name does.',
   occupied: 'A client that the bridge cannot queue still has an ephemeral node under the path.',
+  long: 'A client created a node under a bridged path that is longer than 4 KiB.',
 } as const;
+
+/** Finding and creating a lock's missing parents takes time that grows with the square of this. */
+export const LOCK_PATH_BYTES_MAX = 4096;
 
 /** A step of the budget pays for looking at so many children. */
 const CHILDREN_PER_STEP = 4;
@@ -193,6 +197,7 @@ export function admitCreate(change: TreeChange, operation: CreateOperation): Cre
   if (unserved !== undefined) tx.bridge!.reject!(unserved);
   const lock = bridged.at(parent);
   if (lock === undefined) return operation;
+  if (parent.length > LOCK_PATH_BYTES_MAX) tx.bridge!.reject!(claimOf(lock, node.path, CAUSE.long));
   if (!sequential) {
     const outer = disturbedLock(tx, node.path, Boolean(operation.data?.length));
     return outer ? tx.bridge!.reject!(claimOf(outer, node.path, CAUSE.nested)) : operation;

@@ -5,7 +5,13 @@ import { ErrorCode } from '../wire/errors.ts';
 import { baseName, isValidPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
 import { adminChange, createWithParents } from './admin-change.ts';
 import { zookeeperAddress } from './bridge-address.ts';
-import { disturbedLock, isOccupied, isStrict, unservedNodes } from './bridge-claims.ts';
+import {
+  disturbedLock,
+  isOccupied,
+  isStrict,
+  LOCK_PATH_BYTES_MAX,
+  unservedNodes,
+} from './bridge-claims.ts';
 import {
   COMMON_MIRROR,
   CONTENDER,
@@ -101,6 +107,7 @@ export const zookeeperPlace: QueuePlace = {
 };
 
 const canShowAt = (reader: StateReader, location: ByteString): boolean =>
+  location.length <= LOCK_PATH_BYTES_MAX &&
   !COMMON_MIRROR.test(location) &&
   !isOccupied(reader, location) &&
   disturbedLock(reader, location) === undefined;

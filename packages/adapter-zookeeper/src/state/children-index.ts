@@ -11,7 +11,7 @@ const TTL = 3;
 
 /**
  * Derived, member-local: the children of each node, and the nodes that clean-up must look at.
- * Procedures never see it; listings are sorted, since the order of a set depends on history.
+ * Procedures may use only the listings, which are sorted: the order of a set depends on history.
  */
 export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   readonly #families = new Map<ByteString, SortedNames>();
