@@ -73,6 +73,16 @@ it('gives members on one host different ports, later ones too', async () => {
   expect(contents(dir)['admin/run']).toContain('https://127.0.0.1:7090');
 });
 
+it("gives a later member the present admin token, and ports after its neighbours'", async () => {
+  const dir = unused();
+  const { out } = await lockstep('init', 'a=127.0.0.1', '--base-port', '16400', '--dir', dir);
+  expect(out).toContain('a at 127.0.0.1: etcd 16401, zookeeper-tls 16402, redis-tls 16403');
+  fs.writeFileSync(join(dir, 'admin/admin-token'), 'the token after a rotation\n');
+  const added = await lockstepJson('init', '--dir', dir, 'member', 'b=127.0.0.1');
+  expect(added.ports).toMatchObject({ peer: 16406, admin: 16411 });
+  expect(contents(dir)['b/admin-token']).toBe('the token after a rotation\n');
+});
+
 it.each([
   [['n1'], 'write NAME=HOST'],
   [[','], 'write NAME=HOST'],

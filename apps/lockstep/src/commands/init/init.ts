@@ -33,7 +33,14 @@ import {
   SETTINGS_FILE,
   type Shared,
 } from './member-folder.ts';
-import { addressOf, checkName, hostOf, type PlannedMember, planMembers } from './members.ts';
+import {
+  addressOf,
+  basePortOf,
+  checkName,
+  hostOf,
+  type PlannedMember,
+  planMembers,
+} from './members.ts';
 
 export interface InitFlags {
   readonly dir?: string;
@@ -85,6 +92,8 @@ export async function createCluster(words: readonly string[], flags: InitFlags):
     `Wrote ${dir}. Keep it private: its folder ca can issue any certificate.`,
     ...(count % 2 === 0 ? [`${count} members tolerate no more failures than ${count - 1}.`] : []),
     '',
+    ...members.map(portsLine),
+    '',
     "Copy each member's folder to its host, and start it there:",
     '',
     ...members.map((member) => startLine(dir, member)),
@@ -101,7 +110,7 @@ export async function createCluster(words: readonly string[], flags: InitFlags):
 export async function createMember(word: string, flags: InitFlags): Promise<void> {
   const cluster = openCluster(flags);
   const { dir, members: others, memberFolders } = cluster;
-  const [member, ...more] = planMembers([word], others, flags.basePort);
+  const [member, ...more] = planMembers([word], others, flags.basePort ?? basePortOf(others));
   if (member === undefined || more.length > 0) {
     throw new LockstepError('INVALID_OPTION', 'member', `'${word}'`, 'add one member at a time');
   }
@@ -110,7 +119,11 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   const shared: Shared = {
     memberCaPem: read(model, 'member-ca.pem'),
     clientCaPem: read(model, 'client-ca.pem'),
-    adminToken: read(model, 'admin-token'),
+    // A rotation on the members' machines leaves their folders here with the old token.
+    adminToken: read(
+      existsSync(join(dir, ADMIN, 'admin-token')) ? join(dir, ADMIN) : model,
+      'admin-token',
+    ),
     members,
     state: 'existing',
     listen: listenOf(flags),
@@ -123,6 +136,7 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   for (const folder of cluster.clientFolders) replaceFile(join(folder, RUN), runScript(members));
   const admin = `${runOf(join(dir, ADMIN))} lockstep member`;
   report(flags, described(dir, member), [
+    portsLine(member),
     `Wrote ${join(dir, member.name)}. Add the member, copy the folder to its host and start it:`,
     '',
     `  ${admin} add ${member.name} --peer ${shellWord(addressOf(member, 'peer'))} --voter`,
@@ -223,6 +237,11 @@ const runOf = (folder: string): string => shellWord(join(folder, RUN));
 
 const startLine = (dir: string, { name }: PlannedMember): string =>
   `  lockstep serve --config ${shellWord(join(dir, name, SETTINGS_FILE))}`;
+
+function portsLine({ name, host, ports }: PlannedMember): string {
+  const forClients = Object.entries(ports).filter(([port]) => port !== 'peer');
+  return `${name} at ${host}: ${forClients.map((one) => one.join(' ')).join(', ')}`;
+}
 
 const described = (dir: string, member: PlannedMember): object => ({
   ...member,

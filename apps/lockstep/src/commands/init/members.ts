@@ -63,6 +63,14 @@ export function planMembers(
   throw refusal('member', '', 'write NAME=HOST, as in n1=10.0.0.1');
 }
 
+/** The `--base-port` that these members were given; undefined if they have the standard ports. */
+export function basePortOf(members: readonly PlannedMember[]): number | undefined {
+  const numbered = members.filter(
+    ({ ports }) => ports.admin - ports.peer === PORT_NAMES.length - 1,
+  );
+  return numbered.length === 0 ? undefined : Math.min(...numbered.map(({ ports }) => ports.peer));
+}
+
 /** A name is also that of a folder. */
 export function checkName(what: string, name: string): void {
   if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name)) {
