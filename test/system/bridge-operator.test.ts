@@ -245,6 +245,8 @@ describe('an operator of bridges', () => {
     expect((await operator.alarm('bridge-refused'))?.reason).toMatch(reason);
     await operator.remove('vote');
     expect(await operator.alarm('bridge-refused')).toBeUndefined();
+    await operator.add('vote', { zookeeper: null });
+    expect(await operator.alarm('bridge-refused')).toBeUndefined();
   });
 
   it('is refused a bridge past the ACL of a ZooKeeper node', async () => {

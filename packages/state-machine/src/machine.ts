@@ -18,7 +18,8 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { BRIDGE_EXTENSION } from './bridge/procedures.ts';
+import { bridgedLock } from './bridge/bindings.ts';
+import { BRIDGE_EXTENSION, unbind } from './bridge/procedures.ts';
 import { BridgeRefusal, RefusalLog } from './bridge/refusals.ts';
 import {
   type AnyProcedure,
@@ -382,6 +383,7 @@ class Machine extends StoreReader implements StateMachine {
       return voided('no-space');
     }
     const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument);
+    if (procedure.id === unbind.id) this.#refusals.keepOnly((lock) => !!bridgedLock(this, lock));
     return { kind: 'done', result, revision };
   }
 

@@ -43,7 +43,7 @@ export function crossingAlarm(state: StateView, name: ByteString, crossing: stri
     'bridge-authentication',
     `The bridge ${quoted(name)} crosses authentication: ${crossing}. ` +
       'A client of any of its places can read, take and break the lock.',
-    'Remove the bridge and add it again with --without PROTOCOL, or protect all ports alike ' +
+    'Remove the bridge and add it again with --without PROTOCOL, or use only client certificates ' +
       '(docs/operations/security.md#bridges).',
   );
   return allowable(alarm, state, `lockstep bridge allow ${quoted(name)} --cross-authentication`);

@@ -201,7 +201,7 @@ const bind: Procedure<Binding, BindOutcome> = {
   },
 };
 
-const unbind: Procedure<ByteString, BindOutcome> = {
+export const unbind: Procedure<ByteString, BindOutcome> = {
   id: ProcedureFamily.Lock + 2,
   version: 1,
   since: BRIDGE_LEVEL,

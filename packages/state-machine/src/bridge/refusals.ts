@@ -53,6 +53,11 @@ export class RefusalLog {
     if (this.#refusals.size > REFUSALS_MAX) this.#refusals.delete(oldest!);
   }
 
+  /** A bridge that is added again must not inherit the refusals of the former one. */
+  keepOnly(isBridged: (lock: ByteString) => boolean): void {
+    for (const [id, { lock }] of this.#refusals) if (!isBridged(lock)) this.#refusals.delete(id);
+  }
+
   list(): RefusedClaims[] {
     return [...this.#refusals.values()];
   }
