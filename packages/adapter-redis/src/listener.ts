@@ -30,37 +30,41 @@ export interface RedisDoorOptions {
   /** `host:port` to listen on; port 0 lets the system choose. Any of the ports may be left out. */
   readonly address?: string | undefined;
   readonly secure?: SecureAddress | undefined;
-  /** Ports that look like a Sentinel and like a node of a Redis Cluster. */
+  /** Ports in Sentinel mode and in Cluster mode. */
   readonly sentinelAddress?: string | undefined;
   readonly clusterAddress?: string | undefined;
-  /** Ports that are instances of their own, for Redlock; the same number is the same instance at
-   * every member. */
+  /**
+   * Ports that act as independent Redis instances, for Redlock. The same index is the same instance
+   * on every member.
+   */
   readonly redlockAddresses?: readonly string[];
   /** Name of the master that Sentinels list; `mymaster` by default. */
   readonly sentinelName?: string;
   readonly clock: Clock;
   readonly random: Random;
-  /** Password of the default user; left out or empty: none is asked for. */
+  /** Password of the default user. If absent or empty, none is required. */
   readonly requirepass?: string | Secrets;
-  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
-  /** Connections at a time; 10,000 by default. */
+  /** Maximum number of open connections; 10,000 by default. */
   readonly clientsMax?: number;
-  /** End of the present call-back by default: one write per connection and turn. */
+  /** Schedules socket writes; `process.nextTick` by default, which batches a callback's replies. */
   readonly scheduler?: Scheduler;
   /** Receives redis.log of scripts (level 0 debug … 3 warning). */
   readonly log?: (level: number, text: string) => void;
 }
 
-/** A door that is open. */
+/** A running Redis server. */
 export interface RedisDoor {
-  /** `host:port` it listens on, the port as chosen. */
+  /** The `host:port` that it listens on, with the actual port. */
   readonly address: string;
   counts?(): ClientCounts;
-  /** Takes nothing new, answers what is in flight and closes each connection behind its last
-   * reply; done when the last one is gone, which a blocked client puts off for ever. */
+  /**
+   * Stops accepting requests, and closes each connection after its last reply. Calls `done` when
+   * all are closed, which a blocked client can delay forever.
+   */
   drain(done: () => void): void;
   close(done: () => void): void;
 }
@@ -69,10 +73,7 @@ const CLIENTS_MAX = 10_000;
 const PROBE_MS = 1000;
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
-/**
- * Opens the Redis port. Fails with ADDRESS_IN_USE or INVALID_OPTION; otherwise `done` gets the
- * open door.
- */
+/** Opens the Redis ports. `done` gets the server, or ADDRESS_IN_USE or INVALID_OPTION. */
 export function startRedisDoor(
   options: RedisDoorOptions,
   done: (error: LockstepError | undefined, door?: RedisDoor) => void,
@@ -155,18 +156,17 @@ function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | '
     return;
   }
   socket.on('data', (chunk) => session.receive(chunk));
-  // A client that has sent all may still be reading.
+  // A client that has half-closed may still be reading.
   socket.allowHalfOpen = true;
   socket.on('end', () => session.receivedAll());
   socket.on('drain', () => session.drained());
-  // Its last reply is sent (QUIT): it is over, whatever its client still does.
+  // The last reply is sent (QUIT), so close the session without waiting for the client.
   socket.on('finish', () => session.close());
-  // The error itself says nothing that the close after it does not.
   socket.on('error', () => session.close());
   socket.on('close', () => session.close());
 }
 
-/** One literal: objects made by a spread that adds fields each have a shape of their own. */
+/** Uses one literal: a spread that adds fields would give each object its own V8 shape. */
 function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clock: Clock): Wire {
   const output = new SocketOutput(socket);
   let probe: Timer | undefined;
@@ -192,7 +192,7 @@ function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clo
   };
 }
 
-/** A socket that is not read does not tell of its end; writing nothing to it does. */
+/** A paused socket does not report a disconnect, but an empty write to it does. */
 function probeWhileUnread(socket: Socket, clock: Clock): Timer {
   const probe = () => {
     if (socket.writable && socket.writableLength === 0) socket.write('');

@@ -20,7 +20,7 @@ const COMMANDS = wordsOf(`arcount ardel ardelrange arget argetrange argrep arinf
   trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr
   vsim xack xackdel xautoclaim xcfgset xclaim xdelex xgroup xidmprecord xnack xpending xreadgroup`);
 
-/** Of commands that Lockstep has. */
+/** Missing subcommands of commands that Lockstep has. */
 const SUBCOMMANDS = wordsOf(`acl|help client|help client|import-source cluster|addslots
   cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations cluster|count-failure-reports
   cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslot
@@ -38,9 +38,9 @@ const MODULE_COMMAND = /^\w+\.[\w.-]+$/;
 export const isAbsentCategory = (name: ByteString): boolean => CATEGORIES.has(name);
 
 /**
- * Whether a rule's name, in lower case and without its sign, means something in Redis or Valkey
- * that Lockstep lacks. Such a rule is kept and matches no command. A misspelled name is not among
- * them, since a mistyped `-flushall` would leave the command allowed.
+ * Whether a rule (lower case, without its sign) names something that only Redis or Valkey has. Such
+ * a rule is kept and matches no command. Unknown names are refused instead, because a mistyped
+ * `-flushall` would leave the command allowed.
  */
 export function isAbsentName(name: ByteString): boolean {
   if (name.startsWith('@')) return isAbsentCategory(name.slice(1));

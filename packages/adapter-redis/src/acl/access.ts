@@ -9,10 +9,10 @@ import { isInCategory } from './categories.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
 
-/** Of two selectors that refuse, Redis tells what the one says that came further. */
+/** If all selectors refuse, Redis reports the refusal that got furthest in this order. */
 const STEPS: readonly Refusal['reason'][] = ['auth', 'command', 'key', 'channel'];
 
-/** For each word that a selector looks through. */
+/** Matcher steps per argument that a selector checks. */
 const WORD_STEPS = 4;
 
 /** What a user may do. */
@@ -29,7 +29,7 @@ export class Access {
     resolve: Resolve,
     matcher = new Matcher(),
   ): Refusal | undefined {
-    // Whoever may not log in can never be allowed anything.
+    // Authentication commands are always allowed, or a client could never gain permissions.
     if (hasFlag(spec, 'no_auth')) return undefined;
     let furthest: Refusal = { reason: 'auth', object: '' };
     for (const selector of this.#selectors) {
@@ -41,7 +41,7 @@ export class Access {
     return furthest;
   }
 
-  /** Whether one selector allows both the command and to read every key. */
+  /** Whether a single selector allows both the command and reading every key. */
   allowsReadingAll(argv: readonly ByteString[], resolve: Resolve, matcher: Matcher): boolean {
     const spec = resolve(argv);
     if ('kind' in spec) return false;
@@ -50,7 +50,6 @@ export class Access {
     );
   }
 
-  /** Whether somebody who listens to that may go on. */
   allowsChannel(channel: ByteString, isPattern: boolean, matcher: Matcher): boolean {
     return this.#selectors.some((selector) => selector.allowsChannel(channel, isPattern, matcher));
   }
@@ -60,7 +59,7 @@ export class Access {
   }
 }
 
-/** True when nothing is refused, so that nobody need look what a command touches. */
+/** True if everything is allowed, so that commands need no check. */
 export function isUnlimited([root]: readonly [Selector, ...Selector[]]): boolean {
   const allCommands = root.allCommands && root.rules.length === 0;
   return allCommands && hasAllKeys(root) && hasAllChannels(root);
@@ -69,7 +68,7 @@ export function isUnlimited([root]: readonly [Selector, ...Selector[]]): boolean
 class SelectorAccess {
   readonly #selector: Selector;
   readonly #allKeys: boolean;
-  /** Answers by name, for commands whose arguments do not count. */
+  /** Cached results by command name, for commands whose arguments do not affect the result. */
   readonly #commands = new Map<string, boolean>();
 
   constructor(selector: Selector) {
@@ -139,12 +138,12 @@ class SelectorAccess {
       return { reason: 'key', object: resource };
     }
     if (spec.wraps !== undefined) {
-      // The lock that guards is looked at; keys of the command inside are that one's affair.
+      // GUARD reads its lock. The inner command's keys are checked with that command.
       if (raisesFence(argv) || this.allowsKey(argv[1]!, { read: true, write: false }, matcher))
         return;
       return { reason: 'key', object: argv[1]! };
     }
-    // Words that do not tell the keys are refused by the command itself.
+    // If the arguments are too malformed to find the keys, the command itself fails.
     const keys = keysOf(spec, argv, resolve) ?? [];
     const refused = keys.find(
       (key, at) => !this.allowsKey(key, keyAccess(spec, argv, at), matcher),
@@ -170,7 +169,7 @@ class SelectorAccess {
     return refused === undefined ? undefined : { reason: 'channel', object: refused };
   }
 
-  /** A pattern must be one of the user's, word for word. */
+  /** A PSUBSCRIBE pattern must equal one of the user's patterns. */
   allowsChannel(channel: ByteString, isPattern: boolean, matcher: Matcher): boolean {
     const { channels } = this.#selector;
     matcher.steps += 1 + channels.length;
@@ -186,8 +185,8 @@ function channelsOf(name: string, argv: readonly ByteString[]): readonly ByteStr
 }
 
 /**
- * The resource whose mark GUARD HIGH raises or LOCK UNFENCE forgets: as good as a key, and that of
- * a key (`redis/0/name`) is the key itself.
+ * The resource whose high-water mark GUARD HIGH raises or LOCK UNFENCE removes. It is authorized
+ * like a key, and `redis/0/name` counts as the key `name`.
  */
 function fenceResource(spec: CommandSpec, argv: readonly ByteString[]): ByteString | undefined {
   const isFence = spec.name === 'lock|unfence' || (spec.name === 'guard' && raisesFence(argv));
@@ -201,7 +200,7 @@ const LOST = {
   channel: 'no permission to access one of the channels used as arguments',
 } as const satisfies Record<Refusal['reason'], string>;
 
-/** What EXEC says of a command that was allowed when MULTI took it. */
+/** EXEC's error for a command that was still allowed when MULTI queued it. */
 export function permissionLost({ reason }: Refusal): ByteString {
   return (
     'NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC ' +
@@ -209,7 +208,6 @@ export function permissionLost({ reason }: Refusal): ByteString {
   );
 }
 
-/** What the client is told. */
 export function noPermission({ reason, object, isUndecided }: Refusal): ByteString {
   if (isUndecided)
     return 'NOPERM checking the rules of this user takes too long: use fewer or shorter keys';

@@ -37,7 +37,7 @@ const NAMED: Readonly<Record<string, string>> = {
   dangerous: 'info keys flushdb flushall sentinel sort sort_ro restore swapdb',
 };
 
-/** Their flags say how they reach the log, not what they do to data. */
+/** The flags of these commands say how they reach the log, not what they do to data. */
 const NO_DATA =
   /^(eval|fcall|script\||acl\||function\|(list|dump|stats)|watch$|time$|config\||guard$)/;
 

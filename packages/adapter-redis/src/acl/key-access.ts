@@ -1,13 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, hasFlag } from '../state/command.ts';
 
-/** What a command does with the data of a key: both needed for `~`, one for `%R~` and `%W~`. */
+/** The permissions that a command needs on a key. `~` grants both, `%R~` and `%W~` one each. */
 export interface KeyAccess {
   readonly read: boolean;
   readonly write: boolean;
 }
 
-/** Tells nothing of the data itself: whether it is there, its type, how long it is. */
+/** For commands that reveal only metadata: existence, type or length. */
 const NEITHER: KeyAccess = { read: false, write: false };
 export const READ: KeyAccess = { read: true, write: false };
 const WRITE: KeyAccess = { read: false, write: true };
@@ -19,7 +19,7 @@ const LENGTHS = names(
   'memory|usage strlen sismember scard hexists hstrlen hlen llen zcard xlen exists touch type ' +
     'object|encoding object|refcount object|idletime object|freq watch',
 );
-/** They change the data and answer with some of it, or with whether it is what was expected. */
+/** Commands that change data and reveal some of it, by returning or comparing it. */
 const READ_AND_WRITE = names(
   'incr decr incrby decrby incrbyfloat getset getex getdel hincrby hincrbyfloat zincrby move ' +
     'spop lpop rpop lmpop blpop brpop blmpop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop ' +
@@ -31,11 +31,11 @@ const STORE = names(
   'sinterstore sunionstore sdiffstore zrangestore zunionstore zinterstore zdiffstore',
 );
 
-/** Words whose reply tells something of the former value, and the commands that know them. */
+/** Commands that also need read permission if one of the COMPARES options is given. */
 const COMPARING = names('set expire pexpire expireat pexpireat');
 const COMPARES = /^(GET|IFEQ|IFNE|IFDEQ|IFDNE)$/i;
 
-/** What the command does with its key number `at`, the flags of Redis' key specifications. */
+/** The access to the command's key number `at`, following Redis's key specifications. */
 export function keyAccess(spec: CommandSpec, argv: readonly ByteString[], at: number): KeyAccess {
   const { name } = spec;
   if (LENGTHS.has(name)) return NEITHER;

@@ -10,7 +10,7 @@ const byCommand = (rows: Readonly<Record<string, string>>): ReadonlyMap<string, 
     Object.entries(rows).flatMap(([value, names]) => names.split(' ').map((name) => [name, value])),
   );
 
-/** Flags that say more than the rights that a key takes; behind a comma, those of further keys. */
+/** Flags that `keyAccess` cannot derive. The flags after a comma apply to the further keys. */
 const FLAGS = byCommand({
   'OW insert': 'setnx msetnx',
   'OW update': 'mset msetex setex psetex restore',
@@ -30,7 +30,7 @@ const FLAGS = byCommand({
   'RW update,RO access': 'sinterstore',
 });
 
-/** Their second argument counts their keys; of others that count them it is the first. */
+/** Commands whose key count is the second argument instead of the first. */
 const COUNTED_SECOND = /^(eval|fcall|b[lz]mpop)/;
 
 const map = (...items: Reply[]): Reply => ({ kind: 'map', items });
@@ -51,7 +51,7 @@ function flagsOf(spec: CommandSpec, argv: readonly ByteString[] = []): readonly 
   return FLAGS.get(spec.name)?.split(',') ?? [write ? `RW${access} update` : `RO${access}`];
 }
 
-/** Key specifications of COMMAND INFO: where the keys stand, and what is done with them. */
+/** The key specifications of COMMAND INFO: where the keys are, and how they are accessed. */
 export function keySpecs(spec: CommandSpec): Reply[] {
   const { name, keys } = spec;
   const [first, last, step] = keys;
@@ -73,7 +73,7 @@ export function keySpecs(spec: CommandSpec): Reply[] {
   return [keySpec(flags, index(COUNTED_SECOND.test(name) ? 2 : 1), counted())];
 }
 
-/** COMMAND GETKEYSANDFLAGS, for words in which `keysOf` has found the keys. */
+/** COMMAND GETKEYSANDFLAGS, for arguments in which `keysOf` has found the keys. */
 export function keysWithFlags(
   spec: CommandSpec,
   argv: readonly ByteString[],

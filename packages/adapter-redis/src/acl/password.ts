@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { type ByteString, fromByteString } from '@lockstep/model';
 
-/** As Redis keeps passwords: SHA-256 in lower-case hex. */
+/** SHA-256 in lower-case hex, as in Redis. */
 export function hashPassword(password: ByteString): ByteString {
   return createHash('sha256').update(fromByteString(password)).digest('hex');
 }
 
-/** Words of ACL SETUSER as the log may hold them: a digest for each password. */
+/** Replaces the passwords in ACL SETUSER with their digests, so that none reaches the log. */
 export function sealPasswords(argv: readonly ByteString[]): ByteString[] {
   return argv.map((word, i) => {
     if (i < 3) return word;

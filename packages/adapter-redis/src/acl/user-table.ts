@@ -15,22 +15,22 @@ import { USERS_TABLE } from '../state/keyspace-numbers.ts';
 import { Access, isUnlimited } from './access.ts';
 import { modifyUser, NEW_USER, type User } from './user.ts';
 
-/** A user as the modifiers that make it, the form of ACL LIST. */
+/** A user, stored as the modifiers that ACL LIST shows. */
 export interface UserRecord {
-  /** Commands carry it. A user that is deleted and made again has another one. */
+  /** Commands carry this number. A user that is deleted and recreated gets a new one. */
   readonly principal: Principal;
   readonly modifiers: readonly ByteString[];
 }
 
 /** The member itself, for commands that no client asked for. */
 export const MEMBER: Principal = 1;
-/** The default user after a login, or on a connection that was let in without. */
+/** The default user, after AUTH or on a connection that needed no password. */
 export const DEFAULT_PRINCIPAL: Principal = 2;
 export const DEFAULT_NAME: ByteString = 'default';
-/** Its record, which is no user, holds the highest principal given so far. */
+/** This key's record is not a user. It holds the highest principal issued. */
 export const COUNTER_KEY: ByteString = '';
 
-/** The default user until somebody changes it. */
+/** The default user until ACL SETUSER changes it. */
 const OPEN_USER: User = ['on', 'nopass', 'allkeys', 'allchannels', 'allcommands'].reduce(
   modifyUser,
   NEW_USER,
@@ -38,11 +38,11 @@ const OPEN_USER: User = ['on', 'nopass', 'allkeys', 'allchannels', 'allcommands'
 
 const NOBODY = new Access([]);
 
-/** Users as commands want them: what may this principal do. */
+/** Looks up users by name, and permissions by principal. */
 class UserIndex implements KeyspaceIndex<UserRecord> {
   readonly #names = new Map<Principal, ByteString>();
   readonly #users = new Map<ByteString, User>();
-  /** Worked out when first asked for; null: everything. */
+  /** Filled lazily. Null means unrestricted. */
   readonly #accesses = new Map<Principal, Access | null>();
 
   changed(
@@ -52,7 +52,7 @@ class UserIndex implements KeyspaceIndex<UserRecord> {
   ): void {
     if (name === COUNTER_KEY) return;
     if (before !== undefined) this.#names.delete(before.value.principal);
-    // Few change and seldom; the default user has an access before it has a record.
+    // Clear all: changes are rare, and the default user is cached even without a record.
     this.#accesses.clear();
     this.#users.delete(name);
     if (after === undefined) return;
@@ -64,13 +64,13 @@ class UserIndex implements KeyspaceIndex<UserRecord> {
     return this.#users.get(name) ?? (name === DEFAULT_NAME ? OPEN_USER : undefined);
   }
 
-  /** Whether connections are let in without a login. */
+  /** Whether connections need no authentication. */
   get isOpen(): boolean {
     const user = this.#users.get(DEFAULT_NAME);
     return user === undefined || (user.enabled && user.nopass);
   }
 
-  /** Undefined: everything. */
+  /** Returns undefined if the principal is unrestricted. */
   accessOf(principal: Principal): Access | undefined {
     if (this.#users.size === 0 || principal === MEMBER) return undefined;
     if (principal === ANONYMOUS) return this.isOpen ? this.accessOf(DEFAULT_PRINCIPAL) : NOBODY;
@@ -111,7 +111,7 @@ export const userKeyspace: KeyspaceDefinition<UserRecord> = {
 let recentReader: StateReader | undefined;
 let recentIndex: UserIndex | undefined;
 
-/** Every command asks, mostly to hear that there are no users: the last answer is kept. */
+/** Caches the last index, because every command asks for it. */
 export function usersOf(reader: StateReader): UserIndex {
   if (reader !== recentReader || recentIndex === undefined) {
     recentReader = reader;
@@ -120,12 +120,12 @@ export function usersOf(reader: StateReader): UserIndex {
   return recentIndex;
 }
 
-/** Whether everybody may do everything without a login. */
+/** Whether unauthenticated clients are unrestricted. */
 export function isRedisOpen(reader: StateReader): boolean {
   return usersOf(reader).accessOf(ANONYMOUS) === undefined;
 }
 
-/** What commands of that user carry; ANONYMOUS for one that does not exist. */
+/** Returns ANONYMOUS for a user that does not exist. */
 export function principalOf(reader: StateReader, name: ByteString): Principal {
   if (name === DEFAULT_NAME) return DEFAULT_PRINCIPAL;
   return reader.get(userKeyspace, name)?.value.principal ?? ANONYMOUS;

@@ -8,22 +8,22 @@ export interface KeyPattern {
   readonly write: boolean;
 }
 
-/** Commands with the keys and channels they may touch; a command needs one selector that has it. */
+/** A set of permissions. One selector must allow a command with all its keys and channels. */
 export interface Selector {
-  /** What holds for commands that no rule names: +@all or -@all. */
+  /** The default for commands that no rule matches: +@all or -@all. */
   readonly allCommands: boolean;
-  /** `+get`, `-@admin`, `+config|get` …: the last that fits decides. */
+  /** For example `+get`, `-@admin` or `+config|get`. The last match takes precedence. */
   readonly rules: readonly ByteString[];
   readonly keys: readonly KeyPattern[];
   readonly channels: readonly ByteString[];
 }
 
-/** What ACL SETUSER makes of a user, as Redis 7 has it. */
+/** An ACL user, as in Redis 7. */
 export interface User {
   readonly enabled: boolean;
-  /** Any password is right. */
+  /** Any password is accepted. */
   readonly nopass: boolean;
-  /** `sanitize-payload`, its opposite, or nothing: taken and shown, since no value is restored. */
+  /** `sanitize-payload`, `skip-sanitize-payload` or empty. It is shown, but has no effect. */
   readonly payload: ByteString;
   /** SHA-256 in lower-case hex. */
   readonly passwords: readonly ByteString[];
@@ -33,7 +33,6 @@ export interface User {
 
 const NOTHING: Selector = { allCommands: false, rules: [], keys: [], channels: [] };
 
-/** A user nobody has said anything of. */
 export const NEW_USER: User = {
   enabled: false,
   nopass: false,
@@ -42,7 +41,6 @@ export const NEW_USER: User = {
   selectors: [NOTHING],
 };
 
-/** Everything: the pattern that makes all others superfluous. */
 const ALL = '*';
 const EVERY_KEY: KeyPattern = { pattern: ALL, read: true, write: true };
 const HASH = /^[0-9a-f]{64}$/;
@@ -61,12 +59,12 @@ function superfluous(kind: 'key' | 'channel'): string {
   );
 }
 
-/** What C calls a space: beyond ASCII such bytes are parts of letters. */
+/** Matches NUL and ASCII whitespace only. Higher bytes may be part of a UTF-8 character. */
 export function hasSpace(text: ByteString): boolean {
   return /[\0\t-\r ]/.test(text);
 }
 
-/** The user after one modifier of ACL SETUSER. Names of commands are the caller's affair. */
+/** Applies one modifier of ACL SETUSER. The caller validates command names. */
 export function modifyUser(user: User, word: ByteString): User {
   const [root, ...others] = user.selectors;
   switch (word.toLowerCase()) {
@@ -171,11 +169,11 @@ function withPattern(selector: Selector, { pattern, read, write }: KeyPattern): 
   };
   const keys = known === undefined ? [...selector.keys, joined] : selector.keys.with(at, joined);
   const next = { ...selector, keys };
-  // `%R~*` and `%W~*` are `~*`, which stands alone: others beside it could not be read back.
+  // `%R~*` plus `%W~*` is `~*`. Drop the other patterns: after `~*` they could not be parsed back.
   return hasAllKeys(next) ? { ...selector, keys: [EVERY_KEY] } : next;
 }
 
-/** A rule replaces those before it that it covers. */
+/** A new rule replaces the earlier rules that it covers. */
 function withRule(rules: readonly ByteString[], added: ByteString): ByteString[] {
   const name = added.slice(1);
   const covered = (rule: ByteString) => rule.slice(1) === name || rule.startsWith(`${name}|`, 1);
@@ -190,9 +188,7 @@ export function hasAllChannels({ channels }: Selector): boolean {
   return channels.includes(ALL);
 }
 
-// ---- as ACL LIST shows it, which makes the same user again ------------------------------------
-
-/** Modifiers that make this user of a new one. */
+/** The modifiers that recreate this user, as ACL LIST shows them. */
 export function describeUser(user: User): ByteString[] {
   const { enabled, nopass, payload, passwords, selectors } = user;
   const [root, ...others] = selectors;
@@ -225,9 +221,6 @@ export function describeCommands({ allCommands, rules }: Selector): ByteString[]
   return [allCommands ? '+@all' : '-@all', ...rules];
 }
 
-// ---- errors -------------------------------------------------------------------------------------
-
-/** What ACL SETUSER answers to a word it cannot use. */
 export class ModifierError extends CommandError {
   readonly reason: string;
 

@@ -35,8 +35,7 @@ const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
   'via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis ' +
   'configuration file set) in order to store users in the Redis configuration.';
-/** Every command of a user is held against its rules, and all users are looked through when one is
- * changed. */
+/** Each command is checked against its user's rules, and each user change scans all users. */
 const RULES_MAX = 1000;
 const USERS_MAX = 10_000;
 const USER_STEPS = 20;
@@ -45,7 +44,7 @@ const UNKNOWN_COMMAND = 'Unknown command or category name in ACL';
 
 type Table = ReadonlyMap<string, SessionCommand>;
 
-/** Everybody by name, the default user always among them. */
+/** All users sorted by name, always including the default user. */
 function everybody(execution: Execution): [name: ByteString, user: User][] {
   const { reader } = execution;
   execution.spend(USER_STEPS * reader.size(userKeyspace));
@@ -57,9 +56,9 @@ function everybody(execution: Execution): [name: ByteString, user: User][] {
   return [...names].sort().map((name) => [name, usersOf(reader).user(name)!]);
 }
 
-/** ACL commands over the table whose commands they are about. */
+/** `table` holds the commands that ACL rules may name. */
 export function aclCommands(table: Table): readonly SessionCommand[] {
-  /** Names of commands, and the feature level from which all members know each. */
+  /** The feature level that each command name requires. */
   const known = new Map<string, number>();
   for (const { name, level, subcommands } of table.values()) {
     known.set(name, level ?? 0);
@@ -76,7 +75,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     if (name.startsWith('@')) {
       if (name === '@all' || CATEGORIES.includes(name.slice(1))) return;
     } else if ((known.get(name) ?? Number.POSITIVE_INFINITY) <= featureLevel) return;
-    // `+select|0`: a command without subcommands, with one first argument; taken away as a whole.
+    // `+select|0` allows one first argument of a command without subcommands. `-` cannot do that.
     else {
       const [command, argument, more] = name.split('|');
       const found = table.get(command!);
@@ -130,7 +129,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     return canLogIn && new Access(user.selectors).refuses(spec, [], () => spec) === undefined;
   };
 
-  /** Users outlive every restart here: nobody may lock everybody out for good. */
+  /** Users survive restarts, so refuse a change that would leave no administrator. */
   function requireKeeper(
     execution: Execution,
     changed: readonly ByteString[],
@@ -241,7 +240,7 @@ function own(
 
 const NO_KEYS = [0, 0, 0] as const;
 
-/** Refuses too many; those in parentheses count one by one. Each is compared with the others. */
+/** Limits and charges for rules, including those in selectors. Each is compared with the rest. */
 function spendOnRules(execution: Execution, words: readonly ByteString[]): void {
   const bytes = words.reduce((sum, word) => sum + word.length, 0);
   execution.spend(bytes);
@@ -251,14 +250,14 @@ function spendOnRules(execution: Execution, words: readonly ByteString[]): void 
   execution.spend((3 * count * (count + (bytes >> 8))) >> 3);
 }
 
-/** Valkey lists every selector with `alldbs`, which is how all of them are here. */
+/** Drops `alldbs`, which Valkey lists on every selector. Here it always applies. */
 function withoutAllDbs(words: readonly ByteString[]): ByteString[] {
   return words
     .filter((word) => word.toLowerCase() !== 'alldbs')
     .map((word) => (word.startsWith('(') ? word.replace(/(?<=^\(| )alldbs(?= |\)$)/gi, '') : word));
 }
 
-/** A selector that came as several arguments is one modifier. */
+/** Joins a selector that was sent as several arguments into one modifier. */
 function joinSelectors(words: readonly ByteString[]): ByteString[] {
   const joined: ByteString[] = [];
   let open: ByteString | undefined;

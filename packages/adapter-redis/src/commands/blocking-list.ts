@@ -40,7 +40,7 @@ function lmpop(execution: Execution, argv: readonly ByteString[]): Reply {
   return NULL_ARRAY;
 }
 
-/** By name, for their waiters. */
+/** By command name, so that a waiter can find its command. */
 export const blockingListPops: ReadonlyMap<string, BlockingPop> = new Map([
   ['blpop', popFrom('head')],
   ['brpop', popFrom('tail')],
@@ -84,7 +84,7 @@ export const blockingListPops: ReadonlyMap<string, BlockingPop> = new Map([
   ],
 ]);
 
-/** Pushes the items of a reply `[key, item or items]` back where they came from. */
+/** Gives back the items of a reply `[key, item or items]` to the end that they came from. */
 function pushBack(endOfWords: (argv: readonly ByteString[]) => End): Pick<CommandSpec, 'giveBack'> {
   return {
     giveBack: (argv, result) => {

@@ -49,7 +49,7 @@ function zmpop(execution: Execution, argv: readonly ByteString[]): Reply {
   return NULL_ARRAY;
 }
 
-/** By name, for their waiters. */
+/** By command name, so that a waiter can find its command. */
 export const blockingSortedSetPops: ReadonlyMap<string, BlockingPop> = new Map([
   ['bzpopmin', popFrom(false)],
   ['bzpopmax', popFrom(true)],
@@ -68,7 +68,7 @@ export const blockingSortedSetPops: ReadonlyMap<string, BlockingPop> = new Map([
   ],
 ]);
 
-/** Adds members of a reply `[key, member, score]` or `[key, [[member, score] …]]` again. */
+/** Puts back the members of a reply `[key, member, score]` or `[key, [[member, score] …]]`. */
 function giveBack(_: readonly ByteString[], result: unknown): ByteString[] | undefined {
   if (!Array.isArray(result)) return undefined;
   const [key, ...taken] = result as [ByteString, ...Reply[]];

@@ -12,14 +12,13 @@ import { parseFloatStrict } from '../wire/float.ts';
 import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
 
 /**
- * A command that takes something out of the first of its keys that has anything, and waits in the
- * queues of all of them when none has. Its waiter keeps the words: when one of the keys changes,
- * the command runs again at that place, oldest waiter first.
+ * A command that pops from the first non-empty key, or else waits in the queues of all its keys.
+ * The waiter stores the arguments. When a key changes, waiters retry the pop, oldest first.
  */
 export interface BlockingPop {
   readonly kind: 'list' | 'zset';
   readonly timeout: (argv: readonly ByteString[]) => ByteString;
-  /** Keys waited for, in the order in which they are tried; throws on other words it refuses. */
+  /** The keys in the order in which they are tried. Throws if other arguments are invalid. */
   readonly keys: (argv: readonly ByteString[]) => readonly ByteString[];
   readonly take: (
     execution: Execution,
@@ -27,13 +26,13 @@ export interface BlockingPop {
     key: ByteString,
     value: Collection,
   ) => Reply;
-  /** Reply inside MULTI and scripts, where nothing waits; the time-out's is always a null array. */
+  /** The reply in MULTI and scripts, where nothing blocks. A timeout always gives a null array. */
   readonly none?: Reply;
 }
 
 const NO_TIMEOUT = 'ERR timeout is not a float or out of range';
 
-/** Seconds with fractions as milliseconds; 0 waits for ever. */
+/** Converts fractional seconds to milliseconds. 0 means wait forever. */
 function timeoutMs(text: ByteString): number {
   const seconds = parseFloatStrict(text);
   if (seconds === undefined) throw new CommandError(NO_TIMEOUT);
@@ -68,14 +67,14 @@ function blockingCommand(pop: BlockingPop): DataCommand {
 
 const waiterKind = (kind: CollectionKind) => `redis.pop-${kind}`;
 
-/** The waiters behind `pops`, by lower-case command name. */
+/** `pops` is keyed by lower-case command name. */
 export function popWaiterKinds(
   pops: ReadonlyMap<string, BlockingPop>,
   executionOf: (tx: Transaction, db: number) => Execution,
 ): readonly WaiterKind[] {
   return (['list', 'zset'] as const).map((kind) => ({
     name: waiterKind(kind),
-    // Whoever finds nothing at a key leaves nothing for those behind it.
+    // If one waiter finds the key empty, so will all later ones.
     strict: true,
     serve(tx: Transaction, waiter: Waiter): Reply | undefined {
       const found = waiter.keys.find((key) => isKind(tx, waiter, key, kind));
@@ -87,7 +86,7 @@ export function popWaiterKinds(
       try {
         return pop.take(execution, argv, found, getCollection(execution, found, kind)!);
       } catch (failure) {
-        // BLMOVE to a key that has become something else: its client is told, the item stays.
+        // BLMOVE's target now has another type. The client gets the error, and the item stays.
         if (failure instanceof CommandError) return failure.reply;
         throw failure;
       }
@@ -97,7 +96,7 @@ export function popWaiterKinds(
 
 function isKind(tx: Transaction, waiter: Waiter, key: ByteString, kind: CollectionKind): boolean {
   const record = tx.get(keyspaceOf(databaseOf.get(waiter.keyspace)!), key);
-  // What was there before its name came to show a token is hidden from commands.
+  // A virtual token key hides any value that was stored under its name before.
   return record?.value.kind === kind && lockOfVirtualKey(tx, key) === undefined;
 }
 
@@ -106,7 +105,6 @@ function readWords(args: Uint8Array): ByteString[] {
   return Array.from({ length: reader.varint() }, () => reader.byteString());
 }
 
-/** The line of the command table for such a command. */
 export function blockingSpec(
   name: string,
   arity: number,

@@ -10,7 +10,7 @@ import { redirectionOf, trackingRows } from './tracking.ts';
 
 const BAD_NAME = 'ERR Client names cannot contain spaces, newlines or special characters.';
 
-/** Printable and without spaces, since CLIENT LIST separates by them. */
+/** Printable and without spaces, which separate the fields of CLIENT LIST. */
 export function isClientName(name: ByteString): boolean {
   return /^[!-~]*$/.test(name);
 }
@@ -41,11 +41,11 @@ function flagsOf(session: DoorSession): string {
   return flags === '' ? 'N' : flags;
 }
 
-/** There may be thousands of lines. */
+/** Truncates names, because CLIENT LIST may have thousands of lines. */
 const SHOWN_BYTES_MAX = 512;
 const shown = (name: ByteString) => name.slice(0, SHOWN_BYTES_MAX);
 
-/** One line of CLIENT LIST. Node.js does not tell the `fd` of a socket. */
+/** One line of CLIENT LIST. `fd` is 0 because Node.js does not expose it. */
 export function describeClient(session: DoorSession): ByteString {
   const nowMs = session.door.clock.monotonicMs();
   const seconds = (sinceMs: number) => Math.floor((nowMs - sinceMs) / 1000);
@@ -80,7 +80,7 @@ function list(session: DoorSession, argv: readonly ByteString[]): Reply {
       if (typeof id !== 'number' || id <= 0) throw new CommandError('ERR Invalid client ID');
       return id;
     });
-    // Each once: a line takes longer to write than its ID.
+    // Drop duplicates, so that a short request cannot produce a huge reply.
     const wanted = new Set(ids);
     chosen = [...wanted].map((id) => sessions.get(id)).filter((found) => found !== undefined);
     elsewhere = elsewhere.filter(([id]) => wanted.has(id));
@@ -165,7 +165,7 @@ type Victim = Pick<
   'id' | 'address' | 'localAddress' | 'user' | 'connectedMs' | 'subscribed'
 >;
 
-/** A subscriber of another member, from its line. Its age is not known, so MAXAGE spares it. */
+/** Parses the line of another member's subscriber. Its age is unknown, so MAXAGE spares it. */
 function victimOf(id: number, line: ByteString): Victim {
   const field = (name: string) => line.split(` ${name}=`, 2)[1]?.split(' ', 1)[0] ?? '';
   return {
@@ -252,7 +252,7 @@ function unpause({ door }: DoorSession): Reply {
   return OK;
 }
 
-/** Eviction and access times do not exist here, so both settings hold already. */
+/** NO-EVICT and NO-TOUCH have no effect: there is no eviction, and no access time. */
 function acceptOnOff(_: DoorSession, argv: readonly ByteString[]): Reply {
   return /^(on|off)$/i.test(argv[2]!) ? OK : error(SYNTAX_ERROR);
 }

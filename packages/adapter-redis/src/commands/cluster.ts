@@ -8,7 +8,7 @@ const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled')
 const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member remove');
 
 interface Shard {
-  /** The leader: it has all slots. */
+  /** The leader, which is shown as owning all slots. */
   readonly master: FacedMember;
   readonly replicas: readonly FacedMember[];
 }
@@ -115,7 +115,7 @@ const subcommands = new Map(
   ]),
 );
 
-/** Every member serves every key: nobody is sent elsewhere. */
+/** These have no effect: every member serves every key, so no client is redirected. */
 const connectionModes = ['readonly', 'readwrite', 'asking'].map(
   (name): SessionCommand => ({
     name,

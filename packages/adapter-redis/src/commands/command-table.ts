@@ -71,10 +71,10 @@ const groups: readonly (readonly SessionCommand[])[] = [
   guardCommands,
 ];
 
-/** Every command of this door by lower-case name, COMMAND itself included. */
+/** Every command by lower-case name. */
 export const commandTable: ReadonlyMap<string, SessionCommand> = buildTable();
 
-/** Also in upper case: to fold a name costs more than to find it. */
+/** Also by upper-case name, because converting a name costs more than looking it up. */
 export const commandsAsTyped: ReadonlyMap<string, SessionCommand> = new Map([
   ...commandTable,
   ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
@@ -91,8 +91,8 @@ function buildTable(): ReadonlyMap<string, SessionCommand> {
 }
 
 /**
- * The command that the words name, or the error that Redis gives for them. A command that some
- * member of the cluster may not know yet is unknown to all.
+ * Returns the command that `argv` names, or Redis's error. A command above the cluster's feature
+ * level is unknown on every member.
  */
 export function resolveCommand(
   argv: readonly ByteString[],
@@ -102,8 +102,8 @@ export function resolveCommand(
 }
 
 /**
- * The same for procedures. A script can store the error that it gets, so that even what it may not
- * call is refused in the words of the oldest member.
+ * `resolveCommand` for procedures. A script can store the error that it gets, so every member must
+ * word it as the oldest one does, even for commands that scripts may not call.
  */
 export function resolveInLog(
   argv: readonly ByteString[],
@@ -117,7 +117,7 @@ function resolveIn(
   argv: readonly ByteString[],
   featureLevel = Number.POSITIVE_INFINITY,
 ): SessionCommand | ErrorReply {
-  // Most clients type names in one case; folding is for the others.
+  // Most clients send names in one case, so try the name as typed first.
   const spec = table.get(argv[0]!) ?? table.get(argv[0]!.toLowerCase());
   if (spec === undefined || (spec.level ?? 0) > featureLevel) return unknownCommand(argv);
   const { subcommands } = spec;
@@ -133,7 +133,7 @@ function resolveIn(
   return withArity(subcommand, argv.length);
 }
 
-/** What the error of an unknown subcommand points to. */
+/** The HELP subcommand, which the error for an unknown subcommand points to. */
 function helpOf({ name, subcommands }: SessionCommand): SessionCommand {
   const lines = [`${name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
   for (const [subcommand, { summary }] of subcommands ?? []) {

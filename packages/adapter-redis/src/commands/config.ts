@@ -19,7 +19,7 @@ import { globFilter } from '../wire/glob.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { type ErrorReply, error, isError, OK, type Reply } from '../wire/reply.ts';
 
-/** There are fewer directives, and each is compared with every pattern. */
+/** Bounds the work, since every directive is matched against every pattern. */
 const PATTERNS_MAX = 1000;
 
 function get(session: DoorSession, argv: readonly ByteString[]): Reply {
@@ -35,7 +35,7 @@ function get(session: DoorSession, argv: readonly ByteString[]): Reply {
   return { kind: 'map', items };
 }
 
-/** Directives that change what apply does, hence options of the cluster; the rest is the door's. */
+/** Directives that change what apply does are cluster options. The rest are local to a member. */
 const REPLICATED: ReadonlyMap<string, ClusterOption<string>> = new Map([
   [NOTIFY_DIRECTIVE, notifyKeyspaceEvents],
   ['fence-key-suffix', fenceKeySuffix],
@@ -49,8 +49,7 @@ interface Setting {
   readonly value: ByteString;
 }
 
-/** Directives beyond the first release's came with this feature level: members of the one before
- * refuse them. */
+/** Below this feature level, members refuse the directives that the first release lacks. */
 const SLOW_LEVEL = 2;
 const FIXED_LEVEL = 2;
 
@@ -62,7 +61,7 @@ function isKnown(name: string, featureLevel: number): boolean {
   return (NUMBERS.has(name) || REPLICATED.has(name)) && featureLevel >= SLOW_LEVEL;
 }
 
-/** Directives to set, or the error for the first that cannot be. */
+/** Returns the directives to set, or the error for the first invalid one. */
 function parseSet(
   { featureLevel }: StateReader,
   argv: readonly ByteString[],
@@ -94,7 +93,7 @@ const ACCEPTED: Readonly<Record<string, string>> = {
   'lock-delay': `use ${lockDelay.form!.words}, or LOCK DELAY`,
 };
 
-/** As it is kept and shown; undefined when it is not accepted. */
+/** The value as it is stored and shown, or undefined if it is invalid. */
 function normalize(name: string, value: ByteString): string | undefined {
   if (name === NOTIFY_DIRECTIVE) return normalizeNotifyFlags(value);
   if (name !== 'lock-delay') return value;

@@ -25,7 +25,7 @@ function ping(session: DoorSession, argv: readonly ByteString[]): Reply {
   return argv[1] ?? PONG;
 }
 
-/** Empty when the words are a database number, so that SELECT works in scripts too. */
+/** Parses SELECT's argument, for connections and scripts. Throws if it is invalid. */
 function databaseArgument(text: ByteString, present: number): number {
   const db = parseInteger(text);
   if (typeof db !== 'number') throw new CommandError('ERR value is not an integer or out of range');
@@ -131,7 +131,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Authenticates the connection.',
     door: auth,
-    // What stands before it is still the former user's.
+    // Earlier requests must finish as the former user.
     exclusive: true,
   },
   {

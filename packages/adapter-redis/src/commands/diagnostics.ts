@@ -10,7 +10,7 @@ const SHOWN_DEFAULT = 10;
 /** The only event that is measured. */
 const EVENT = 'command';
 const RECORD_BYTES = 64;
-/** About what an element of a large collection takes beside its text. */
+/** Estimated overhead per element of a large collection. */
 const ELEMENT_BYTES = 96;
 
 function slowlogGet({ door }: DoorSession, argv: readonly ByteString[]): Reply {
@@ -52,7 +52,7 @@ function history({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   ]);
 }
 
-/** Answers how many events were reset. */
+/** Returns the number of events that were reset. */
 function latencyReset({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   const names = argv.slice(2).map((name) => name.toLowerCase());
   if (door.log.spikes.length === 0 || (names.length > 0 && !names.includes(EVENT))) return 0;
@@ -60,7 +60,7 @@ function latencyReset({ door }: DoorSession, argv: readonly ByteString[]): Reply
   return 1;
 }
 
-/** How many calls took up to how many µs, by command; a container stands for its subcommands. */
+/** Cumulative call counts by duration in µs. A container's name selects all its subcommands. */
 function histogram({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   const names = new Set(argv.slice(2).map((name) => name.toLowerCase()));
   const items: Reply[] = [];
@@ -90,7 +90,7 @@ function doctor({ door }: DoorSession): Reply {
   return { kind: 'verbatim', format: 'txt', text: advice };
 }
 
-/** An estimate, as Redis' own is: the record's bytes, and so much for each element beside it. */
+/** An estimate, as in Redis: the record's bytes, plus a constant per element if it is large. */
 function memoryUsage(execution: Execution, argv: readonly ByteString[]): Reply {
   const samples = argv[4] === undefined ? 0 : parseInteger(argv[4]);
   const known = argv.length === 3 || (argv.length === 5 && argv[3]!.toUpperCase() === 'SAMPLES');

@@ -34,7 +34,7 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { requireInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
 
-/** Steps of the budget for an element that is dumped, and for an entry of a stream either way. */
+/** Budget steps per dumped element, and per stream entry that is dumped or restored. */
 const ELEMENT_STEPS = 60;
 const ENTRY_STEPS = 300;
 
@@ -68,7 +68,7 @@ function dump(execution: Execution, argv: readonly ByteString[]): Reply {
   return withFooter(encodeValue(value));
 }
 
-/** IDLETIME and FREQ are hints for eviction: checked, and of no use where nothing is evicted. */
+/** IDLETIME and FREQ are eviction hints. They are validated, then ignored. */
 function checkHint(word: string, text: ByteString): void {
   const value = requireInteger(text);
   if (value >= 0 && (word === 'IDLETIME' || value <= 255)) return;
@@ -90,7 +90,7 @@ function parseOptions(argv: readonly ByteString[]): ReadonlySet<string> {
   return given;
 }
 
-/** Nothing is at `key`. */
+/** `key` must be absent. */
 function storeValue(execution: Execution, key: ByteString, value: Dumped, expiry?: Expiry): void {
   if (value.kind === 'string') {
     replaceText(execution, key, value.text, expiry);
@@ -128,7 +128,7 @@ function restore(execution: Execution, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-/** The shortest payloads that are refused with these errors; an empty one has a wrong footer. */
+/** The shortest payloads that cause these errors. An empty payload causes WRONG_FOOTER. */
 const STAND_INS = new Map([
   [BAD_FORMAT, withFooter('')],
   [TOO_MUCH, withFooter(`\0\xc3\0${encodeLength(PAYLOAD_BYTES_MAX + 1)}`)],
@@ -136,9 +136,9 @@ const STAND_INS = new Map([
 ]);
 
 /**
- * A bad payload stays out of the log. The door cannot answer by itself, since BUSYKEY goes first
- * and EXEC has the error in its place. It reads all that came at once without giving way, so it
- * works no longer than on a payload that is not compressed: the rest is found under a budget.
+ * Keeps a bad payload out of the log, by replacing it with a short one that causes the same error.
+ * The error must come from apply, because BUSYKEY takes precedence and EXEC reports errors in
+ * order. This check does not yield, so it gives up on a payload that expands a lot.
  */
 function withSoundPayload(argv: readonly ByteString[]): ByteString[] {
   let stepsLeft = (ITEM_STEPS + 1) * argv[3]!.length;

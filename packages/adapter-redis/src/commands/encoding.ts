@@ -5,12 +5,12 @@ import { membersOf } from '../values/members.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
 
-/** Redis' defaults: the most elements, and the longest text, of the compact forms. */
+/** Redis's default limits for its compact encodings: element count and text length. */
 const COMPACT_MAX = { hash: 512, set: 512, zset: 128 } as const;
 const COMPACT_TEXT_MAX = 64;
 const EMBEDDED_TEXT_MAX = 44;
 
-/** OBJECT ENCODING: what Redis would keep the value as. */
+/** OBJECT ENCODING: the encoding that Redis would use for the value. */
 export function encoding(execution: Execution, argv: readonly ByteString[]): Reply {
   const value = execution.get(argv[2]!)?.value;
   if (value === undefined) return null;

@@ -19,11 +19,11 @@ interface Conditions {
   xx: boolean;
   gt: boolean;
   lt: boolean;
-  /** IFEQ: the text that must stand there, as when a lock is extended by its owner. */
+  /** IFEQ: the value that the key must have, as when an owner extends its lock. */
   text?: ByteString;
 }
 
-/** IFEQ came with this feature level; before, the word is unknown to all members. */
+/** Below this feature level, IFEQ is an unknown option. */
 const COMPARING_LEVEL = 2;
 
 function parseConditions({ reader }: Execution, argv: readonly ByteString[]): Conditions {
@@ -57,7 +57,7 @@ function admits(conditions: Conditions, record: RedisRecord, expiry: Expiry): bo
   return true;
 }
 
-/** Two absolute times compare as such: their deadlines hang on the clocks of their entries. */
+/** Compares two absolute times directly, since their deadlines depend on each entry's clocks. */
 function laterBy(expiry: Expiry, record: RedisRecord): number {
   const before = record.value.absolute;
   if (expiry.absolute !== undefined && before?.deadline === record.deadline) {
@@ -88,11 +88,11 @@ function remaining(show: (execution: Execution, record: RedisRecord) => number) 
     if (record === undefined) return -2;
     const { reader, db, time } = execution;
     const isAsked = execution.inScript && show === millisecondsLeft && record.deadline === 0;
-    // Redisson's fenced lock takes a script's -1 for a grant.
+    // The script of Redisson's fenced lock mistakes a PTTL of -1 for a grant.
     const misleads =
       isAsked && hasStrictBindings(reader) && spotAtKey(reader, keyspaceOf(db), argv[1]!);
     if (!misleads && !isMirrorKey(reader, keyspaceOf(db), argv[1]!)) return show(execution, record);
-    // Redisson waits out this time before it asks again, and for ever if there is none.
+    // Redisson waits this long before it retries, and forever if there is no TTL.
     return show(execution, withDeadline(record, time + reader.option(TURN_MS_OPTION)));
   };
 }

@@ -14,7 +14,7 @@ export function guard(session: Standing, argv: readonly ByteString[]): Reply {
   }
   if (argv.length !== 4) return wrongArity('client|fence');
   const token = parseToken(argv[3]!);
-  // GUARD would read it as the name of a mark.
+  // GUARD would parse this key as its HIGH keyword.
   if (argv[2]!.toUpperCase() === 'HIGH') return error("ERR a lock called 'HIGH' cannot guard");
   session.setLockInterest({ ...lockInterest, guard: { db, key: argv[2]!, token } });
   return OK;
@@ -41,7 +41,6 @@ type Row = readonly [
   door: NonNullable<SessionCommand['door']>,
 ];
 
-/** Subcommands of CLIENT about fencing tokens. */
 export const fencingRows: readonly Row[] = [
   ['fence', -3, 'Lets writes through only while a lock is held under that token.', guard],
   ['fencing', -3, 'Tells the token of each lock that this connection takes.', tellTokens],

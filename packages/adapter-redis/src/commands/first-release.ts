@@ -1,6 +1,6 @@
 import type { SessionCommand } from '../local/door-session.ts';
 
-/** Came after the first release, and have no level since they do not enter the log themselves. */
+/** Commands added after the first release that have no `level`, as they never enter the log. */
 const LATER: ReadonlySet<string> = new Set([
   ...['acl', 'function', 'latency', 'memory', 'monitor', 'sentinel', 'slowlog', 'lock|history'],
   ...['client|caching', 'client|fence', 'client|fencing', 'client|pause', 'client|tracking'],

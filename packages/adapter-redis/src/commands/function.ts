@@ -13,16 +13,15 @@ import { clampInteger, parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
 const LEVEL = 2;
-/** A call looks for its function in one after another. */
+/** Bounded, because FCALL searches the libraries one by one. */
 const LIBRARIES_MAX = 1000;
-/** For looking at a library, or looking a name up in it. */
+/** Steps per library visited, and per name looked up in one. */
 const LOOK_STEPS = 2;
-/** For each function in a reply. */
+/** Steps per function in a reply. */
 const SHOWN_STEPS = 32;
-/** Of FUNCTION DUMP, for its checksum. */
+/** Covers the checksum of FUNCTION DUMP. */
 const DUMPED_BYTES_PER_STEP = 4;
 
-/** All libraries by name. */
 function libraries(execution: Execution): KeptLibrary[] {
   const found: KeptLibrary[] = [];
   execution.reader.range(functionKeyspace, '', undefined, (_, record) => {
@@ -34,7 +33,7 @@ function libraries(execution: Execution): KeptLibrary[] {
 }
 
 function hasFunction(execution: Execution, { functions }: KeptLibrary, id: ByteString): boolean {
-  // Long names are found by comparing them with all of their length.
+  // Looking up a long name compares all its bytes.
   execution.spend(LOOK_STEPS + (id.length >> 3));
   return functions.has(id);
 }
@@ -53,7 +52,7 @@ function load(execution: Execution, argv: readonly ByteString[]): Reply {
   return library.name;
 }
 
-/** Throws when there is no room for it, or it has a function that another library has. */
+/** Throws if there are too many libraries, or another library has one of these functions. */
 function requireNewFunctions(
   execution: Execution,
   library: KeptLibrary,
@@ -113,7 +112,7 @@ function statistics(execution: Execution): Reply {
   const functions = all.reduce((sum, library) => sum + library.functions.size, 0);
   const counts: Reply[] = ['libraries_count', all.length, 'functions_count', functions];
   const engines: Reply = { kind: 'map', items: ['LUA', { kind: 'map', items: counts }] };
-  // They run at their place in the log: none is under way when this is asked.
+  // A function runs to completion without yielding, so none can be running now.
   return { kind: 'map', items: ['running_script', null, 'engines', engines] };
 }
 

@@ -9,7 +9,7 @@ import { error, isError, type Reply } from '../wire/reply.ts';
 
 export const NOT_GUARDED = error('ERR This command cannot be guarded');
 
-/** Where the guarded command begins: after `HIGH name token`, or after `lockkey token`. */
+/** Index of the guarded command: after `HIGH name token`, or after `lockkey token`. */
 function commandAt(argv: readonly ByteString[]): number {
   return raisesFence(argv) ? 4 : 3;
 }
@@ -43,7 +43,7 @@ function requireHeld(execution: Execution, key: ByteString, token: number): void
   throw new CommandError(`FENCED Stale token ${token} for '${key}', current is ${shown}`);
 }
 
-/** Keys of the command inside come on top, which COMMAND GETKEYS finds by `wraps`. */
+/** `keys` is empty because COMMAND GETKEYS finds the keys through `wraps`. */
 export const guardCommands: readonly CommandSpec[] = [
   {
     name: 'guard',

@@ -37,7 +37,7 @@ function fieldOf(execution: Execution, argv: readonly ByteString[]): ByteString 
   return value;
 }
 
-/** HSET and HMSET: of a field given twice the last value counts, in the place of the first. */
+/** HSET and HMSET. A repeated field gets its last value, at its first position. */
 function setFields(execution: Execution, argv: readonly ByteString[]): number {
   const hash = getHash(execution, argv[1]!);
   const fields = new NameMap<ByteString>();

@@ -7,7 +7,7 @@ import { formatFloat, parseFloatStrict } from '../wire/float.ts';
 import { narrow, parseInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
 
-/** BYINT counts in bigint, BYFLOAT in number; one call never mixes them. */
+/** A bigint for BYINT, a number for BYFLOAT. One call never mixes them. */
 type Amount = bigint | number;
 
 interface Options {
@@ -17,7 +17,7 @@ interface Options {
   upper: Amount;
   saturate: boolean;
   persist: boolean;
-  /** ENX: the expiry counts only if there is none yet. */
+  /** ENX: set the expiry only if the key has none. */
   onlyFirst: boolean;
   unit?: ExpiryUnit;
   time?: ByteString;
@@ -26,7 +26,7 @@ interface Options {
 const WITH_VALUE = new Set(['BYINT', 'BYFLOAT', 'LBOUND', 'UBOUND', 'EX', 'PX', 'EXAT', 'PXAT']);
 const ALONE = new Set(['SATURATE', 'PERSIST', 'ENX']);
 
-/** `name` is what an error calls it. */
+/** `name` appears in the error. */
 function parseAmount(text: ByteString, isFloat: boolean, name: string): Amount {
   const amount = isFloat ? parseFloatStrict(text) : parseInteger(text);
   if (amount !== undefined) return isFloat ? amount : BigInt(amount);
@@ -38,7 +38,7 @@ function requireFinite(amount: Amount, name: string): void {
   if (!Number.isFinite(Number(amount))) throw new CommandError(`ERR ${name} cannot be Infinity`);
 }
 
-/** Each word once, in any order and case; of words that exclude each other only one. */
+/** Options may come in any order and case. Repeated or conflicting ones are a syntax error. */
 function parseWords(argv: readonly ByteString[]): ReadonlyMap<string, ByteString> {
   const words = new Map<string, ByteString>();
   for (let i = 2; i < argv.length; i++) {
@@ -82,7 +82,7 @@ function parseOptions(argv: readonly ByteString[]): Options {
   return options;
 }
 
-/** The sum within the bounds; undefined when it is outside and must not be cut to them. */
+/** Out of bounds, the sum is clamped with SATURATE, and undefined without it. */
 function sumWithin(present: Amount, { by, lower, upper, saturate }: Options): Amount | undefined {
   const sum =
     typeof present === 'number' && typeof by === 'number'
@@ -96,7 +96,7 @@ function difference(a: Amount, b: Amount): Amount {
   return typeof a === 'number' && typeof b === 'number' ? a - b : BigInt(a) - BigInt(b);
 }
 
-/** Throws beyond 64 bits, as after a saturated step from one end to the other. */
+/** Throws beyond 64 bits, as when SATURATE moves the value from one extreme to the other. */
 function shown(amount: Amount): Reply {
   if (typeof amount === 'number') {
     requireFinite(amount, 'applied increment');
@@ -107,7 +107,7 @@ function shown(amount: Amount): Reply {
   return integer;
 }
 
-/** INCREX key …: the new value and by how much it changed; [value, 0] when nothing did. */
+/** Returns the new value and the change, or `[value, 0]` if nothing changed. */
 function increx(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
   const options = parseOptions(argv);

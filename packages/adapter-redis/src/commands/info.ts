@@ -58,7 +58,7 @@ const memory: Section = ({ door }) => {
   ];
 };
 
-/** The log is always on and always synced; there is no other file. */
+/** The Raft log is always on and synced, so report AOF as enabled and RDB as idle. */
 const persistence: Section = ({ door }) => [
   ['loading', door.replica.serving ? 0 : 1],
   ['async_loading', 0],
@@ -101,7 +101,7 @@ function roleFields(door: Door, face: Face): Fields {
   ];
 }
 
-/** Every member takes writes; other members are no replicas that a client should wait for. */
+/** Every member accepts writes, so the others are not reported as replicas. */
 const replication: Section = ({ door, face }) => [
   ...roleFields(door, face),
   ['connected_slaves', 0],
@@ -110,7 +110,7 @@ const replication: Section = ({ door, face }) => [
   ['master_repl_offset', door.replica.state.appliedIndex],
 ];
 
-/** Times are those of the client, the commit included. */
+/** Durations are what the client sees, including the commit. */
 const commands: Section = ({ door: { log } }) =>
   [...new Set([...log.counts.keys(), ...log.rejected.keys()])].map((name) => {
     const { calls = 0, failed = 0, tookMs = 0 } = log.counts.get(name) ?? {};
@@ -121,7 +121,7 @@ const commands: Section = ({ door: { log } }) =>
     return [`cmdstat_${name}`, `${times},rejected_calls=${rejected},failed_calls=${failed}`];
   });
 
-/** Seconds of this member's whole process, its other doors included. */
+/** CPU seconds of the whole process, including the other protocols. */
 const processor: Section = () => {
   const { system, user } = process.cpuUsage();
   return [
@@ -136,7 +136,7 @@ const latencies: Section = ({ door }) =>
     return [`latency_percentiles_usec_${name}`, parts.join(',')];
   });
 
-/** How locks changed hands since this member started, wherever they were asked for. */
+/** Lock events of the whole cluster since this member started. */
 const locks: Section = ({ door }) => [
   ...[...door.lockHistory.counts].map(([name, { times }]) => [`lock_${name}`, times] as const),
   ['redlock_on_one_cluster', door.redlock.seen],
@@ -160,7 +160,7 @@ const raft: Section = ({ door }) => {
   ];
 };
 
-/** As in Redis, the average time to live is that of a sample. */
+/** As in Redis, the average TTL is computed from a sample. */
 const SAMPLE_KEYS = 64;
 
 function expiryFields(state: StateReader, db: number): string {
@@ -200,7 +200,7 @@ const sections: readonly (readonly [title: string, fields: Section])[] = [
   ['Keyspace', keyspace],
 ];
 
-/** They have a line for each command. */
+/** Sections with one line per command. */
 const LONG = new Set(['commandstats', 'latencystats']);
 
 /** INFO [section …]: `all` and `everything` mean all of them, `default` all but the long ones. */

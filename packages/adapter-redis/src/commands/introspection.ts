@@ -7,15 +7,15 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { type ErrorReply, error, type Reply, status } from '../wire/reply.ts';
 
-/** There are fewer commands, and each takes its time to tell. */
+/** More than there are commands. It bounds the reply to repeated names. */
 const NAMES_MAX = 1000;
-/** More than one command may write; the flags make the reply many times the request. */
+/** More keys than one command may write. The flags make the reply much larger than the request. */
 const FLAGGED_KEYS_MAX = 20_000;
 
 type Table = ReadonlyMap<string, SessionCommand>;
 type Resolve = (table: Table, argv: readonly ByteString[]) => SessionCommand | ErrorReply;
 
-/** COMMAND … over the table that it belongs to. */
+/** `table` holds the commands that COMMAND describes. */
 export function introspectionCommands(table: Table, resolve: Resolve): readonly SessionCommand[] {
   const FLAGS = ['loading', 'stale'] as const;
   const NO_KEYS = [0, 0, 0] as const;
@@ -92,14 +92,14 @@ function list(specs: readonly SessionCommand[], argv: readonly ByteString[]): Re
   }
 }
 
-/** By name, `container|subcommand` included. */
+/** Also finds `container|subcommand`. */
 function find(table: Table, name: ByteString): SessionCommand | undefined {
   const [container, subcommand, ...rest] = name.toLowerCase().split('|');
   const spec = rest.length === 0 ? table.get(container!) : undefined;
   return subcommand === undefined ? spec : spec?.subcommands?.get(subcommand);
 }
 
-/** Client libraries ask for all when they connect. */
+/** Cached, because client libraries ask for every command when they connect. */
 const described = new WeakMap<SessionCommand, Reply>();
 
 /** The ten elements of COMMAND INFO. */
@@ -112,7 +112,7 @@ function describe(spec: SessionCommand): Reply {
   const shown = isMovable ? [...spec.flags, 'movablekeys'] : spec.flags;
   const flags: Reply = { kind: 'set', items: shown.map(status) };
   const subcommands = [...(spec.subcommands?.values() ?? [])].map(describe);
-  // Of a mere container Redis tells nothing more, though its subcommands may be of several.
+  // Redis lists a pure container only as @slow, whatever its subcommands' categories are.
   const isContainer = spec.subcommands !== undefined && spec.door === undefined;
   const categories = isContainer
     ? ['slow']
@@ -145,7 +145,7 @@ function getKeys(table: Table, resolve: Resolve, argv: readonly ByteString[]): R
   }
   const keys = keysOf(spec, argv, (words) => resolve(table, words));
   if (keys === undefined) return error('ERR Invalid arguments specified for command');
-  // One that may have keys elsewhere, such as EVAL, may also have none.
+  // For a command with movable keys, such as EVAL, having none is not an error.
   const mayHaveNone = keys.length > 0 || spec.keysOf !== undefined;
   return mayHaveNone ? keys : error('ERR The command has no key arguments');
 }

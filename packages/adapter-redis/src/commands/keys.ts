@@ -21,10 +21,10 @@ import { parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply, status } from '../wire/reply.ts';
 import { encoding } from './encoding.ts';
 
-/** Keys one call may look at before it gives way: its budget counts elements touched. */
+/** Keys that KEYS reads between two charges to the budget. */
 const KEYS_PAGE = 1000;
 
-/** Members of the first release tell less of COPY, MOVE and FLUSHALL. */
+/** Below this feature level, COPY, MOVE and FLUSHALL emit different events. */
 const EVENTS_LEVEL = 2;
 
 function countDeleted(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -41,12 +41,12 @@ function exists(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function type(execution: Execution, argv: readonly ByteString[]): Reply {
   const kind = execution.get(argv[1]!)?.value.kind ?? 'none';
-  // Symfony's scripts take a string for another library's lock, and fail on Redisson's hash.
+  // Symfony's scripts treat a string as another library's lock, but fail on Redisson's hash.
   const isOthers = kind === 'hash' && execution.inScript && ownerAsText(execution, argv[1]!);
   return status(isOthers ? 'string' : kind);
 }
 
-/** Puts a record elsewhere: its deadline comes along, the token is a new one. */
+/** Writes a record under another key, with the same deadline and a new token. */
 function place(
   execution: Execution,
   db: number,
@@ -60,10 +60,10 @@ function place(
   putRecord(execution, db, key, value, options);
 }
 
-/** The value for another place, or another database, with elements of its own. */
+/** Copies a value for another key or database. A large collection gets its own elements. */
 function duplicate(execution: Execution, value: RedisValue, db: number): RedisValue {
   if (value.kind === 'string' || value.elements !== undefined) return value;
-  // Also for MOVE: the former elements are freed only by and by.
+  // MOVE needs space too, because the old elements are freed only gradually.
   if (writing(execution).outOfSpace) throw new CommandError(OUT_OF_MEMORY);
   return duplicateElements(writing(execution), execution.db, db, value, (element) => {
     execution.spend(1);
@@ -142,9 +142,9 @@ function indexOf(execution: Execution): ScanIndex {
   return execution.reader.index<ScanIndex>(keyspaceOf(execution.db));
 }
 
-/** Read within about 30 ms. */
+/** Reading this many keys takes about 30 ms. */
 const KEYS_MAX = 50_000;
-/** In scripts the reply is part of what the log means. */
+/** Scripts can see the error, so the limit needs a feature level. */
 const KEYS_LEVEL = 2;
 
 /** In hash order, the same on every member. */
@@ -195,7 +195,7 @@ function checkFlushMode(argv: readonly ByteString[]): void {
   if (!known || argv.length > 2) throw new CommandError(SYNTAX_ERROR);
 }
 
-/** Two empty keyspaces take 100 µs; members of the first release do not count them. */
+/** Clearing takes 100 µs even for an empty database. It is free below CLEAR_LEVEL. */
 const CLEAR_STEPS = 2500;
 const CLEAR_LEVEL = 2;
 
@@ -222,7 +222,7 @@ function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-/** No eviction, so nothing counts accesses; every value has one owner. */
+/** OBJECT REFCOUNT and IDLETIME are constants: values are not shared, nor accesses tracked. */
 function objectNumber(value: number) {
   return (execution: Execution, argv: readonly ByteString[]): Reply =>
     execution.get(argv[2]!) === undefined ? null : value;

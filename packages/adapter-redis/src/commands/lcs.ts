@@ -4,12 +4,12 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
 
-/** Pairs of bytes that are compared for one step of the budget. */
+/** Table cells per budget step. */
 const CELLS_PER_STEP = 2;
-/** For the table, however small. */
+/** Fixed steps for allocating the table. */
 const TABLE_STEPS = 20;
 
-/** Bytes of the subsequence that are neighbours in both strings, and where they begin in each. */
+/** A part of the subsequence that is contiguous in both strings, with its offset in each. */
 interface Match {
   inA: number;
   inB: number;
@@ -56,7 +56,7 @@ function lengthsOf(a: ByteString, b: ByteString): Uint32Array {
   return lengths;
 }
 
-/** The last one first. Where two ways are as long, `b` is shortened, as by Redis. */
+/** Returns the last match first. On a tie it steps back in `b`, as Redis does. */
 function matchesOf(a: ByteString, b: ByteString): Match[] {
   const lengths = lengthsOf(a, b);
   const width = b.length + 1;
@@ -88,7 +88,7 @@ function lcs(execution: Execution, argv: readonly ByteString[]): Reply {
   return { kind: 'map', items: ['matches', shown, 'len', common.length] };
 }
 
-/** LCS key key [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]; paid for before its table is made. */
+/** LCS key key [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]. */
 export const lcsCommand: CommandSpec = {
   name: 'lcs',
   arity: -3,

@@ -52,7 +52,7 @@ function push(end: End, mustExist: boolean) {
   };
 }
 
-/** Takes items with their notifications; the list is there. */
+/** Pops items and emits the notifications. */
 export function take(
   execution: Execution,
   key: ByteString,
@@ -79,7 +79,7 @@ function pop(end: End) {
   };
 }
 
-/** An index from the end when negative. */
+/** A negative index counts from the end. */
 function placeOf(index: number, size: number): number {
   return index < 0 ? size + index : index;
 }
@@ -137,16 +137,16 @@ function linsert(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 interface Search {
-  /** Most matches; 0 is all. */
+  /** The most matches to return. 0 means all. */
   readonly limit: number;
   readonly fromTail?: boolean;
-  /** Matches passed over first. */
+  /** Number of matches to skip first. */
   readonly skip?: number;
-  /** Most items looked at; 0 is all. */
+  /** The most items to examine. 0 means all. */
   readonly lookedAtMax?: number;
 }
 
-/** Where an item stands, in the order in which it is found. */
+/** The indexes of an item, in search order. */
 function indexesOf(
   execution: Execution,
   list: Collection,
@@ -207,7 +207,7 @@ export function endOf(word: ByteString): End {
   return side === 'LEFT' ? 'head' : 'tail';
 }
 
-/** LMOVE's work: the source is there, the target may be the same list. Throws WRONGTYPE. */
+/** LMOVE. The target may be the source list. Throws WRONGTYPE. */
 export function moveItem(
   execution: Execution,
   [from, to]: readonly [ByteString, ByteString],
@@ -216,7 +216,7 @@ export function moveItem(
 ): ByteString {
   getList(execution, to);
   const item = itemAt(execution, source, taken === 'head' ? 0 : sizeOf(source) - 1);
-  // A list that turns its only item around stays, with its expiry.
+  // Rotating a one-item list must keep the key and its expiry.
   if (from === to && sizeOf(source) === 1) replaceItem(execution, to, source, 0, item);
   else {
     popItems(execution, from, source, 1, taken);

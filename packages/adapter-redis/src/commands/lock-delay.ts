@@ -15,7 +15,7 @@ function parseDelay(text: ByteString): number {
   throw new CommandError(`ERR a lock may stay closed for 0 to ${DELAY_MS_MAX} ms`);
 }
 
-/** LOCK DELAY prefix ms; 0 takes the rule back. */
+/** LOCK DELAY prefix ms. A delay of 0 removes the rule. */
 export function setDelay(execution: Execution, argv: readonly ByteString[]): Reply {
   if (execution.client?.mayAdminister === false) throw new CommandError(NOT_AN_ADMINISTRATOR);
   const prefix = argv[2]!;
@@ -33,10 +33,10 @@ export function setDelay(execution: Execution, argv: readonly ByteString[]): Rep
   return OK;
 }
 
-/** Before it a member would take a closed lock for a held one. */
+/** Below this feature level, a member would mistake a closed lock for a held one. */
 const DELAY_LEVEL = 2;
 
-/** The end of LOCK FORCE key [DELAY ms]. */
+/** Parses the option of LOCK FORCE key [DELAY ms]. */
 export function forcedDelay({ reader }: Execution, argv: readonly ByteString[]): number {
   if (argv.length === 3) return 0;
   if (argv.length !== 5 || argv[3]!.toUpperCase() !== 'DELAY') throw new CommandError(SYNTAX_ERROR);

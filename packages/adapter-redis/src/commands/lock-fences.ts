@@ -8,7 +8,7 @@ import type { Reply } from '../wire/reply.ts';
 const PAGE_MAX = 1000;
 const PAGE_BYTES_MAX = 1024 * 1024;
 const NAME_STEPS = 10;
-/** The first and the last cursor, as in SCAN. Any other is this prefix and the next name in hex. */
+/** The first and last cursor, as in SCAN. Other cursors are PREFIX plus the next name in hex. */
 const EDGE = '0';
 const PREFIX = 'x';
 
@@ -22,7 +22,7 @@ function parseCursor(text: ByteString): ByteString {
 const cursorAt = (name: ByteString): ByteString =>
   PREFIX + Buffer.from(name, 'latin1').toString('hex');
 
-/** LOCK FENCES cursor [MATCH pattern] [COUNT n]: resources in byte order, each with its mark. */
+/** LOCK FENCES cursor [MATCH pattern] [COUNT n]: resources and high-water marks, in byte order. */
 function listFences(execution: Execution, argv: readonly ByteString[]): Reply {
   const from = parseCursor(argv[2]!);
   const { count, pattern } = parseScanOptions(argv, 3);

@@ -9,7 +9,7 @@ import { error, type Reply } from '../wire/reply.ts';
 import { NAME_BYTES_MAX, refusesMore } from './pubsub.ts';
 import { keptWatched } from './transaction.ts';
 
-/** What the lock is now; the connection listens from the same moment on. */
+/** Returns the lock's state, or the given token. `watch` subscribes on this same state. */
 function look(execution: Execution, argv: readonly ByteString[]): Reply {
   const [, , key, token, ...rest] = argv as [ByteString, ByteString, ByteString, ...ByteString[]];
   if (rest.length > 0) throw new CommandError(SYNTAX_ERROR);
@@ -45,8 +45,8 @@ function watch(session: DoorSession, argv: readonly ByteString[], reply: Reply, 
 }
 
 /**
- * LOCK WATCH key: messages whenever its holder changes, as SUBSCRIBE would bring them, the present
- * one first. LOCK WATCH key token: the next EXEC depends on the lock being held under that token.
+ * LOCK WATCH key subscribes to changes of holder, and sends the current state first. LOCK WATCH key
+ * token makes the next EXEC depend on the lock being held under that token.
  */
 export const lockWatch: SessionCommand = {
   name: 'lock|watch',

@@ -40,7 +40,7 @@ import { lockFences } from './lock-fences.ts';
 import { listLocks } from './lock-list.ts';
 import { lockWatch } from './lock-watch.ts';
 
-/** For each waiter whose claim is read, and each holder of a shared lock that is written again. */
+/** Steps per waiter that is decoded, and per holder of a shared lock that is rewritten. */
 const CLAIM_STEPS = 25;
 const SHARER_WRITTEN_STEPS = 15;
 const LIFETIME_STEPS = 15;
@@ -61,7 +61,7 @@ function senderOf(execution: Execution, key: ByteString): Sender | undefined {
   return decodeLockDetails(note.meta).client?.id === client.id ? 'grantee' : 'other';
 }
 
-/** `:token`, or what WITHINFO shows. */
+/** The token, or a map with WITHINFO. */
 function grantReply(
   owner: ByteString,
   options: AcquireOptions,
@@ -76,7 +76,7 @@ function grantReply(
   return { kind: 'map', items };
 }
 
-/** Before it a member would take a shared lock for an exclusive one. */
+/** Below this feature level, a member would mistake a shared lock for an exclusive one. */
 const SHARED_LEVEL = 2;
 
 function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -130,7 +130,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
       return { kind: 'queued', waiter: outcome.waiter.id };
     case 'granted': {
       execution.notify('$', 'set', key);
-      // Sentries leave at the end of this transaction.
+      // Leave out the waiters of WATCH, which leave at the end of this transaction.
       const queued = options.withInfo ? tx.waiters(keyspace, key).filter(isNoSentry).length : 0;
       return grantReply(owner, options, outcome.token, queued, outcome.holds);
     }
@@ -146,7 +146,7 @@ function blocks(argv: readonly ByteString[]): boolean {
   }
 }
 
-/** Reply of a waiter that was served later, at its origin. */
+/** Builds the reply, on the origin member, for a waiter that was granted the lock. */
 function served(
   session: DoorSession,
   argv: readonly ByteString[],
@@ -158,7 +158,7 @@ function served(
   return grantReply(argv[3]!, parseAcquire(argv), token, queued, 1);
 }
 
-/** Value of a trailing `TOKEN n`; throws when other words stand there. */
+/** Parses an optional trailing `TOKEN n`. Throws for any other arguments. */
 function tokenOption(argv: readonly ByteString[], at: number): Token | undefined {
   if (argv.length === at) return undefined;
   if (argv.length !== at + 2 || argv[at]!.toUpperCase() !== 'TOKEN') {
@@ -167,7 +167,7 @@ function tokenOption(argv: readonly ByteString[], at: number): Token | undefined
   return parseToken(argv[at + 1]!);
 }
 
-/** Splits off an option `word value` that came with feature level 3, from `at` on. */
+/** Extracts the option `word value`, from index `at` on. It needs LATE_REQUESTS_LEVEL. */
 function takeOption(
   { reader }: Execution,
   argv: readonly ByteString[],
@@ -180,7 +180,7 @@ function takeOption(
   return [argv[found + 1], argv.toSpliced(found, 2)];
 }
 
-/** A member gives back what its client is gone for, but that may have come back at another. */
+/** A member releases a disconnected client's lock, unless the client has confirmed it since. */
 function isWantedAgain(tx: Transaction, keyspace: RedisKeyspace, key: ByteString): boolean {
   const note = tx.lockNote(keyspace, key);
   if (note === undefined || note.askedAgain) return note !== undefined;
@@ -202,7 +202,7 @@ function release(execution: Execution, argv: readonly ByteString[]): Reply {
   const outcome = releaseLock(tx, keyspace, argv[2]!, argv[3]!, token, keep);
   if (outcome.kind === 'not-held') return 0;
   if (outcome.kind === 'still-held') return 2;
-  // Others may share it yet.
+  // The key remains while other holders share the lock.
   if (execution.get(argv[2]!) === undefined) execution.notify('g', 'del', argv[2]!);
   return 1;
 }
@@ -221,7 +221,7 @@ function extend(execution: Execution, argv: readonly ByteString[]): Reply {
   return 1;
 }
 
-/** LOCK TOKEN key [owner] and FENCE key [owner]; `at` is where the key stands. */
+/** LOCK TOKEN key [owner] and FENCE key [owner]. `at` is the index of the key. */
 function token(at: number) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     if (argv.length > at + 2) throw new CommandError(SYNTAX_ERROR);
@@ -234,7 +234,7 @@ function token(at: number) {
   };
 }
 
-/** A string's text owns it; of a lock made of a hash or set, whoever stands in it. */
+/** A string lock's owner is its value. A hash or set lock is held by each field or member. */
 function isHeldBy(
   execution: Execution,
   key: ByteString,
@@ -321,8 +321,7 @@ function history(session: DoorSession, argv: readonly ByteString[]): Reply {
   });
 }
 
-/** Fence records are removed by command only: the next token shown for the resource sets a new
- * mark, however low, so this is for resources that are no more. */
+/** Only this command removes a high-water mark. Afterwards any token is accepted, however low. */
 function unfence(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!writing(execution).removeFence(argv[2]!)) return 0;
   audit(writing(execution), 'remove fence', argv[2]!);

@@ -14,16 +14,16 @@ import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors
 import { globFilter } from '../wire/glob.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 
-/** Counted apart for shard channels, as in Redis. */
+/** As in Redis, shard channels are counted separately. */
 function countShown(session: DoorSession, kind: SubscriptionKind): number {
   const { counts } = session;
   return kind === 'shard' ? counts.shard : counts.channel + counts.pattern;
 }
 
-/** Longer names are nobody's: they would be replicated, and patterns tried on each message. */
+/** Bounded, because names are replicated, and patterns are matched against every message. */
 export const NAME_BYTES_MAX = 4096;
 
-/** The error for a connection that may not listen to so many more. */
+/** Returns an error if `more` subscriptions would exceed the connection's limit. */
 export function refusesMore({ counts }: DoorSession, more: number): Reply | undefined {
   const count = counts.channel + counts.pattern + counts.shard + more;
   return count > NAMES_MAX ? tooMany('subscriptions of a connection') : undefined;
@@ -69,10 +69,10 @@ function unsubscriber(kind: SubscriptionKind, word: string) {
   };
 }
 
-/** Characters that patterns may compare at worst for one message of a script. */
+/** The most characters that pattern matching may compare for one message from a script. */
 const COMPARED_MAX = 200_000;
 
-/** Subscriptions that a message reaches, by the replicated counts alone; none below level 3. */
+/** Counts a message's receivers from the replicated counts only, so 0 below feature level 3. */
 function announcedReceivers(execution: Execution, channel: ByteString, sharded: boolean): number {
   let total = 0;
   let compared = 0;
@@ -86,13 +86,13 @@ function announcedReceivers(execution: Execution, channel: ByteString, sharded: 
       compared += entry[0].length * (channel.length + 1);
     }
   }
-  // All patterns or none: which of them come first differs between members.
+  // Count all patterns or none, because their order differs between members.
   if (compared > COMPARED_MAX) return total;
   for (const [pattern, count] of patterns) if (matches(execution, pattern, channel)) total += count;
   return total;
 }
 
-/** Outside of scripts and GUARD the adapter replaces the number by that of `receivers`. */
+/** Outside scripts and GUARD, `receivers` replaces the returned count. */
 function publish(sharded: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
     const event: MessageEvent = {

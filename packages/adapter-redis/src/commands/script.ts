@@ -32,12 +32,12 @@ function keysOfCall(argv: readonly ByteString[]): readonly ByteString[] | undefi
   return argv.slice(3, 3 + count);
 }
 
-/** Members of the first release keep scripts in the order in which they came, none of EVAL_RO. */
+/** Below this feature level, the cache evicts in insertion order and EVAL_RO caches nothing. */
 const RECENCY_LEVEL = 2;
-/** The door does not work out the digest of a longer one. */
+/** A longer script is not hashed outside the log, where no budget counts the work. */
 const DIGESTED_BYTES_MAX = 64 * 1024;
 
-/** Kept for EVALSHA at any member. Where only reads run nothing can be kept. */
+/** Caches a script for EVALSHA on any member. A read-only execution cannot. */
 function remember({ tx }: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
   if (tx === undefined || tx.readOnly) return;
   const present = tx.get(scriptKeyspace, sha);
@@ -60,7 +60,7 @@ function makeRoom(tx: Transaction, uses: ScriptUses): void {
   tx.delete(scriptUseKeyspace, oldest);
 }
 
-/** EVALSHA_RO may follow EVAL_RO, at any member. */
+/** An EVAL_RO with a new script enters the log, since EVALSHA_RO may follow on any member. */
 function bringsScript(reader: StateReader, [, body = '']: readonly ByteString[]): boolean {
   if (reader.featureLevel < RECENCY_LEVEL) return false;
   return body.length > DIGESTED_BYTES_MAX || reader.get(scriptKeyspace, sha1(body)) === undefined;

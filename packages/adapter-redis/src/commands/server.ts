@@ -9,14 +9,14 @@ import { parseTimeoutMs } from '../wire/timeout.ts';
 import { configCommands } from './config.ts';
 import { info } from './info.ts';
 
-/** Whole milliseconds are what entries carry; the microseconds end in zeros. */
+/** Log entries carry whole milliseconds, so the microseconds end in zeros. */
 function time(execution: Execution): Reply {
   const { wall } = execution;
   const seconds = Math.floor(wall / 1000);
   return [String(seconds), String(Math.floor(wall - seconds * 1000) * 1000)];
 }
 
-/** Members besides this one that certainly hold what was answered: a majority does. */
+/** How many other members certainly have every acknowledged write: a majority, minus one. */
 function acknowledged(session: DoorSession): number {
   const voters = session.door.replica.state.members().filter(({ learner }) => !learner).length;
   return Math.floor(voters / 2);

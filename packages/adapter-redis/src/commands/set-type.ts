@@ -42,7 +42,7 @@ const getSet = (execution: Execution, key: ByteString) => getCollection(executio
 
 const asElement = (name: ByteString): Element => ({ name, value: null });
 
-/** Adds members that are not in the set. */
+/** The members must not be in the set yet. */
 function insert(
   execution: Execution,
   key: ByteString,
@@ -124,8 +124,6 @@ function srandmember(execution: Execution, argv: readonly ByteString[]): Reply {
   return count === undefined ? choose(execution, set, 1)[0]! : choose(execution, set, count);
 }
 
-// ---- several sets -------------------------------------------------------------------------
-
 type Combination = (
   execution: Execution,
   sets: readonly (Collection | undefined)[],
@@ -135,7 +133,7 @@ function* intersection(
   execution: Execution,
   sets: readonly (Collection | undefined)[],
 ): Generator<ByteString> {
-  // The smallest leads; one that is not there ends it at once.
+  // Iterate over the smallest set. A missing one makes the result empty at once.
   const bySize = [...sets].sort((a, b) => sizeOf(a) - sizeOf(b));
   const [smallest, ...others] = bySize;
   for (const { name: member } of membersOf(execution, smallest, true)) {
@@ -149,7 +147,7 @@ function* union(
 ): Generator<ByteString> {
   for (const [i, set] of sets.entries()) {
     for (const member of members(execution, set)) {
-      // Looked for in the sets before its own; a copy of them would be work that nothing counts.
+      // Search the earlier sets for duplicates: a copy of them would be work outside the budget.
       if (sets.findIndex((each, j) => j === i || has(execution, each, member)) === i) yield member;
     }
   }

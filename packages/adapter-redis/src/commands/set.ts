@@ -33,10 +33,10 @@ interface SetOptions {
   token?: number;
 }
 
-/** To fold a word's case costs more than all else that is done with it. */
+/** These skip `toUpperCase`, which costs more than the rest of parsing an option. */
 const LOCK_WORDS = ['NX', 'PX', 'EX', 'FENCE'];
 
-/** Options in any order and case; the same unit twice takes the last, as Redis 7.0 does. */
+/** Options may come in any order and case. A repeated unit takes the last value, as in Redis. */
 function parseOptions(execution: Execution, argv: readonly ByteString[]): SetOptions {
   const options: SetOptions = { get: false, keepTtl: false, fence: false };
   for (let i = 3; i < argv.length; i++) {
@@ -86,7 +86,7 @@ function holds(
     case 'XX':
       return record !== undefined;
     default:
-      // What is not there equals nothing.
+      // An absent key equals nothing.
       if (record === undefined) return condition.kind === 'IFNE' || condition.kind === 'IFDNE';
       return holdsFor(execution, condition, textOf(record));
   }
@@ -157,7 +157,7 @@ function keptExpiry(record: RedisRecord | undefined): Expiry | undefined {
   return absolute === undefined ? kept : { ...kept, absolute };
 }
 
-/** Null when the value was already past: the key is gone and nobody owns it. */
+/** Returns the token, or null if the expiry has already passed and the key is gone. */
 function applySet(
   execution: Execution,
   key: ByteString,
@@ -175,7 +175,7 @@ function applySet(
   return null;
 }
 
-/** Pairs of MSETEX; throws when the words do not hold as many as they say. */
+/** The pairs of MSETEX. Throws if there are fewer than `numkeys`. */
 function pairsOf(argv: readonly ByteString[]): readonly (readonly [ByteString, ByteString])[] {
   const count = parseInteger(argv[1]!);
   if (typeof count !== 'number' || count < 1 || count >= 2 ** 31) {
@@ -244,7 +244,7 @@ interface GetexOptions {
   amount?: ByteString;
 }
 
-/** One unit, or PERSIST; the same word twice takes the last, as Redis 7.0 does. */
+/** One unit, or PERSIST. A repeated unit takes the last value, as in Redis 7.0. */
 function parseGetex(argv: readonly ByteString[]): GetexOptions {
   const options: GetexOptions = { persist: false };
   for (let i = 2; i < argv.length; i++) {
@@ -283,10 +283,10 @@ function getex(execution: Execution, argv: readonly ByteString[]): Reply {
   return text;
 }
 
-/** Before it, whatever is wrong with the words of DELEX is a syntax error. */
+/** Below this feature level, any invalid argument of DELEX is a syntax error. */
 const DELEX_ERRORS_LEVEL = 2;
 
-/** DELEX key [IFEQ v | IFNE v | IFDEQ d | IFDNE d]. Without a condition any kind of value goes. */
+/** DELEX key [IFEQ v | IFNE v | IFDEQ d | IFDNE d]. Without a condition it deletes any type. */
 function delex(execution: Execution, argv: readonly ByteString[]): Reply {
   if (argv.length === 2) return deleteKey(execution, argv[1]!) ? 1 : 0;
   const word = argv[2]!.toUpperCase();

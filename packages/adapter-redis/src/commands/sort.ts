@@ -12,12 +12,12 @@ import { parseFloatStrict } from '../wire/float.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 
-/** For each item and pattern, beside their bytes. */
+/** Steps per item and pattern, not counting their bytes. */
 const LOOK_UP_STEPS = 16;
 
 interface Options {
   by?: ByteString;
-  /** Patterns of GET; none: the items themselves. */
+  /** The GET patterns. Without any, the items themselves are returned. */
   readonly shown: ByteString[];
   offset: number;
   /** Negative: all. */
@@ -27,7 +27,7 @@ interface Options {
   target?: ByteString;
 }
 
-/** Options in any order and case; of those that exclude each other the last counts. */
+/** Options may come in any order and case. Of conflicting ones, the last takes precedence. */
 function parseOptions(argv: readonly ByteString[]): Options {
   const options: Options = {
     shown: [],
@@ -67,8 +67,8 @@ function itemsAt(execution: Execution, key: ByteString): ByteString[] {
 }
 
 /**
- * What a pattern leads to: `#` to the item itself, `weight:*` to the string at that key, and
- * `object:*->field` to a field of the hash there.
+ * Resolves a pattern: `#` is the item itself, `weight:*` the string at that key, and
+ * `object:*->field` a field of the hash at that key.
  */
 function lookUp(
   execution: Execution,
@@ -104,7 +104,7 @@ function textAt(
 
 interface Weighted {
   readonly item: ByteString;
-  /** Undefined: it has none, and comes first. */
+  /** An item without a weight sorts first. */
   readonly weight: ByteString | number | undefined;
 }
 
@@ -140,7 +140,7 @@ function inOrder(execution: Execution, items: readonly ByteString[], options: Op
 function sort(execution: Execution, argv: readonly ByteString[]): Reply {
   const options = parseOptions(argv);
   const { by, offset, count, target, shown } = options;
-  // Which keys the patterns lead to cannot be told from the words.
+  // The keys that patterns read are not known in advance, so the user must be able to read all.
   const option = by?.includes('*') ? 'BY' : shown.length > 0 && 'GET';
   if (option && !execution.mayReadAll(argv)) {
     throw new CommandError(
@@ -148,7 +148,7 @@ function sort(execution: Execution, argv: readonly ByteString[]): Reply {
     );
   }
   const items = itemsAt(execution, argv[1]!);
-  // A pattern that is the same for all says: leave them in the order they have.
+  // A BY pattern without `*` means: do not sort.
   const isSorted = by !== undefined && !by.includes('*');
   const isSet = execution.get(argv[1]!)?.value.kind === 'set';
   let ordered: ByteString[];

@@ -12,13 +12,13 @@ import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 import { withScore } from './sorted-set.ts';
 
-/** For each member that is added to those of the other sets. */
+/** Steps per member that is merged into the result. */
 const MERGE_STEPS = 10;
 
 type Operation = 'union' | 'inter' | 'diff';
 type Aggregate = (a: number, b: number) => number;
 
-/** Infinities of different signs add up to nothing. */
+/** As in Redis, infinities of opposite signs add up to 0. */
 const sum: Aggregate = (a, b) => (Number.isNaN(a + b) ? 0 : a + b);
 const AGGREGATES = new Map<string, Aggregate>([
   ['SUM', sum],
@@ -81,7 +81,7 @@ function weightOf(text: ByteString): number {
   return weight;
 }
 
-/** Plain sets take part too, each member with score 1. */
+/** A plain set is accepted too, with a score of 1 for each member. */
 function setAt(execution: Execution, key: ByteString): Collection | undefined {
   const value = execution.get(key)?.value;
   if (value === undefined) return undefined;

@@ -19,7 +19,7 @@ import { getSorted, withScore } from './sorted-set.ts';
 
 type By = 'rank' | 'score' | 'name';
 
-/** What an old command of its own name has fixed; ZRANGE leaves it to its options. */
+/** The options that a command such as ZREVRANGE implies. ZRANGE takes them as arguments. */
 interface Preset {
   readonly by?: By;
   readonly reverse?: boolean;
@@ -63,7 +63,7 @@ function parseQuery(argv: readonly ByteString[], at: number, preset: Preset): Qu
   return { range, reverse: reverse === true, withScores, offset, limit };
 }
 
-/** Downwards the higher bound comes first. */
+/** In reverse order, the higher bound comes first. */
 function rangeOf(by: By, first: ByteString, second: ByteString, reverse: boolean): SortedRange {
   if (by === 'rank') return rankRange(first, second, reverse);
   const [min, max] = reverse ? [second, first] : [first, second];

@@ -32,7 +32,6 @@ const NOT_A_FLOAT = 'ERR value is not a valid float';
 export const getSorted = (execution: Execution, key: ByteString) =>
   getCollection(execution, key, 'zset');
 
-/** A score as a reply; null for a member that is not there. */
 export function score(value: number | undefined): Reply {
   return value === undefined ? null : { kind: 'double', value };
 }
@@ -88,7 +87,7 @@ function parseAddition(argv: readonly ByteString[]): Addition {
   return { options, pairs };
 }
 
-/** The score a member gets, or undefined when the options leave it as it is. */
+/** The member's new score, or undefined if the options leave it unchanged. */
 function admitted(
   { options }: Addition,
   present: number | undefined,
@@ -167,7 +166,7 @@ function rank(fromTop: boolean) {
   };
 }
 
-/** Takes the members with the lowest or highest scores; the set is there. */
+/** Pops the members with the lowest or highest scores. */
 export function takeScored(
   execution: Execution,
   key: ByteString,

@@ -20,12 +20,12 @@ import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { parseTimeoutMs } from '../wire/timeout.ts';
 
 interface Reading {
-  /** Most entries of each stream; 0 is all. */
+  /** The most entries per stream. 0 means all. */
   readonly count: number;
-  /** Undefined: does not wait. 0: for ever. */
+  /** Undefined: do not wait. 0: wait forever. */
   readonly blockMs: number | undefined;
   readonly keys: readonly ByteString[];
-  /** As typed. */
+  /** Unparsed. */
   readonly ids: readonly ByteString[];
 }
 
@@ -64,7 +64,7 @@ function parseTimeout(text: ByteString): number {
   return ms;
 }
 
-/** The ID behind which a client reads; `$` is the last that the stream has given. */
+/** The ID after which the client reads. `$` is the stream's `lastId`. */
 function parseAfter(execution: Execution, key: ByteString, text: ByteString): StreamId {
   const stream = getStream(execution, key);
   if (text === '$') return stream === undefined ? LOWEST_ID : marksOf(stream).lastId;
@@ -92,7 +92,7 @@ function xread(execution: Execution, argv: readonly ByteString[]): Reply {
   if (blockMs === undefined || execution.nested) return NULL_ARRAY;
   const deadline = blockMs === 0 ? 0 : execution.time + blockMs;
   const behind = new NameMap<StreamId>();
-  // As in Redis, of a key that is named twice the first ID counts.
+  // As in Redis, a repeated key uses its first ID.
   for (const [i, key] of keys.entries()) if (!behind.has(key)) behind.set(key, after[i]!);
   const waiter = writing(execution).enqueueWaiter(
     READERS,
@@ -106,10 +106,10 @@ function xread(execution: Execution, argv: readonly ByteString[]): Reply {
 
 const READERS = 'redis.read-stream';
 
-/** Which stream has something new for a waiter, and behind which ID: its origin reads the rest. */
+/** A waiter's result: the stream with new entries, and the ID after which its origin reads. */
 type Ready = readonly [key: ByteString, after: StreamId];
 
-/** Readers take nothing, so that one that finds nothing new stops nobody. */
+/** Readers consume nothing, so one that finds no new entry does not hold up later ones. */
 export const streamReaders: WaiterKind = {
   name: READERS,
   serve(
@@ -123,7 +123,7 @@ export const streamReaders: WaiterKind = {
       const value = tx.get(keyspaceOf(db), key)?.value;
       if (value?.kind !== 'stream') continue;
       const after = toByteString(args.subarray(i * ID_BYTES, (i + 1) * ID_BYTES));
-      // The first costs little: thousands may wait for what is far ahead.
+      // Test the cheap condition first: thousands of readers may wait for a much later ID.
       const isNewer = marksOf(value).lastId > after && newestId({ reader: tx, db }, value) > after;
       if (isNewer) return [key, after];
     }
@@ -137,7 +137,7 @@ function keysOfRead(argv: readonly ByteString[]): readonly ByteString[] | undefi
   return argv.slice(at, (at + argv.length) / 2);
 }
 
-/** Words that are wrong do not wait: they are refused. */
+/** Invalid arguments need not be handled here, because the command then fails without blocking. */
 function mayBlock(argv: readonly ByteString[]): boolean {
   for (let i = 1; i < argv.length; i += 2) {
     if (!/^count$/i.test(argv[i]!)) return /^block$/i.test(argv[i]!);

@@ -44,14 +44,14 @@ import { NULL_ARRAY, OK, type Reply } from '../wire/reply.ts';
 interface Options {
   readonly trim: Trim | undefined;
   readonly mustExist: boolean;
-  /** Where the first word stands that is no option. */
+  /** Index of the first argument that is not an option. */
   readonly at: number;
 }
 
-/** Entries that `~` looks at when no LIMIT is given, as in Redis. */
+/** The most entries that `~` removes without LIMIT, as in Redis. */
 const DEFAULT_LIMIT = 10_000;
 
-/** What XADD and XTRIM have in common, and NOMKSTREAM. */
+/** Parses the trimming options of XADD and XTRIM, and XADD's NOMKSTREAM. */
 function parseOptions(argv: readonly ByteString[], isAdding: boolean): Options {
   let to: Trim['to'] | undefined;
   let limit: number | undefined;
@@ -104,7 +104,7 @@ function trimOf(
   return to === undefined ? undefined : { to, isApproximate, limit: limit ?? DEFAULT_LIMIT };
 }
 
-/** From the highest ID given so far, the one that a new entry gets; undefined when none is left. */
+/** Maps the stream's last ID to the new entry's ID, or to undefined if none is left. */
 type NextId = (last: StreamId) => StreamId | undefined;
 
 /** `*`, `MS-*`, `MS-SEQUENCE` or `MS`. */
@@ -138,7 +138,7 @@ function xadd(execution: Execution, argv: readonly ByteString[]): Reply {
   const { lastId } = marksOf(stream);
   if (lastId === HIGHEST_ID) throw new CommandError(EXHAUSTED);
   const id = nextId(lastId);
-  // Redis' words for a millisecond without a free sequence.
+  // This is Redis's error text when a millisecond has no sequence number left.
   if (id === undefined) throw new CommandError('ERR Elements are too large to be stored');
   if (id <= lastId) throw new CommandError(TOO_LOW);
   const longer = addEntry(execution, stream, id, fields);
@@ -147,7 +147,7 @@ function xadd(execution: Execution, argv: readonly ByteString[]): Reply {
   return idText(id);
 }
 
-/** Puts a stream without its `count` oldest entries. */
+/** Stores a stream without its `count` oldest entries. */
 function putCut(execution: Execution, key: ByteString, stream: Collection, count: number): void {
   putCollection(execution, key, count > 0 ? removeOldest(execution, stream, count) : stream);
   if (count > 0) execution.notify('t', 'xtrim', key);

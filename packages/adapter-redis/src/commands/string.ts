@@ -16,7 +16,7 @@ import { OK, type Reply } from '../wire/reply.ts';
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 const NOT_A_FLOAT = 'ERR value is not a valid float';
-/** Members of the first release add in 64 bits. */
+/** Below this feature level, INCRBYFLOAT adds 64-bit doubles. */
 const LONG_DOUBLE_LEVEL = 2;
 
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -93,8 +93,8 @@ function setrange(execution: Execution, argv: readonly ByteString[]): Reply {
 const FENCED_TOKEN_LEVEL = 4;
 
 /**
- * The script of Redisson's fenced lock counts its tokens in a key, which a restore sets back or
- * loses. The revision never goes back, so the counter keeps up with it.
+ * Redisson's fenced lock counts its tokens in a key, which a restore can roll back or lose. The
+ * revision never decreases, so the counter is raised to it.
  */
 function fencedTokenFloor({ tx, inScript }: Execution, key: ByteString): number | undefined {
   if (!inScript || tx === undefined || tx.featureLevel < FENCED_TOKEN_LEVEL) return undefined;

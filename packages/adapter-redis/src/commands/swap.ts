@@ -16,13 +16,13 @@ import { CommandError, OUT_OF_MEMORY } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
 
-/** Records of both databases: keys, and the elements of large collections. */
+/** Counts the keys of both databases, and the elements of their large collections. */
 const RECORDS_MAX = 4000;
 /** Each key is deleted and written. */
 const KEY_STEPS = 160;
-/** A name is hashed as it goes and as it comes, which takes longer than to copy it. */
+/** A key is hashed on both delete and insert, which takes longer than copying it. */
 const KEY_PASSES = 4;
-/** Each element within the record of a small collection. */
+/** Steps per element of a small collection. */
 const SMALL_ELEMENT_STEPS = 4;
 const TOO_LARGE =
   `ERR SWAPDB would hold up others while it moves more than ${RECORDS_MAX} keys and elements: ` +
@@ -44,7 +44,7 @@ function movesOf(tx: Transaction, from: number, to: number) {
   });
 }
 
-/** Key by key, since each needs a new token: that of a name must never go back. */
+/** Moves the keys one by one, because each needs a new token: a name's token must not decrease. */
 function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const [first, second] = [parseIndex(argv[1]!, 'first'), parseIndex(argv[2]!, 'second')];
   const [a, b] = [databaseFrom(execution.db, first), databaseFrom(execution.db, second)];
@@ -56,7 +56,7 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const moves = [...movesOf(tx, a, b), ...movesOf(tx, b, a)];
   const records = moves.reduce((sum, { value }) => sum + (isLarge(value) ? value.size : 0), keys);
   if (records > RECORDS_MAX) throw new CommandError(TOO_LARGE);
-  // Elements are copied, and the former ones freed only by and by.
+  // Swapping needs space: elements are copied, and the old ones are freed only gradually.
   if (records > keys && tx.outOfSpace) throw new CommandError(OUT_OF_MEMORY);
   for (const { key, value } of moves) {
     execution.spendBytes(KEY_PASSES * key.length + writtenBytes(value));

@@ -13,7 +13,7 @@ const SWITCHES_CHOICE =
   "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
   'and then re-enabling it with a different mode.';
 
-/** What a prefix takes beside its own bytes. */
+/** Added to the size of each prefix. */
 const PREFIX_OVERHEAD_BYTES = 32;
 
 interface Options {
@@ -73,7 +73,7 @@ function redirection(session: Standing, word: ByteString | undefined): number {
   if (id === undefined) {
     throw new CommandError('ERR value is not an integer or out of range');
   }
-  // The others' connections cannot be reached from here: redirection stays within a member.
+  // Redirection works only within a member: other members' connections are out of reach.
   if (typeof id !== 'number' || !session.door.sessions.has(id)) {
     throw new CommandError('ERR The client ID you want redirect to does not exist');
   }
@@ -86,7 +86,7 @@ function checkPrefixes(provided: readonly ByteString[], existing: readonly ByteS
   if (bytes > LIMITS.commandBytesMaxRedis || existing.length + provided.length > NAMES_MAX) {
     throw new CommandError('ERR too many prefixes for a single client');
   }
-  // In ascending order whatever overlaps does so with its neighbour, too.
+  // In sorted order, any overlap also shows between two neighbours.
   const rows = [
     ...existing.map((prefix) => ({ prefix, at: -1 })),
     ...provided.map((prefix, at) => ({ prefix, at })),
@@ -112,7 +112,7 @@ export function track(session: Standing, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-/** The checks stand in the order in which Redis makes them. */
+/** The checks are in the same order as in Redis. */
 function chosenMode(present: TrackingMode | undefined, options: Options): TrackingMode {
   const { redirect, bcast, optin, optout, noLoop, prefixes } = options;
   if (!bcast && prefixes.length > 0) {
@@ -168,7 +168,7 @@ export function caching(session: Standing, argv: readonly ByteString[]): Reply {
   }
 }
 
-/** -1 when off, 0 when the connection itself is told. */
+/** -1 if tracking is off, 0 if it is not redirected. */
 export function redirectionOf(session: DoorSession): number {
   return session.tracking?.redirect ?? -1;
 }
@@ -198,7 +198,6 @@ type Row = readonly [
   door: NonNullable<SessionCommand['door']>,
 ];
 
-/** Subcommands of CLIENT about client-side caching. */
 export const trackingRows: readonly Row[] = [
   ['tracking', -3, 'Tells this connection when keys that it read change.', track],
   ['caching', 3, 'Whether the next reads are remembered for tracking.', caching],

@@ -20,7 +20,7 @@ function discard(session: DoorSession): Reply {
   return OK;
 }
 
-/** Revision of each key's last change, 0 for an absent one; `watched` keeps them. */
+/** Returns each key's last revision, or 0 if it is absent. `watched` stores them. */
 function watch(execution: Execution, argv: readonly ByteString[]): Reply {
   return argv.slice(1).map((key) => execution.get(key)?.modRevision ?? 0);
 }
@@ -40,7 +40,7 @@ function watched(
   return keptWatched(session);
 }
 
-/** All that is watched goes into the entry of EXEC: more than fits makes that answer null. */
+/** The watched keys go into EXEC's entry. If they do not fit, EXEC will return null. */
 export function keptWatched(session: DoorSession): Reply {
   const { watchedBytes } = session;
   const isFew = session.watched.length <= NAMES_MAX;
@@ -53,7 +53,7 @@ export function keptWatched(session: DoorSession): Reply {
 const NO_KEYS = [0, 0, 0] as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast'] as const;
 
-/** EXEC has neither `run` nor `door`: the session makes its entry from what MULTI held. */
+/** EXEC has neither `run` nor `door`: the session builds its entry from the queued commands. */
 export const transactionCommands: readonly SessionCommand[] = [
   {
     name: 'multi',

@@ -5,18 +5,17 @@ import { callsNoWrites } from '../scripting/no-writes.ts';
 import { hasFlag } from '../state/command.ts';
 import type { HeldCommand } from './door-session.ts';
 
-/** Timers do not take every time that a client may name. */
+/** A client may ask for a longer pause than a timer supports. */
 const TIMER_MS_MAX = 3_600_000;
 
-/** Nobody knows beforehand whether they write, unless a script says so. */
+/** These count as writes, unless the script declares `no-writes`. */
 const MAY_WRITE: ReadonlySet<string> = new Set(['eval', 'evalsha', 'fcall', 'guard']);
 
-/** A connection that waits for the end of a pause. */
 export interface Paused {
   resume(): void;
 }
 
-/** CLIENT PAUSE of one member: until when it lasts, what it stops, and who waits. */
+/** CLIENT PAUSE. It applies to one member only. */
 export class ClientPause {
   readonly waiting = new Set<Paused>();
   readonly #clock: Clock;
@@ -32,7 +31,7 @@ export class ClientPause {
     return this.#timer !== undefined;
   }
 
-  /** Of two pauses the later end and the stricter mode count. */
+  /** Overlapping pauses combine to the later end and the stricter mode. */
   begin(durationMs: number, stopsAll: boolean): void {
     this.#untilMs = Math.max(this.#untilMs, this.#clock.monotonicMs() + durationMs);
     this.#stopsAll ||= stopsAll;
@@ -48,7 +47,7 @@ export class ClientPause {
     });
   }
 
-  /** Connections go on in the order in which they were stopped. */
+  /** Connections resume in the order in which they were paused. */
   end(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

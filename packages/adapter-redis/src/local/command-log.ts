@@ -6,7 +6,7 @@ export interface SlowCommand {
   readonly id: number;
   readonly wallMs: number;
   readonly tookMs: number;
-  /** Made when asked for: of a busy member's slow commands next to none is ever looked at. */
+  /** Lazy, because almost none of a busy member's slow commands is ever looked at. */
   readonly argv: () => readonly ByteString[];
   readonly address: ByteString;
   readonly clientName: ByteString;
@@ -15,21 +15,20 @@ export interface SlowCommand {
 export interface CommandCount {
   calls: number;
   failed: number;
-  /** Milliseconds from the request's arrival to its reply, all calls together. */
+  /** Total over all calls, from the request's arrival to its reply. */
   tookMs: number;
-  /** How many took up to 1 µs, 2 µs, 4 µs … */
+  /** Histogram: calls that took up to 1 µs, 2 µs, 4 µs and so on. */
   readonly times: number[];
 }
 
 const TIMES = 32;
 
-/** The place in `times` of a call that took so long. */
 function timeIndex(tookMs: number): number {
   const micros = Math.min(Math.ceil(tookMs * 1000), 2 ** (TIMES - 1));
   return micros <= 1 ? 0 : 32 - Math.clz32(micros - 1);
 }
 
-/** Within how many µs that part of the calls was answered, up to the next power of two. */
+/** The duration in µs that `part` of the calls stayed within, rounded up to a power of two. */
 export function percentile({ calls, times }: CommandCount, part: number): number {
   let count = 0;
   const at = times.findIndex((some) => {
@@ -46,11 +45,11 @@ export interface Spike {
 }
 
 const SPIKES_MAX = 160;
-/** As Redis cuts what SLOWLOG keeps. */
+/** The limits at which Redis truncates a SLOWLOG entry. */
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
 
-/** The beginning of a long text, copied: a slice would keep all of it in memory. */
+/** Truncates a long text. It copies, because a slice would keep the whole text in memory. */
 export function excerpt(text: ByteString): ByteString {
   const rest = text.length - ARGUMENT_BYTES_MAX;
   if (rest <= 0) return text;
@@ -58,7 +57,6 @@ export function excerpt(text: ByteString): ByteString {
   return `${start}... (${rest} more bytes)`;
 }
 
-/** The first words of a command, the beginning of each. */
 export function excerpts(argv: readonly ByteString[]): readonly ByteString[] {
   const shown = argv.slice(0, argv.length > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : ARGUMENTS_MAX);
   const cut = shown.map(excerpt);
@@ -68,8 +66,8 @@ export function excerpts(argv: readonly ByteString[]): readonly ByteString[] {
 }
 
 /**
- * What this member's operators see of its commands: counts by name, those that took long, and the
- * latency of the worst. A time is that of the client: waiting for the commit is part of it.
+ * This member's command statistics, SLOWLOG and LATENCY data. Durations are what the client sees,
+ * so they include the wait for the commit.
  */
 export class CommandLog {
   readonly counts = new Map<string, CommandCount>();
@@ -79,11 +77,11 @@ export class CommandLog {
   readonly errors = new Map<string, number>();
   /** Oldest first. */
   spikes: Spike[] = [];
-  /** Shortest time that SLOWLOG keeps; none when infinite. */
+  /** Threshold of SLOWLOG. Infinity turns it off. */
   slowMs = 0;
-  /** Shortest time that LATENCY keeps. */
+  /** Threshold of LATENCY. */
   spikeMs = 0;
-  /** Oldest first, up to twice as many as are shown: on a busy member every command is slow. */
+  /** Oldest first. Trimmed only at twice the limit, as on a busy member every command is slow. */
   #slow: SlowCommand[] = [];
   #slowMax = 0;
   #lastId = 0;
@@ -92,7 +90,7 @@ export class CommandLog {
     this.configure(settings);
   }
 
-  /** Takes over the directives, which are not to be read for every command. */
+  /** Caches the directives, so that they are not parsed for every command. */
   configure(settings: ReadonlyMap<string, string>): void {
     const slowerThanUs = Number(settings.get('slowlog-log-slower-than'));
     this.slowMs = slowerThanUs < 0 ? Number.POSITIVE_INFINITY : slowerThanUs / 1000;
@@ -110,7 +108,7 @@ export class CommandLog {
     this.#slow = [];
   }
 
-  /** Counts a call, or the error of what named no command. */
+  /** Counts a call. For a request without a command, counts only the error. */
   answered({ name }: CommandSpec, tookMs: number, error: ByteString | undefined): void {
     if (error !== undefined) this.#countError(error);
     if (name === '') return;

@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import type { Refusal } from '../state/command.ts';
 import { excerpt } from './command-log.ts';
 
-/** Where it was refused, in the words of ACL LOG. */
+/** The `context` field of ACL LOG. */
 export type DeniedContext = 'toplevel' | 'multi' | 'lua';
 
 export interface Denied extends Refusal {
@@ -16,12 +16,12 @@ interface DeniedRow extends Denied {
   atMs: number;
 }
 
-/** As many as Redis keeps (acllog-max-len). */
+/** Redis's default for acllog-max-len. */
 const ROWS_MAX = 128;
-/** The same refusal within that time is one row. */
+/** Equal denials within this time share a row. */
 const GROUPED_MS = 60_000;
 
-/** Refusals and failed logins of this member's clients, newest first. */
+/** ACL LOG: denied commands and failed authentications on this member, newest first. */
 export class DeniedLog {
   #rows: DeniedRow[] = [];
 

@@ -18,24 +18,26 @@ import type { TrackingMode, TrackingTable } from './tracking.ts';
 
 /** A command together with the parts that need its connection, which apply never sees. */
 export interface SessionCommand extends CommandSpec {
-  /** Runs at the door, on the connection's own state. */
+  /** A connection command: it runs on the connection's own state, outside the log. */
   readonly door?: DoorCommand;
-  /** What the door makes of the reply of `run`, at its place in the log; not in scripts. */
+  /** Post-processes the reply of `run` on the state that it ran on. Not called in scripts. */
   readonly completed?: Completion;
-  /** Reply of a command that blocked, from the result of its waiter, at its origin. */
+  /** Builds a blocked command's reply from its waiter's result, on the origin member. */
   readonly served?: (
     session: DoorSession,
     argv: readonly ByteString[],
     result: unknown,
     db: number,
   ) => Reply;
-  /** Its reply includes subscriptions at other members, so it waits for a read index. Without a
-   * quorum it fails, or with `if-possible` goes by what this member has applied. */
+  /**
+   * The reply includes subscriptions on other members, so it waits for a read index. Without a
+   * quorum, `always` fails and `if-possible` uses what this member has applied.
+   */
   readonly seesSubscribers?: 'always' | 'if-possible';
   readonly subcommands?: ReadonlyMap<string, SessionCommand>;
 }
 
-/** `db` was selected when the command was sent. */
+/** `db` is the database that was selected when the command was sent. */
 export type Completion = (
   session: DoorSession,
   argv: readonly ByteString[],
@@ -53,29 +55,31 @@ export interface HeldCommand {
 export interface OpenTransaction {
   readonly held: HeldCommand[];
   sizeBytes: number;
-  /** How many were sent, also those that were refused as too many. */
+  /** Includes commands that were refused for exceeding a limit. */
   commands: number;
   words: number;
   slowAtDoor: number;
   /** A command was refused when queued: EXEC answers EXECABORT. */
   failed: boolean;
-  /** This member has applied all that was committed when EXEC came; with the sentries that
-   * watch from there on. */
+  /**
+   * Set once this member has applied everything committed before EXEC arrived. Holds the ids of the
+   * waiters that watch absent keys from then on (see absent-watch.ts).
+   */
   posted?: readonly number[];
 }
 
-/** What a connection holds, by the names of CLIENT LIST: bytes, but `oll` counts replies. */
+/** Buffer sizes under their CLIENT LIST names. `oll` counts replies, the others bytes. */
 export type BufferSizes = Readonly<
   Record<'qbuf' | 'qbufFree' | 'argvMem' | 'rbs' | 'rbp' | 'obl' | 'oll' | 'omem', number>
 >;
 
-/** A connection as its door commands see it. */
+/** A connection as connection commands see it. */
 export interface DoorSession extends Subscriber {
   readonly id: number;
-  /** `host:port` of the client and of our side. */
+  /** `host:port` of the client and of the server. */
   readonly address: ByteString;
   readonly localAddress: ByteString;
-  /** What its port looks like. */
+  /** The mode of the port that it connected to. */
   readonly face: Face;
   readonly door: Door;
   protocol: Protocol;
@@ -83,7 +87,6 @@ export interface DoorSession extends Subscriber {
   name: ByteString;
   libraryName: ByteString;
   libraryVersion: ByteString;
-  /** Its user's name, and the number that commands carry for him. */
   readonly user: ByteString;
   readonly principal: Principal;
   readonly authenticated: boolean;
@@ -91,26 +94,24 @@ export interface DoorSession extends Subscriber {
   readonly trusted?: boolean | undefined;
   replyMode: 'on' | 'off' | 'skip-next';
   transaction: OpenTransaction | undefined;
-  /** Keys of WATCH with what they were. */
   watched: WatchedKey[];
-  /** What they add to EXEC's entry. */
+  /** Bytes that the watched keys add to EXEC's entry. */
   watchedBytes: number;
-  /** A watched key changed since: EXEC answers null. */
+  /** A watched key has changed, so EXEC returns null. */
   dirty: boolean;
   /** CLIENT TRACKING; undefined when off. */
   readonly tracking: TrackingMode | undefined;
   /** CLIENT CACHING, for the next command only. */
   caching: boolean | undefined;
-  /** True while the events of a command of this connection are given out. */
+  /** True while the events of this connection's own command are being dispatched. */
   readonly isAuthor: boolean;
   setTracking(mode: TrackingMode | undefined): void;
   /** CLIENT FENCE and CLIENT FENCING. */
   readonly lockInterest: LockInterest;
   setLockInterest(interest: LockInterest): void;
-  /** `ahead`: before the reply of the command that caused it. */
+  /** With `ahead`, the message precedes the reply of the command that caused it. */
   deliver(message: PushReply | StatusReply, ahead?: boolean): void;
   readonly identity: ClientIdentity;
-  /** MONITOR: it sees every command. */
   monitoring: boolean;
   readonly connectedMs: number;
   activeMs: number;
@@ -120,42 +121,38 @@ export interface DoorSession extends Subscriber {
   readonly pending: number;
   /** True while it waits in a queue (LOCK ACQUIRE … BLOCK). */
   readonly blocked: boolean;
-  /** Ends its wait: with its time-out's reply, or with an error. False when it does not wait. */
+  /** Ends the wait with the timeout reply or an error. Returns false if it is not waiting. */
   leaveQueue(withError: boolean): boolean;
-  /** True when it listens to anything. */
   readonly subscribed: boolean;
-  /** Names it listens to, by kind. */
   readonly counts: Readonly<Record<SubscriptionKind, number>>;
   subscribe(kind: SubscriptionKind, name: ByteString): void;
   unsubscribe(kind: SubscriptionKind, name: ByteString): void;
-  /** Has another member close one of its subscribers. */
+  /** Asks another member to close one of its subscribers. */
   killElsewhere(id: number): void;
   /** In the order in which it subscribed. */
   subscriptions(kind: SubscriptionKind): ByteString[];
-  /** Checks and takes over a user; false when refused. */
+  /** Switches to the user. Returns false if the credentials are refused. */
   authenticate(user: ByteString, password: ByteString): boolean;
-  /** Whether its user may listen to that. */
+  /** Whether the user may subscribe to the channel or pattern. */
   mayHear(kind: SubscriptionKind, name: ByteString): boolean;
-  /** Notes in ACL LOG what this connection was refused. */
+  /** Records a denial in ACL LOG. */
   denied(refusal: Refusal, context: DeniedContext, user?: ByteString): void;
   /** Keeps the lease of this connection's SESSION locks alive from now on. */
   keepLease(): void;
-  /** Back to what a fresh connection is, the connection itself aside (RESET). */
+  /** RESET: restores the state of a new connection. */
   reset(): void;
-  /** Sends what is due, then closes (QUIT). */
+  /** Sends pending replies, then closes (QUIT). */
   end(): void;
   /** Closes at once (CLIENT KILL, slow subscriber). */
   destroy(): void;
 }
 
-/** The part of a session that WATCH is about. */
 export interface WatchingSession {
   watched: WatchedKey[];
   watchedBytes: number;
   dirty: boolean;
 }
 
-/** Which sessions watch which keys. */
 export interface WatchRegistry {
   add(session: WatchingSession, watched: WatchedKey): void;
   clear(session: WatchingSession): void;
@@ -175,29 +172,28 @@ export interface DoorStatistics {
   rejectedConnections: number;
   commands: number;
   errors: number;
-  /** Over the last seconds. */
+  /** Averaged over the last few seconds. */
   commandsPerSecond: number;
-  /** Keys that ended by themselves, of the whole cluster. */
+  /** Expiries in the whole cluster. */
   expiredKeys: number;
-  /** Keys that reads at this member have found, and have not. */
+  /** Key lookups by reads on this member. */
   hits: number;
   misses: number;
 }
 
-/** What all connections of a door share. */
 /** The default user's password on this member, or a function that returns the valid ones. */
 export type OwnPassword = ByteString | (() => readonly ByteString[]);
 
 export interface Door {
   readonly replica: Replica;
   readonly clock: Clock;
-  /** Empty: no password is asked for. */
+  /** Empty if no password is required. */
   readonly password: OwnPassword;
-  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly meter?: RequestMeter | undefined;
   readonly port: number;
-  /** What SENTINEL MASTERS calls the cluster; asked for by any name it answers as well. */
+  /** The name that SENTINEL MASTERS lists. Queries for any other name are answered too. */
   readonly sentinelName: ByteString;
   readonly masterNews: MasterNews;
   readonly startedMs: number;
@@ -209,7 +205,6 @@ export interface Door {
   /** Directives shown by CONFIG GET; CONFIG SET changes tuning ones. */
   readonly settings: Map<string, string>;
   readonly statistics: DoorStatistics;
-  /** Connections that see every command (MONITOR). */
   readonly monitors: Set<Monitor>;
   readonly keyMisses: KeyMisses;
   readonly pause: ClientPause;

@@ -4,13 +4,13 @@ import { sha1 } from '../wire/sha1.ts';
 import type { Face } from '../wire/wire.ts';
 import type { Door } from './door-session.ts';
 
-/** A node of a Redis Cluster that does not lead calls itself a replica, though it takes writes. */
+/** In Cluster mode, a member that is not the leader reports as a replica, but accepts writes. */
 export function isReplica(door: Door, face: Face): boolean {
   const { leader, member } = door.replica.status();
   return face === 'cluster' && leader !== member;
 }
 
-/** A member as such a client is told of it. */
+/** A member as Sentinel and Cluster clients see it. */
 export interface FacedMember {
   readonly member: MemberId;
   readonly host: ByteString;
@@ -19,7 +19,7 @@ export interface FacedMember {
   readonly id: ByteString;
 }
 
-/** Members that publish an address for that door (`redis`, `redis-sentinel`, `redis-cluster`). */
+/** Voters that publish an address under `name`: `redis`, `redis-sentinel` or `redis-cluster`. */
 export function publishedMembers(door: Door, name: string): FacedMember[] {
   return door.replica.state
     .members()

@@ -5,18 +5,17 @@ interface Listener {
 }
 
 /**
- * Patterns that are tried for listeners, those of PSUBSCRIBE and of their users' rights. Each has
- * one Matcher for all the news of a transaction. Whoever uses it up is closed: it would miss some.
+ * Bounds pattern matching for PSUBSCRIBE and ACL patterns. Each listener has one Matcher budget per
+ * transaction. A listener that uses it up is closed, because it would miss messages.
  */
 export class ListenerMatching {
   readonly #matchers = new Map<Listener, Matcher>();
 
-  /** Another transaction begins. */
+  /** Resets the budgets at the start of a transaction. */
   renew(): void {
     if (this.#matchers.size > 0) this.#matchers.clear();
   }
 
-  /** What is left to it in this transaction. */
   of(listener: Listener): Matcher {
     let matcher = this.#matchers.get(listener);
     if (matcher === undefined) {

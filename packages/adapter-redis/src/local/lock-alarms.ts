@@ -7,16 +7,16 @@ interface Alarm {
   readonly timer: Timer;
 }
 
-/** When a third of its time is left, a lock's holder hears of it. */
+/** The holder is notified when this share of the TTL is left. */
 const LEFT_SHARE = 1 / 3;
-/** Beyond it a connection has no further alarms: each is a timer. */
+/** Per connection, because each alarm is a timer. */
 const ALARMS_MAX = 10_000;
-/** Timers of the platform are 31-bit. */
+/** Node's timers take at most 31 bits. */
 const TTL_MS_MAX = 2 ** 31;
 
 /**
- * Locks of one connection that are about to expire (CLIENT FENCING ON EXPIRING): it is told in time
- * to extend them, or, if it was paused, as soon as it reads again.
+ * CLIENT FENCING ON EXPIRING: warns a connection before its locks expire, in time to extend them. A
+ * client that was paused finds the warning when it reads again.
  */
 export class LockAlarms {
   readonly #session: DoorSession;
@@ -29,7 +29,7 @@ export class LockAlarms {
     this.#clock = clock;
   }
 
-  /** A key changed; `ttlMs` is what it has left now, `isTaken` that this connection just got it. */
+  /** `ttlMs` is the key's remaining time. `isTaken` means that this connection just acquired it. */
   changed(
     name: ByteString,
     key: ByteString,
@@ -57,7 +57,6 @@ export class LockAlarms {
     this.#alarms.set(name, { token, timer });
   }
 
-  /** FLUSHDB, FLUSHALL: its locks of that database are gone. */
   cleared(db: number): void {
     for (const name of this.#alarms.keys()) {
       if (!name.startsWith(`${db}/`)) continue;

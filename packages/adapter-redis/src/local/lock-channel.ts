@@ -8,7 +8,7 @@ export function lockChannel(db: number, key: ByteString): ByteString {
   return `${LOCK_CHANNELS}${db}__:${key}`;
 }
 
-/** `free`, `closed`, or `held`, the token and the owner, as one text for clients of any kind. */
+/** The message on a lock channel: `free`, `closed` or `held TOKEN OWNER`. */
 export function lockState(
   reader: StateReader,
   db: number,
@@ -20,13 +20,13 @@ export function lockState(
   return `held ${record.token} ${holderOf(record)}`;
 }
 
-/** Empty where a key holds more than one name. */
+/** Empty for a collection without exactly one element. */
 function holderOf({ value }: RedisRecord): ByteString {
   if (value.kind === 'string') return value.text;
   return value.elements?.length === 1 ? value.elements[0]!.name : '';
 }
 
-/** A key changed: whoever watches it as a lock hears of another holder or token. */
+/** Publishes a change of holder or token on the key's lock channel. */
 export function tellLock(
   pubsub: PubSub,
   db: number,
@@ -36,7 +36,7 @@ export function tellLock(
   const { key } = event;
   const record = event.record as RedisRecord | undefined;
   const previous = event.previous as RedisRecord | undefined;
-  // A hand-over frees it first: only how the transaction left it counts.
+  // Passing a lock to a waiter frees it first. Report only the state after the transaction.
   if (reader.get(keyspaceOf(db), key) !== record) return;
   const isSame =
     record?.token === previous?.token &&

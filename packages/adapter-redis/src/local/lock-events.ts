@@ -47,7 +47,7 @@ export class LockEvents {
   readonly clock: RevisionClock;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
-  /** Whether a plain key was listed for lack of claims. Streams then restart at level 3. */
+  /** Whether a plain key was listed as a lock below CLAIMS_LEVEL. If so, streams restart there. */
   hasGuessed = false;
 
   constructor(state: StateReader, observer: LockObserver) {
@@ -139,7 +139,7 @@ export class LockEvents {
       this.#observer.granted(key, owner, record.token, waitedMs(transaction, at));
       return;
     }
-    // The text of a shared lock is its owners with commas between them.
+    // A shared lock's value is its owners, joined by commas.
     const former = ownersOf(previous, note);
     const present = note?.sharers === undefined ? ownersOf(record, undefined) : after.split(',');
     const staying = new Set(present);
@@ -180,7 +180,7 @@ export class LockEvents {
   }
 }
 
-/** Whether a record ends by itself, with a deadline or a lease. */
+/** Whether the record has a deadline or a lease. */
 const ends = (record: ChangeEvent['record']): boolean =>
   record !== undefined && (record.deadline !== 0 || record.lease !== 0);
 

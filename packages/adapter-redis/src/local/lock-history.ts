@@ -11,7 +11,7 @@ import { Recent, RecentTable } from './recent-table.ts';
 export type LockEventName = ChangeName | 'flush';
 type ChangeName = CountedEvent | Removal | 'shorten';
 
-/** What INFO counts: not a flush, which is one event for thousands of locks. */
+/** The events that INFO counts. A flush is left out: it is one event for thousands of locks. */
 const COUNTED = ['acquire', 'extend', 'release', 'expire', 'disconnect', 'force'] as const;
 type CountedEvent = (typeof COUNTED)[number];
 const COUNTED_AS: Readonly<Record<ChangeName, CountedEvent>> = {
@@ -30,26 +30,26 @@ export interface LockEvent {
   readonly token: Token;
   readonly owner: ByteString;
   readonly wallMs: WallTimeMs;
-  /** Address of who took it; null when a plain SET did. */
+  /** Address of the client that acquired the lock. Null if a plain SET did. */
   readonly client: ByteString | null;
 }
 
-/** What all locks remembered may take, about; those that changed hands last stay. */
+/** Approximate memory limit. The locks that changed least recently are evicted first. */
 const BYTES_MAX = 8 * 1024 * 1024;
 const EVENTS_MAX = 32;
-/** More than are forgotten for one that is added. */
+/** More than the number of locks that one new lock evicts. */
 const SPARE_MAX = 16;
-/** As many as a lock has that is taken once: a spare one keeps what it had. */
+/** The events of a lock that was acquired once. A spare keeps its ring, so it must be small. */
 const SPARE_EVENTS_MAX = 3;
-/** A lock keeps its place for so many events of all: it need not be moved for each of its own. */
+/** A lock moves to the newest position at most once per this many events, to save work. */
 const PLACE_EVENTS = 4096;
-/** An event beside the text of its owner, a lock beside its name. */
+/** Estimated overhead of an event without its owner, and of a lock without its name. */
 const EVENT_BYTES = 160;
 const LOCK_BYTES = 200;
-/** Longer texts are no lock's name or owner. */
+/** A record with a longer key or value is not treated as a lock. */
 const NAME_BYTES_MAX = 1024;
 
-/** Where an event's fields are in the ring. Its time is split, so that V8 boxes neither part. */
+/** Offsets of an event's fields in the ring. The time is split so that V8 boxes neither half. */
 const NAME = 0;
 const TOKEN = 1;
 const OWNER = 2;
@@ -61,20 +61,20 @@ const FIELDS = 7;
 const WALL_SPLIT = 2 ** 30;
 
 /**
- * The last events of one lock, in a ring. Their fields lie side by side in one array: with an
- * object for each event, cache misses here took 8% of a busy member's time.
+ * A ring of one lock's latest events. All fields share one flat array, because an object per event
+ * causes enough cache misses to slow a busy member.
  */
 class Remembered extends Recent {
   readonly #ring: (string | number | null)[] = [];
   /** Events so far; the newest are in the ring. */
   count = 0;
-  /** What they take, with its name. */
+  /** Estimated memory of the events and the lock's name. */
   bytes = 0;
-  /** Number of the last of them among the events of all locks. */
+  /** Number of this lock's last event, counted across all locks. */
   at = 0;
-  /** Number of the one that gave it its place among the others. */
+  /** The event count at which this lock last moved to the newest position. */
   placedAt = 0;
-  /** Of the last event. */
+  /** The client of the last event. */
   client: ByteString | null = null;
 
   get last(): LockEvent | undefined {
@@ -89,7 +89,7 @@ class Remembered extends Recent {
 
   add({ name, token, owner, wallMs, client }: LockEvent): void {
     const ring = this.#ring;
-    // One that is extended all the time shows the last time.
+    // Consecutive extensions collapse into the latest one.
     const isRepeated =
       name === 'extend' && this.count > 0 && ring[this.#placeOf(0) + NAME] === 'extend';
     if (!isRepeated) this.count++;
@@ -125,31 +125,34 @@ class Remembered extends Recent {
   }
 }
 
-/** The last FLUSHDB of a database, behind the event of that number. */
+/** A database's last flush. `at` is the event count at that moment. */
 interface Flush {
   readonly at: number;
   readonly wallMs: WallTimeMs;
 }
 
 /**
- * Who had a lock and how it was lost, for LOCK HISTORY: seen in the event stream, so that every
- * member knows the same since it started, and no lock costs a write more.
+ * LOCK HISTORY: who held a lock and how it was lost. It is derived from the event stream, so it
+ * costs no extra write, and each member knows the events since it started.
  */
 export class LockHistory {
-  /** By database and key, those that changed hands last at the end. */
+  /** By database and key, roughly in the order of their last change. */
   readonly #locks: RecentTable<Remembered>;
-  /** Forgotten, and used for other locks. What is remembered lives long enough to grow old: as
-   * garbage it would have the whole heap collected every few seconds. */
+  /**
+   * Evicted entries, kept for reuse. Entries live long enough to reach V8's old generation, so
+   * discarding them would cause a full garbage collection every few seconds.
+   */
   readonly #spare: Remembered[] = [];
-  /** By database. A lock gets its own event of it when it is asked for or changes again: a flush
-   * costs the same however many there are. */
+  /**
+   * By database. A lock gets its `flush` event only when it is next read or changed, so a flush
+   * takes constant time.
+   */
   readonly #flushes = new Map<number, Flush>();
   #bytes = 0;
   #count = 0;
-  /** How often each happened, to any lock. */
+  /** Totals over all locks. */
   readonly counts = new Map(COUNTED.map((name) => [name, { times: 0 }]));
 
-  /** `seed` as for a RecentTable. */
   constructor(seed: number) {
     this.#locks = new RecentTable(seed);
   }
@@ -176,7 +179,7 @@ export class LockHistory {
       const name = isShortened(event, owner, transaction) ? 'shorten' : 'extend';
       this.#add(lock, { name, token: previous.token, owner, wallMs, client });
     } else {
-      // A cache key is overwritten all the time, and nobody has lost anything.
+      // Overwriting a cache key is not the loss of a lock.
       if (before !== undefined && (after === undefined || wasLock(event))) {
         const name = changeOf(event, before, transaction);
         this.#add(lock, { name, token: previous!.token, owner: before, wallMs, client });
@@ -203,7 +206,7 @@ export class LockHistory {
     this.counts.get(COUNTED_AS[event.name])!.times++;
   }
 
-  /** What is remembered of a lock, among the newest. */
+  /** Finds or creates a lock's entry, and keeps it among the newest. */
   #placed(name: string): Remembered {
     let lock = this.#locks.get(name);
     if (lock === undefined) {
@@ -219,12 +222,11 @@ export class LockHistory {
     return lock;
   }
 
-  /** FLUSHDB, FLUSHALL: whoever held a lock of that database has lost it. */
   cleared(db: number, wallMs: WallTimeMs): void {
     this.#flushes.set(db, { at: this.#count, wallMs });
   }
 
-  /** How a flush ended what a lock's last event tells of, unless that is told already. */
+  /** The `flush` event to add, if the lock was held when its database was last flushed. */
   #flushOf(db: number, lock: Remembered): LockEvent | undefined {
     const flush = this.#flushes.get(db);
     if (flush === undefined || lock.at > flush.at) return undefined;

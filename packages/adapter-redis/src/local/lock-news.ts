@@ -8,18 +8,18 @@ import { ownerOf } from '../state/value.ts';
 import type { DoorSession } from './door-session.ts';
 import { LockAlarms } from './lock-alarms.ts';
 
-/** CLIENT FENCE: writes of the connection go through only under that token. */
+/** CLIENT FENCE: the connection's writes succeed only while the lock has this token. */
 export interface Guard {
   readonly db: number;
   readonly key: ByteString;
   readonly token: Token;
 }
 
-/** What a connection asked to hear of locks. */
+/** The lock notifications and the guard that a connection has asked for. */
 export interface LockInterest {
-  /** CLIENT FENCING: the token of each lock that it takes. */
+  /** CLIENT FENCING: push the token of each lock that the connection acquires. */
   readonly tellsTokens: boolean;
-  /** … EXPIRING: which of them are about to end. */
+  /** CLIENT FENCING ON EXPIRING: also warn before those locks expire. */
   readonly tellsExpiry: boolean;
   readonly guard: Guard | undefined;
 }
@@ -30,7 +30,7 @@ export const NO_INTEREST: LockInterest = {
   guard: undefined,
 };
 
-/** Connections that hear of locks, in RESP3: that one is theirs, or that their guard is void. */
+/** Sends RESP3 pushes when a connection acquires a lock, or its guard's token becomes stale. */
 export class LockNews {
   readonly #clock: Clock;
   readonly #listeners = new Map<DoorSession, LockAlarms>();
@@ -77,7 +77,6 @@ export class LockNews {
     }
   }
 
-  /** FLUSHDB, FLUSHALL: every lock of a database is gone. */
   cleared(db: number): void {
     for (const [session, alarms] of [...this.#listeners]) {
       alarms.cleared(db);
@@ -88,16 +87,16 @@ export class LockNews {
   }
 }
 
-/** The connection that took a lock with LOCK, perhaps by waiting for it. */
+/** Id of the connection that acquired the lock with LOCK, possibly after waiting. */
 function takerOf(state: StateReader, { keyspace, key }: ChangeEvent): number | undefined {
   const note = state.lockNote(keyspace, key);
   return note && decodeLockDetails(note.meta).client?.id;
 }
 
-/** Commands about locks themselves, and what the cluster keeps beside data. */
+/** Lock commands, and commands that change scripts, users or options instead of keys. */
 const UNGUARDED = /^(lock\||guard$|script\||function\||acl\||config\|)/;
 
-/** The words with which a command of a guarded connection enters the log. */
+/** Wraps a write in GUARD if the connection has set CLIENT FENCE. */
 export function guardedWords(
   { guard }: LockInterest,
   spec: CommandSpec,

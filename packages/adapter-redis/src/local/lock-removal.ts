@@ -11,7 +11,7 @@ export type Removal = 'release' | 'force' | 'delete' | 'overwrite' | 'rename';
 type Words = readonly ByteString[];
 type Keys = readonly { readonly key: ByteString }[];
 
-/** The arguments of the procedure for EXEC. Under LOCK WATCH they follow its locks and sentries. */
+/** The arguments of EXEC's procedure. Its version 2 puts locks and waiter ids before them. */
 interface Exec {
   readonly watched: Keys;
   readonly commands: readonly { readonly argv: Words }[];
@@ -22,7 +22,7 @@ export interface RemovedLock {
   readonly key: ByteString;
   readonly owner: ByteString;
   readonly token: Token;
-  /** Whether another value took its place. */
+  /** Whether another value replaced it. */
   readonly isReplaced: boolean;
 }
 
@@ -106,7 +106,7 @@ function search({ events }: AppliedTransaction): Findings {
   return searched;
 }
 
-/** Most clients send upper case, and folding costs more than the rest of this file. */
+/** Most clients send upper case, and converting costs more than the rest of this file. */
 const upper = (word: ByteString): string =>
   word.charCodeAt(0) < 97 && word.charCodeAt(word.length - 1) < 97 ? word : word.toUpperCase();
 
@@ -130,7 +130,7 @@ function hasArgument(argv: Words, from: number, wanted: ByteString): boolean {
 const WATCHED: Words = [];
 const execIndexes = new WeakMap<object, NameMap<Words[]>>();
 
-/** The commands of an EXEC under each of their words, and `WATCHED` under each watched key. */
+/** Indexes an EXEC's commands by each of their arguments, and `WATCHED` by each watched key. */
 function commandsByKey(args: object): NameMap<Words[]> {
   const known = execIndexes.get(args);
   if (known !== undefined) return known;

@@ -3,12 +3,12 @@ import { hashPassword } from '../acl/password.ts';
 import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
 import type { Door, OwnPassword } from './door-session.ts';
 
-/** What commands of that user carry; undefined when he is not let in. */
+/** Returns the user's principal, or undefined if authentication fails. */
 export function logIn(door: Door, name: ByteString, password: ByteString): Principal | undefined {
   const { replica, password: expected } = door;
   const user = usersOf(replica.state).user(name);
   if (user === undefined || !user.enabled) return undefined;
-  // The member's own password stands before what the cluster says of the default user.
+  // For the default user, this member's own password takes precedence over `nopass`.
   const isOwn = name === DEFAULT_NAME && expected !== '';
   const known = isOwn ? isAmong(expected, password) : user.nopass;
   if (!known && !user.passwords.includes(hashPassword(password))) return undefined;
@@ -20,7 +20,7 @@ function isAmong(expected: OwnPassword, password: ByteString): boolean {
   return valid.some((one) => sameSecret(one, password));
 }
 
-/** Compares all of it, so that the time tells nothing of where they differ. */
+/** Compares every byte, so that timing does not reveal where the secrets differ. */
 function sameSecret(a: ByteString, b: ByteString): boolean {
   let difference = a.length ^ b.length;
   for (let i = 0; i < b.length; i++) difference |= b.charCodeAt(i) ^ a.charCodeAt(i % a.length);

@@ -16,7 +16,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',
 };
 
-/** Of the words of one line; those beyond are cut as in SLOWLOG. */
+/** Per line. Arguments past this limit are truncated as in SLOWLOG. */
 const SHOWN_BYTES_MAX = 64 * 1024;
 
 const SHOWN = Array.from({ length: 256 }, (_, code) => {
@@ -38,13 +38,13 @@ function quoted(text: ByteString): ByteString {
   return `"${shown.toString('latin1', 0, end)}"`;
 }
 
-/** MONITOR: shows a command to all who watch, as it arrives; never passwords or operators' own. */
+/** Shows a command to monitors on arrival. Skips authentication and admin commands. */
 export function showCommand(session: DoorSession, spec: CommandSpec, request: Request): void {
   if (hasFlag(spec, 'no_auth') || hasFlag(spec, 'admin')) return;
   show(session.door, `${session.db} ${session.address}`, request.argv());
 }
 
-/** The same for what a script has called. */
+/** Shows a script's call to monitors. */
 export function showCall(door: Door, { db, argv }: CalledEvent): void {
   if (door.monitors.size > 0) show(door, `${db} lua`, argv);
 }

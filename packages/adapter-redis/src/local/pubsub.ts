@@ -15,14 +15,14 @@ export type { SubscriptionKind };
 
 export interface Subscriber {
   readonly face: Face;
-  /** In log order with everything else; a subscriber that falls too far behind is closed. */
+  /** Called in log order. A subscriber that falls too far behind is closed. */
   deliver(message: PushReply): void;
-  /** Whether it may know what happens to a key. */
+  /** Whether the subscriber's user may read the key. */
   mayRead(key: ByteString): boolean;
   destroy(): void;
 }
 
-/** Channels that tell of locks. */
+/** Prefix of the channels that report lock changes. */
 export const LOCK_CHANNELS = '__lock@';
 
 type Table = Map<ByteString, Set<Subscriber>>;
@@ -41,25 +41,25 @@ const noSubscriptions = (): Record<SubscriptionKind, Table> => ({
 
 const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
 const COUNTING_STEPS_MAX = 500_000;
-/** Gossip is refreshed more often than that; a member that fell silent is forgotten. */
+/** Gossip is refreshed more often than this, so older counts are from a silent member. */
 const REMOTE_AGE_MS_MAX = 30_000;
-/** Of each kind in one gossip message; counts beyond are left out. */
+/** Per subscription kind in one gossip message. Further counts are left out. */
 const GOSSIP_BYTES_MAX = 1 << 20;
-/** What a row counts beside its name. */
+/** Added to the size of each row's name. */
 const GOSSIP_ROW_BYTES = 32;
 
 /**
- * Subscriptions of this member's connections, and how many the other members have: messages ride
- * the log to all, only PUBLISH and PUBSUB need the numbers. Those are replicated state, or gossip
- * from a member that has not announced them yet.
+ * This member's subscriptions, and the other members' subscriber counts. Messages reach all members
+ * through the log, so only PUBLISH and PUBSUB need the counts. The counts come from replicated
+ * state, or from gossip for a member that has not announced them yet.
  */
 export class PubSub {
   readonly #local = noSubscriptions();
-  /** Those of them to channels about locks: every lock that changes hands asks for them. */
+  /** The subset of `#local` for lock channels, which every lock change looks up. */
   readonly #aboutLocks = noSubscriptions();
   readonly #remote = new Map<MemberId, RemoteCounts>();
   readonly matching = new ListenerMatching();
-  /** For the numbers that PUBLISH answers in one transaction. */
+  /** The matching budget that all PUBLISH replies of one transaction share. */
   #counting: Matcher | undefined;
   /** Called when the number of this member's subscribers to a name has changed. */
   changed: (kind: SubscriptionKind, name: ByteString) => void = () => {};
@@ -72,7 +72,6 @@ export class PubSub {
     this.#announced = announced;
   }
 
-  /** The counts of each other member. */
   #others(): Counts[] {
     const others: Counts[] = [];
     for (const [member, { counts, isComplete }] of this.#announced()) {
@@ -83,25 +82,23 @@ export class PubSub {
     return others;
   }
 
-  /** Subscribed connections of the other members: id, and line of CLIENT LIST. */
+  /** The other members' subscribed connections, each with its CLIENT LIST line. */
   clientsElsewhere(): [id: number, line: ByteString][] {
     const others = [...this.#announced()].filter(([member]) => member !== this.#member);
     return others.flatMap(([, { clients }]) => [...clients]);
   }
 
-  /** Subscribers of one name at this member. */
   countHere(kind: SubscriptionKind, name: ByteString): number {
     return this.#local[kind].get(name)?.size ?? 0;
   }
 
-  /** Every name with subscribers at this member. */
   namesHere(): [kind: SubscriptionKind, name: ByteString][] {
     return KINDS.flatMap((kind) =>
       [...this.#local[kind].keys()].map((name): [SubscriptionKind, ByteString] => [kind, name]),
     );
   }
 
-  /** The news of another transaction begins. */
+  /** Resets the matching budgets at the start of a transaction. */
   renew(): void {
     this.matching.renew();
     this.#counting = undefined;
@@ -130,7 +127,7 @@ export class PubSub {
     this.changed(kind, name);
   }
 
-  /** With a face: only for those who came in by such a port. */
+  /** With `face`, delivers only to subscribers on a port of that mode. */
   publish(channel: ByteString, message: ByteString, face?: Face): void {
     const exact = this.#local.channel.get(channel);
     if (exact !== undefined)
@@ -141,7 +138,7 @@ export class PubSub {
     }
   }
 
-  /** Tried once, at the cost of its oldest subscriber that can afford it. */
+  /** Matches a pattern once, on the budget of its oldest subscriber that can afford it. */
   #reaches(pattern: ByteString, subscribers: Set<Subscriber>, channel: ByteString): boolean {
     for (const payer of subscribers) {
       const matcher = this.matching.of(payer);
@@ -151,8 +148,10 @@ export class PubSub {
     return false;
   }
 
-  /** News of the lock `key`, for those who may read it. Patterns hear them only if they begin like
-   * the channel: `*` asks for what people publish. */
+  /**
+   * Publishes a lock change to subscribers that may read `key`. A pattern receives it only if it
+   * starts with LOCK_CHANNELS, so `*` gets only what clients publish.
+   */
   tellOfLock(key: ByteString, channel: ByteString, news: ByteString): void {
     const tell = (subscribers: ReadonlySet<Subscriber>, items: readonly ByteString[]) => {
       const allowed = [...subscribers].filter((subscriber) => subscriber.mayRead(key));
@@ -166,7 +165,6 @@ export class PubSub {
     }
   }
 
-  /** Names of this member's subscriptions to channels about locks that begin so. */
   lockChannelsFrom(prefix: ByteString): ByteString[] {
     return [...this.#aboutLocks.channel.keys()].filter((name) => name.startsWith(prefix));
   }
@@ -177,8 +175,10 @@ export class PubSub {
     send(subscribers, { kind: 'push', items: ['smessage', channel, message] });
   }
 
-  /** Subscriptions in the cluster that a message on `channel` reaches; of patterns as many as
-   * can be tried. */
+  /**
+   * Counts the cluster's subscriptions that match `channel`. Patterns count only while the matching
+   * budget lasts.
+   */
   receivers(channel: ByteString, sharded: boolean): number {
     if (sharded) return this.count('shard', channel);
     let total = this.count('channel', channel);
@@ -213,7 +213,7 @@ export class PubSub {
     return [...names];
   }
 
-  /** How many `names` there are, at a cost that the size of gossip bounds. */
+  /** Counts local and gossiped names. The gossip size limit bounds the cost. */
   nameCount(kind: SubscriptionKind): number {
     const local = this.#local[kind];
     const elsewhere = new Set<ByteString>();
@@ -223,7 +223,6 @@ export class PubSub {
     return local.size + elsewhere.size;
   }
 
-  /** Closes in on whoever listens here: after a snapshot install messages are missing. */
   subscribers(): Set<Subscriber> {
     const all = new Set<Subscriber>();
     for (const kind of KINDS) {
@@ -249,7 +248,7 @@ export class PubSub {
     return writer.take();
   }
 
-  /** Takes over another member's counts. Throws BinaryFormatError when malformed. */
+  /** Replaces another member's counts. Throws BinaryFormatError if they are malformed. */
   receiveCounts(from: MemberId, payload: Uint8Array, nowMs: number): void {
     const reader = new BinaryReader(payload);
     const read = () => {
@@ -263,7 +262,6 @@ export class PubSub {
     this.#remote.set(from, { tables, receivedMs: nowMs });
   }
 
-  /** Forgets members that have not been heard of for long. */
   forgetSilent(nowMs: number): void {
     for (const [member, { receivedMs }] of this.#remote) {
       if (nowMs - receivedMs > REMOTE_AGE_MS_MAX) this.#remote.delete(member);

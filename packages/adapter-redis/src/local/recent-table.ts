@@ -1,4 +1,4 @@
-/** What a RecentTable holds; the links are the table's. */
+/** An item of a RecentTable. Only the table writes these fields. */
 export abstract class Recent {
   name = '';
   bucket = 0;
@@ -7,13 +7,13 @@ export abstract class Recent {
   newer: this | undefined = undefined;
 }
 
-/** More than there will be items. */
+/** More than the expected number of items. */
 const BUCKETS = 2 ** 15;
 
 /**
- * Items by name, in the order in which they were added, for some ten thousands that come and go all
- * the time. It allocates nothing. A Map would leave a table of a megabyte behind every 12,000
- * names, and that alone has the whole heap collected while a million locks expire.
+ * A hash table in insertion order that allocates nothing, for tens of thousands of short-lived
+ * items. A Map would discard a 1 MB table every 12,000 names, which is enough to cause full garbage
+ * collections while a million locks expire.
  */
 export class RecentTable<T extends Recent> {
   readonly #buckets: (T | undefined)[] = new Array(BUCKETS).fill(undefined);
@@ -32,7 +32,7 @@ export class RecentTable<T extends Recent> {
     return item;
   }
 
-  /** As the newest. Neither the item nor its name is in the table. */
+  /** Adds the item as the newest. Neither it nor its name may be in the table. */
   add(name: string, item: T): void {
     item.name = name;
     item.bucket = this.#bucketOf(name);
@@ -45,7 +45,7 @@ export class RecentTable<T extends Recent> {
     this.#newest = item;
   }
 
-  /** The item is in the table. */
+  /** The item must be in the table. */
   remove(item: T): void {
     const { bucket, sibling, older, newer } = item;
     let before = this.#buckets[bucket]!;

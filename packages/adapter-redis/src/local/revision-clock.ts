@@ -1,7 +1,7 @@
 import type { ClusterTimeMs, Revision } from '@lockstep/model';
 
 const SAMPLES_MAX = 16_384;
-/** Thinning keeps one sample per this share of its age, which is under 7,000 for ten years. */
+/** Thinning keeps one sample per 1/256 of its age: under 7,000 samples for ten years. */
 const PRECISION = 256;
 
 /**

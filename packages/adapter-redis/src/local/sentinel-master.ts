@@ -2,14 +2,14 @@ import type { ByteString } from '@lockstep/model';
 import type { Door } from './door-session.ts';
 import { type FacedMember, publishedMembers } from './face.ts';
 
-/** Names that are remembered, and how long each may be: any client may ask for any. */
+/** Bounds the remembered master names, because any client may ask for any name. */
 const NAMES_MAX = 64;
 const NAME_BYTES_MAX = 256;
 
 /**
- * The master that a Sentinel names. Every member takes writes, but all must name the same, or
- * clients that ask each in turn (Redisson) move all the time: the leader, unless it has no Redis
- * port. A member that has lost its majority names none, so that clients ask the next Sentinel.
+ * The master that a Sentinel reports: the leader, or this member if the leader has no Redis port.
+ * All members should report the same one, or clients that ask each (Redisson) keep switching. A
+ * member without a majority reports none, so that clients ask the next Sentinel.
  */
 export function masterOf(door: Door): FacedMember | undefined {
   if (!door.replica.inContact) return undefined;
@@ -18,7 +18,7 @@ export function masterOf(door: Door): FacedMember | undefined {
   return all.find((one) => one.member === leader) ?? all.find((one) => one.member === member);
 }
 
-/** Tells of a new master: some clients (Jedis) never ask again, and listen under their name. */
+/** Publishes +switch-master under the names that clients asked for: Jedis never asks again. */
 export class MasterNews {
   readonly #names = new Set<ByteString>();
   #named: FacedMember | undefined;
@@ -27,7 +27,7 @@ export class MasterNews {
     if (this.#names.size < NAMES_MAX && name.length <= NAME_BYTES_MAX) this.#names.add(name);
   }
 
-  /** The leader or the contact with it has changed. */
+  /** Called when the leader, or contact with it, changes. */
   changed(door: Door): void {
     const master = masterOf(door);
     if (master === undefined || master.member === this.#named?.member) return;

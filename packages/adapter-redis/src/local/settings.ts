@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 
-/** Whole numbers that a member keeps for itself, with what they are at first. */
+/** Numeric directives that each member keeps for itself, with their defaults. */
 export const NUMBERS: ReadonlyMap<string, string> = new Map([
   ['latency-monitor-threshold', '0'],
   ['slowlog-log-slower-than', '10000'],
@@ -9,7 +9,7 @@ export const NUMBERS: ReadonlyMap<string, string> = new Map([
   ['tracking-table-max-keys', '1000000'],
 ]);
 
-/** What cannot be otherwise here. Setting it to what it is succeeds, since tools do that. */
+/** Directives that cannot change. Setting the current value succeeds, because tools do that. */
 export const FIXED: ReadonlyMap<string, string> = new Map([
   ['aclfile', ''],
   ['appendfsync', 'always'],
@@ -23,7 +23,7 @@ export const FIXED: ReadonlyMap<string, string> = new Map([
   ['unixsocket', ''],
 ]);
 
-/** What CONFIG GET shows of a fresh door: the directives clients ask for, with our fixed values. */
+/** The directives that clients ask CONFIG GET for, with their initial values. */
 export function initialSettings(port: number): Map<string, string> {
   return new Map([
     ['bind', '127.0.0.1'],
@@ -56,8 +56,10 @@ export function initialSettings(port: number): Map<string, string> {
 /** The replicated directive (`notification.ts`). */
 export const NOTIFY_DIRECTIVE = 'notify-keyspace-events';
 
-/** Tuning of Redis' own inner life: tools set it and give up on an error, so that it is taken
- * and shown again, and changes nothing. */
+/**
+ * Directives that tune Redis's internals. Tools set them and give up on an error, so they are
+ * accepted and shown, but have no effect.
+ */
 const TUNING = /-max-(listpack|ziplist|intset)-|^lazyfree-/;
 const TUNING_NAMES = ['hz', 'dynamic-hz', 'activerehashing'];
 

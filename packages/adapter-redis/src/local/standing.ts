@@ -5,7 +5,7 @@ import type { LockInterest } from './lock-news.ts';
 import { logIn } from './login.ts';
 import type { TrackingMode } from './tracking.ts';
 
-/** What a connection has chosen that decides how its commands enter the log. */
+/** The connection state that decides how commands enter the log. */
 export type Standing = Pick<
   DoorSession,
   | ('id' | 'face' | 'door' | 'protocol' | 'db' | 'name')
@@ -13,7 +13,7 @@ export type Standing = Pick<
   | ('tracking' | 'caching' | 'setTracking' | 'lockInterest' | 'setLockInterest')
 >;
 
-/** A copy to try commands on: what MULTI holds is one entry, made before any of it has run. */
+/** A copy for a dry run of MULTI's commands: EXEC builds its entry before any of them runs. */
 export class TrialStanding implements Standing {
   readonly id: number;
   readonly face: Standing['face'];

@@ -4,62 +4,59 @@ import type { DoorSession } from './door-session.ts';
 
 /** What CLIENT TRACKING ON chose for a connection. */
 export interface TrackingMode {
-  /** Whether reads are remembered by themselves, only when asked for, or unless asked not to. */
+  /** Which reads are tracked: all, only after CLIENT CACHING YES, or except after CACHING NO. */
   readonly remembers: 'always' | 'optin' | 'optout';
-  /**
-   * BCAST: told of every change of a key that begins so, whatever it read. In ascending order; none
-   * begins with another.
-   */
+  /** BCAST: report every change under these prefixes. Sorted; none is a prefix of another. */
   readonly prefixes: readonly ByteString[] | undefined;
-  /** Not told of its own changes. */
+  /** Do not report the connection's own changes. */
   readonly noLoop: boolean;
-  /** Connection that is told instead; 0 itself. */
+  /** Id of the connection that gets the invalidations, or 0 for this one. */
   readonly redirect: number;
 }
 
-/** Whether what a connection reads now is to be remembered. */
 export function remembersReads(session: Pick<DoorSession, 'tracking' | 'caching'>): boolean {
   const { tracking, caching } = session;
   if (tracking === undefined || tracking.prefixes !== undefined) return false;
   return tracking.remembers === 'always' || (caching ?? tracking.remembers === 'optout');
 }
 
-/** Names of databases do not count: a key of that name may have changed in any of them. */
+/** Tracking ignores the database: a change to the name in any of them invalidates it. */
 type Key = ByteString;
 
-/** As many as Redis remembers by default (tracking-table-max-keys). */
+/** Redis's default for tracking-table-max-keys. */
 const TRACKED_KEYS_MAX = 1_000_000;
 
-/** Names longer than usual count in bytes: nobody may fill the memory with them. */
+/** Bounds memory when keys are unusually long. */
 const TRACKED_BYTES_MAX = 256 * 2 ** 20;
 
-/** What stays when there are too many. Some go at once: to find the oldest takes long, behind the
- * places that others left empty. */
+/**
+ * The share that an eviction keeps. It removes a batch, because finding a Map's oldest key is slow
+ * after many deletions.
+ */
 const KEPT_SHARE = 0.999;
 
-/** Readers of one key beside twice those there are, before the gone ones are looked for. */
+/** A key's readers are pruned when they exceed twice the tracking clients plus this number. */
 const READERS_SPARE = 16;
 
-/** Channel on which RESP2 connections get what others' tracking is redirected to them. */
+/** The channel on which RESP2 connections receive redirected invalidations. */
 const CHANNEL = '__redis__:invalidate';
 
 /**
- * Client-side caching of this member's connections: who has read which key since it last changed,
- * and who wants to hear of every change under a prefix. A key is forgotten with the message that
- * says it changed. What is over the limit is said to have changed, which is always safe.
+ * Client-side caching for this member's connections: which of them read each key since it last
+ * changed, and which follow a prefix. A key is forgotten once it is invalidated. Keys over the
+ * limit are invalidated early, which is always safe.
  */
 export class TrackingTable {
   readonly #sessions: ReadonlyMap<number, DoorSession>;
   #keysMax: number;
   readonly #bytesMax: number;
   #bytes = 0;
-  /** Connections by number, so that one that is gone is not kept. */
+  /** Holds connection ids, so that closed sessions are not kept alive. */
   readonly #readers = new NameMap<Set<number>>();
   #readerCount = 0;
   readonly #broadcast = new Map<DoorSession, Key[]>();
   readonly #clients = new Set<DoorSession>();
-  /** Who is to be told of which key at the end of the transaction: behind the reply of whoever
-   * waited for what it brought. */
+  /** Invalidations to send at the end of the transaction, after the replies to served waiters. */
   #news: (readonly [id: number, key: Key])[] = [];
   #all = false;
 
@@ -73,7 +70,7 @@ export class TrackingTable {
     this.#bytesMax = bytesMax;
   }
 
-  /** The directive tracking-table-max-keys; 0: as many as there are. */
+  /** Sets tracking-table-max-keys. 0 means no limit. */
   limitKeys(most: number): void {
     this.#keysMax = most || Number.POSITIVE_INFINITY;
     this.#forgetOldest();
@@ -83,29 +80,26 @@ export class TrackingTable {
     return this.#readers.size === 0 && this.#broadcast.size === 0;
   }
 
-  /** Connections that track, for INFO. */
   get clients(): number {
     return this.#clients.size;
   }
 
-  /** Remembered keys. */
   get keys(): number {
     return this.#readers.size;
   }
 
-  /** Of all connections that are told of every change under one. */
+  /** Total of BCAST prefixes over all connections. */
   get prefixes(): number {
     let count = 0;
     for (const session of this.#broadcast.keys()) count += session.tracking!.prefixes!.length;
     return count;
   }
 
-  /** Readers of keys, each as often as it has keys. */
+  /** Number of pairs of key and reader. */
   get readers(): number {
     return this.#readerCount;
   }
 
-  /** The mode of a connection was set, changed or taken away. */
   changedMode(session: DoorSession): void {
     if (session.tracking !== undefined) this.#clients.add(session);
     else if (this.#clients.delete(session) && this.#clients.size === 0) this.#forgetAll();
@@ -171,7 +165,7 @@ export class TrackingTable {
     this.#bytes = 0;
   }
 
-  /** A key that never changes is read by many connections that end. */
+  /** Without pruning, a key that never changes would collect the ids of closed connections. */
   #forgetGone(readers: Set<number>): void {
     for (const id of readers) {
       if (this.#sessions.get(id)?.tracking !== undefined) continue;
@@ -198,7 +192,7 @@ export class TrackingTable {
       if (pending.length === 0) continue;
       for (const keys of byPrefix(session.tracking!.prefixes!, pending.splice(0))) {
         tell(this.#sessions, session, keys);
-        // It may have been closed by that: it does not read.
+        // Delivery closes a connection that has fallen too far behind.
         if (session.tracking === undefined) break;
       }
     }
@@ -213,7 +207,7 @@ export class TrackingTable {
   }
 }
 
-/** The prefix that `key` has: as none begins with another, the last that is not behind it. */
+/** Prefixes do not nest, so only the last one that sorts at or before `key` can match. */
 function prefixOf(prefixes: readonly ByteString[], key: Key): ByteString | undefined {
   let low = 0;
   let high = prefixes.length;
@@ -226,7 +220,7 @@ function prefixOf(prefixes: readonly ByteString[], key: Key): ByteString | undef
   return prefix !== undefined && key.startsWith(prefix) ? prefix : undefined;
 }
 
-/** Keys in groups of one prefix, in the order of the prefixes. */
+/** Groups keys by prefix, in prefix order. */
 function byPrefix(prefixes: readonly ByteString[], keys: readonly Key[]): Key[][] {
   const groups = new NameMap<Key[]>();
   for (const key of keys) {
@@ -238,7 +232,7 @@ function byPrefix(prefixes: readonly ByteString[], keys: readonly Key[]): Key[][
   return [...groups.keys()].sort().map((prefix) => groups.get(prefix)!);
 }
 
-/** Null stands for all keys. RESP2 knows no push: there only a redirection tells. */
+/** Null invalidates all keys. RESP2 has no push, so it gets invalidations only by REDIRECT. */
 function tell(
   sessions: ReadonlyMap<number, DoorSession>,
   session: DoorSession,

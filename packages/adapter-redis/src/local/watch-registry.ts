@@ -8,8 +8,8 @@ import type { WatchingSession, WatchRegistry } from './door-session.ts';
 const WATCHED_OVERHEAD_BYTES = 16;
 
 /**
- * Who watches which key at this member. A change after WATCH makes EXEC answer null even when the
- * key looks as before (absent, set, deleted again); the entry's own preconditions do the rest.
+ * The watched keys of this member's sessions. Any change after WATCH makes EXEC return null, even
+ * if the key looks as before (absent, set, deleted again). EXEC's entry also checks revisions.
  */
 export class WatchTable implements WatchRegistry {
   readonly #watchers = new NameMap<Set<WatchingSession>>();
@@ -18,7 +18,7 @@ export class WatchTable implements WatchRegistry {
     const { db, key, token } = watched;
     session.watched.push(watched);
     session.watchedBytes += WATCHED_OVERHEAD_BYTES + key.length;
-    // Of a lock's token EXEC itself tells whether it is the same: none is given twice.
+    // Tokens are never reused, so EXEC's own comparison at apply is enough.
     if (token !== undefined) return;
     const name = nameOf(db, key);
     const present = this.#watchers.get(name);
@@ -46,7 +46,7 @@ export class WatchTable implements WatchRegistry {
     for (const session of this.#watchers.get(nameOf(db, key)) ?? []) session.dirty = true;
   }
 
-  /** Nobody can tell what changed: events were skipped. */
+  /** Called when events were skipped, so any key may have changed. */
   changedAll(): void {
     for (const sessions of this.#watchers.values()) {
       for (const session of sessions) session.dirty = true;
@@ -59,8 +59,8 @@ function nameOf(db: number, key: ByteString): string {
 }
 
 /**
- * Before an EXEC that watches absent keys: waits for the events that this member may lag behind
- * with. `done` gets the sentries, or nothing when a key has changed or may have.
+ * Before an EXEC that watches absent keys, waits until this member has applied all earlier events.
+ * `done` gets the ids of the waiters now watching them, or undefined if a key may have changed.
  */
 export function catchUp(
   replica: Replica,

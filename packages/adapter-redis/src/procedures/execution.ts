@@ -30,18 +30,22 @@ import { isRefusedWhenFull } from './out-of-space.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
 const BYTES_PER_STEP = 64;
-/** Steps for each key that a command names to write it: one takes about 10 µs, image and all.
- * Counted first, so that what is too much is refused before it writes. */
+/**
+ * Steps per key that a command may write, which takes about 10 µs including the checkpoint. They
+ * are charged first, so that an oversized command fails before it writes.
+ */
 const WRITTEN_KEY_STEPS = 80;
-/** Members of the first release count otherwise. */
+/** Below this feature level, written keys and failures cost no extra steps. */
 const COUNTED_LEVEL = 2;
-/** For a command that fails in an EXEC or a script, and how many times more its words count: it
- * may have folded a long one to upper case, looking for an option. */
+/**
+ * A command that fails in EXEC or a script costs fixed steps plus a multiple of its arguments'
+ * cost: it may have upper-cased a long argument while looking for an option.
+ */
 const FAILURE_STEPS = 100;
 const FAILURE_FACTOR = 16;
-/** For a notification of a missing key, which every member gives out. */
+/** Steps per `keymiss` notification, which every member publishes. */
 const KEY_MISS_STEPS = 40;
-/** What an item of a reply takes beside its own bytes. */
+/** Overhead per item of a reply. */
 const ITEM_BYTES = 16;
 
 /** Sees each command that is about to run, also those inside another. It may throw. */
@@ -55,20 +59,19 @@ export interface ExecutionOptions {
   readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
   readonly db: number;
-  /** Whose command it is. */
   readonly principal: Principal;
   readonly client?: ClientIdentity | undefined;
   readonly nested?: boolean;
-  /** Shared by the commands of an EXEC; left out: one of its own. */
+  /** Shared by the commands of an EXEC. Default: a new allowance. */
   readonly allowance?: Allowance;
-  /** Seed of what must look random where no log entry gives one. */
+  /** Random seed for a read outside the log. */
   readonly seed?: number;
-  /** Hears what scripts call where no transaction has events. */
+  /** Receives a script's calls when they are not emitted as events. */
   readonly called?: (event: CalledEvent) => void;
   readonly watcher?: CommandWatcher | undefined;
 }
 
-/** One command, or one transaction's row of commands, on a state. */
+/** Runs one command, and the commands nested in it, on a state. */
 export class CommandExecution implements Execution {
   readonly reader: StateReader;
   readonly tx: Transaction | undefined;
@@ -83,11 +86,11 @@ export class CommandExecution implements Execution {
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
   readonly #watcher: CommandWatcher | undefined;
-  /** A key was not found since the last look at that. */
+  /** A lookup has missed since `#tellMisses` last ran. */
   #hasMissed = false;
   #hasWrittenWhenFull = false;
   #drawn = 0;
-  /** Steps of a read behind a barrier, which has no transaction to count them. */
+  /** Steps spent by a read outside the log, which has no transaction to count them. */
   #spent = 0;
 
   constructor(options: ExecutionOptions) {
@@ -105,7 +108,7 @@ export class CommandExecution implements Execution {
     this.#seed = options.seed;
   }
 
-  /** Made when a script asks for it: most commands run none. */
+  /** Created lazily, because most commands run no script. */
   get allowance(): Allowance {
     this.#allowance ??= { ...DEFAULT_BUDGET };
     return this.#allowance;
@@ -171,7 +174,7 @@ export class CommandExecution implements Execution {
     return false;
   }
 
-  /** Of a read in MULTI or a script; the door tells those of one that stands alone. */
+  /** Emits `keymiss` for a read in MULTI or a script. The session does so for a plain read. */
   #tellMisses(spec: CommandSpec, argv: readonly ByteString[]): void {
     if (this.tx !== undefined && tellsMisses(this.reader, spec)) {
       for (const key of keysOf(spec, argv, (words) => this.resolve(words)) ?? []) {
@@ -220,7 +223,7 @@ export class CommandExecution implements Execution {
   }
 }
 
-/** A read behind a barrier has no transaction that the machine could undo for it. */
+/** Runs a read outside the log, where no state machine catches BudgetExceeded for it. */
 export function performRead(
   execution: CommandExecution,
   spec: CommandSpec,
@@ -235,8 +238,7 @@ export function performRead(
   }
 }
 
-/** Resolves and runs; what the log holds was resolved at the door before, by the same table.
- * `refused` words the error of what its user may not. */
+/** Resolves, authorizes and runs a command. `refused` builds the error text for an ACL denial. */
 export function runCommand(
   execution: Execution,
   argv: readonly ByteString[],
@@ -248,7 +250,7 @@ export function runCommand(
   return refusal === undefined ? execution.perform(spec, argv) : error(refused(refusal));
 }
 
-/** About how many bytes it is on the wire: strings in it are references until it is written. */
+/** Estimates a reply's size on the wire. Until it is written, its strings are only references. */
 function replyBytes(reply: Reply): number {
   if (typeof reply === 'string') return reply.length;
   if (typeof reply !== 'object' || reply === null) return 0;
@@ -261,7 +263,7 @@ function replyBytes(reply: Reply): number {
   return bytes;
 }
 
-/** Also those that may be waited for. Scripts pay for what they call. */
+/** Also counts the keys of blocking commands. Scripts are charged per call instead. */
 function writtenKeys({ flags, keys, keysOf }: CommandSpec, argv: readonly ByteString[]): number {
   const isCounted = flags.includes('write') || flags.includes('blocking');
   if (!isCounted || flags.includes('noscript')) return 0;

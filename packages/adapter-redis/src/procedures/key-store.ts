@@ -17,7 +17,7 @@ import { isError, type Reply } from '../wire/reply.ts';
 import { CommandExecution, runCommand } from './execution.ts';
 import { encodeTransaction } from './procedures.ts';
 
-/** A collection shows about so many elements. */
+/** Roughly how many elements a preview shows. */
 const SHOWN = '100';
 
 const READS: Readonly<Record<CollectionKind, (key: ByteString) => ByteString[]>> = {
@@ -33,7 +33,7 @@ function plain(reply: Reply): unknown {
   return Array.isArray(reply) ? reply.map(plain) : reply;
 }
 
-/** The first elements of a collection as JSON, and the facts that go with them. */
+/** The first elements of a collection as JSON, with its type and size. */
 function preview(state: StateView, db: number, key: ByteString, value: Collection) {
   const { kind } = value;
   const { time, wall } = state;

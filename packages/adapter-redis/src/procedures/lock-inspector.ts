@@ -150,7 +150,7 @@ class RedisLockInspector implements LockInspector {
     return encodeForcedRelease(forcedRelease.id, new ForcedRelease(holders, by, reason));
   }
 
-  /** Undefined when the record is no lock. */
+  /** Returns undefined if the record is not a lock. */
   #ownerOf(
     db: number,
     key: ByteString,

@@ -67,7 +67,7 @@ import {
 import { StrictAttempts } from './strict-attempts.ts';
 import { loggedExecution } from './tracked-execution.ts';
 
-/** Commands as the log holds them: the client's own words behind a small head. */
+/** A command in the log: a short header, then the client's arguments. */
 export interface CommandArguments {
   readonly db: number;
   readonly client: ClientIdentity | undefined;
@@ -77,7 +77,7 @@ export interface CommandArguments {
 export interface TransactionArguments {
   readonly client: ClientIdentity | undefined;
   readonly watched: readonly WatchedKey[];
-  /** Waiters that stand at the absent ones among them, while these stay unchanged. */
+  /** Ids of the waiters on absent watched keys. Each stays queued until one of its keys changes. */
   readonly posted?: readonly number[] | undefined;
   readonly commands: readonly QueuedCommand[];
   readonly turns?: readonly Turn[];
@@ -89,7 +89,6 @@ interface HeldLock {
   readonly token: Token;
 }
 
-/** Whose command it is, and where it runs. */
 export interface CommandOrigin {
   readonly principal: Principal;
   readonly db: number;
@@ -101,17 +100,17 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
-  // The next are those of `postSentries`, `announceSubscriptions` and `forcedRelease`.
+  // The next three are `postSentries`, `announceSubscriptions` and `forcedRelease`.
 } as const;
 const VERSION = 1;
-/** Of a transaction: it depends on locks or sentries as well, or has turns. */
+/** The transaction version that also carries `locks`, `posted` and `turns`. */
 const UNDER_LOCKS = 2;
 const NO_CLIENT = 0;
 const HAS_CLIENT = 1;
 const HAS_LIBRARY = 2;
-/** Stands before either. */
+/** Precedes HAS_CLIENT or HAS_LIBRARY. */
 const IS_TRACKED = 3;
-/** Comes first of all. */
+/** Precedes all other tags. */
 const MAY_NOT_ADMINISTER = 4;
 
 function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): void {
@@ -171,7 +170,7 @@ export function encodeRequest(
   return writer.cut();
 }
 
-/** The same from words, for commands that the door makes or changes itself. */
+/** Encodes a command that the server builds or rewrites itself. */
 export function encodeWords(
   writer: BinaryWriter,
   { principal, db, client }: CommandOrigin,
@@ -217,7 +216,7 @@ function decodeArguments(reader: BinaryReader): CommandArguments {
   return { db: reader.u8(), client: readClient(reader), argv: readArgv(reader) };
 }
 
-/** The client's words in a `redis.command` or `redis.read`. */
+/** The client's arguments in an encoded `redis.command` or `redis.read`. */
 export function commandWords(command: Uint8Array): readonly ByteString[] {
   return decodeArguments(new BinaryReader(decodeCommand(command).args)).argv;
 }
@@ -259,7 +258,7 @@ const command: Procedure<CommandArguments, Reply> = {
   },
 };
 
-/** A read behind a write of its own connection: evaluated at its place. */
+/** A read that follows a pending write of its connection, and so runs in log order. */
 const read: Procedure<CommandArguments, Reply> = {
   id: ProcedureNumber.read,
   version: VERSION,
@@ -274,7 +273,7 @@ function addsData(tx: Transaction, { db, argv }: QueuedCommand): boolean {
   return 'flags' in spec && isRefusedWhenFull(tx, db, spec, argv);
 }
 
-/** EXEC: void unless every watched key is as it was; then all commands, errors in their places. */
+/** EXEC. Returns null if a watched key changed, otherwise each command's reply or error. */
 const transaction: Procedure<TransactionArguments, Reply> = {
   id: ProcedureNumber.transaction,
   version: VERSION,
@@ -310,7 +309,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
   },
 };
 
-/** The same, void as well unless each lock is held under its token and each sentry stands. */
+/** EXEC that also returns null if a lock lost its token or a `posted` waiter has left. */
 const transactionUnderLocks: Procedure<
   readonly [locks: readonly HeldLock[], posted: readonly number[], args: TransactionArguments],
   Reply
@@ -364,7 +363,6 @@ function endLease(tx: Transaction, lease: Lease): void {
 
 const blockingPops = new Map([...blockingListPops, ...blockingSortedSetPops]);
 
-/** What the Redis door contributes to the state machine. */
 export const redisExtension: Extension = {
   name: 'redis',
   keyspaces: [

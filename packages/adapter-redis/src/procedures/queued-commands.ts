@@ -5,15 +5,14 @@ import type { Reply } from '../wire/reply.ts';
 import { type ExecutionOptions, runCommand } from './execution.ts';
 import { loggedExecution } from './tracked-execution.ts';
 
-/** A command of an EXEC as the log holds it. */
 export interface QueuedCommand {
   readonly db: number;
   readonly argv: readonly ByteString[];
 }
 
-/** The place of a command of the connection itself, and whose the commands behind it are. */
+/** The position of a connection command in an EXEC, and the identity of the commands after it. */
 export interface Turn {
-  /** How many commands of the log stand before it. */
+  /** Number of data commands before it. */
   readonly after: number;
   readonly principal: Principal;
   readonly tracked: boolean;
@@ -35,7 +34,7 @@ export function readTurns(reader: BinaryReader): Turn[] {
   return turns;
 }
 
-/** Runs the commands of an EXEC, errors in their places. */
+/** Runs the commands of an EXEC. An error becomes that command's result, and the rest still run. */
 export function runQueued(
   first: Omit<ExecutionOptions, 'db'>,
   commands: readonly QueuedCommand[],

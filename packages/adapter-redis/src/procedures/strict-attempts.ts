@@ -1,6 +1,6 @@
-// From STRICT_BRIDGE_LEVEL on, each command of a transaction is seen before it runs, also inside
-// scripts and GUARD. Whatever could be a claim on a bridged key gets a turn or is refused.
-// Below that level, `before` alone runs, and only notes what will be refused.
+// From STRICT_BRIDGE_LEVEL on, each command is checked before it runs, even inside scripts and
+// GUARD. Any possible claim on a bridged key gets a turn or is refused. Below that level only
+// `before` runs, and it only records what the higher level would refuse.
 import { type ByteString, NameMap } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, spotAtKey, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
@@ -20,7 +20,7 @@ import type { QueuedCommand } from './queued-commands.ts';
 /** A command that may try to take a lock. */
 interface Attempt {
   readonly claimant: ByteString;
-  /** Of a script: its arguments, among which a holder names itself. */
+  /** A script's arguments. A holder passes its owner name among them. */
   readonly args: ReadonlySet<ByteString> | undefined;
   readonly mayBeRelease: boolean;
 }
@@ -54,7 +54,7 @@ export class StrictAttempts implements CommandWatcher {
   readonly #tx: Transaction;
   /** By database and key. */
   #tried: NameMap<Tried | 'by its holder'> | undefined;
-  /** The words of the script that runs, or ran last. */
+  /** The running script, or the last one that ran. */
   #script: readonly [name: string, argv: readonly ByteString[]] | undefined;
   #scriptAttempt: Attempt | undefined;
   /** A script has called a command on a bridged key. */
@@ -64,7 +64,7 @@ export class StrictAttempts implements CommandWatcher {
     this.#tx = tx;
   }
 
-  /** Runs the commands. An attempt that leaves its key as it was has been refused. */
+  /** Runs the commands. An attempt that leaves its key unchanged counts as refused. */
   run(commands: readonly QueuedCommand[], run: () => Reply[]): Reply[] {
     // The bridge must know of an attempt before the transaction's first write.
     for (const command of commands) this.#announce(command);
@@ -145,7 +145,7 @@ export class StrictAttempts implements CommandWatcher {
     const [tx, keyspace, id] = [this.#tx, keyspaceOf(db), `${db}:${key}`];
     if (this.#tried?.has(id)) return;
     this.#tried ??= new NameMap();
-    // A script of the holder that writes nothing only looks at its lock. A number names nobody.
+    // The holder's own script is not an attempt. A number is too common to identify a holder.
     const holder = namedHolder(attempt, tx.get(keyspace, key));
     if (holder !== undefined && !isNumber(holder)) {
       this.#tried.set(id, 'by its holder');

@@ -7,10 +7,10 @@ import { DOOR, type ReadEvent } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
 import { CommandExecution, type ExecutionOptions } from './execution.ts';
 
-/** Members of the first release know no mark for a client that tracks. */
+/** Members below this feature level cannot decode the `tracked` flag. */
 export const TRACKED_LEVEL = 2;
 
-/** For CLIENT TRACKING: tells the keys of each read, also of those that a script calls. */
+/** Reports the keys of each read for CLIENT TRACKING, including reads inside scripts. */
 export class TrackedExecution extends CommandExecution {
   readonly #tell: (keys: readonly ByteString[]) => void;
 
@@ -29,7 +29,7 @@ export class TrackedExecution extends CommandExecution {
   }
 }
 
-/** Where the log does not tell: a script is taken to read what it has declared. */
+/** The keys to track without `read` events. A script is assumed to read its declared keys. */
 export function declaredReads(
   { featureLevel }: StateReader,
   spec: CommandSpec,
@@ -39,7 +39,7 @@ export function declaredReads(
   return reads ? (keysOf(spec, argv, (words) => resolveCommand(words, featureLevel)) ?? []) : [];
 }
 
-/** In the log tracked reads are events, and so in order with what their transaction changes. */
+/** At apply, tracked reads become events, which orders them with the transaction's changes. */
 export function loggedExecution(options: ExecutionOptions): CommandExecution {
   return options.client?.tracked === true ? emitting(options) : new CommandExecution(options);
 }

@@ -27,14 +27,14 @@ interface CompiledLibrary {
 
 interface LibraryRun {
   readonly functions: Map<ByteString, LibraryFunction & { readonly callback: LuaValue }>;
-  /** Until it is begun. */
+  /** The pending call. Removed when it starts. */
   call?: {
     readonly chunk: Chunk;
     readonly name: ByteString;
     readonly keys: readonly ByteString[];
     readonly args: readonly ByteString[];
   };
-  /** Its text has run: what is called now may register nothing. */
+  /** The library's code has run, so no more functions may be registered. */
   isLoaded?: boolean;
 }
 
@@ -46,7 +46,6 @@ const CHUNK_NAME = '@user_function';
 
 const libraryOf = (state: LuaState) => hostOf(state).library as LibraryRun;
 
-/** What a library gives to redis.register_function. */
 interface Registration {
   readonly name: LuaValue;
   readonly callback: LuaValue;
@@ -144,7 +143,7 @@ function register(args: LuaValue[], state: LuaState): LuaValue[] {
   return [];
 }
 
-/** Runs the text of a library, then the registered function with its keys and arguments. */
+/** Runs the library's code, then the registered function with its keys and arguments. */
 function callRegistered(_: LuaValue[], state: LuaState): LuaValue[] {
   const library = libraryOf(state);
   const { functions, call } = library;
@@ -153,13 +152,13 @@ function callRegistered(_: LuaValue[], state: LuaState): LuaValue[] {
   state.call(functionOf(call.chunk, state), []);
   library.isLoaded = true;
   const [keys, args] = [call.keys, call.args].map((words) => LuaTable.fromArray([...words]));
-  // The text has run anew, and may have taken another way than when it was read.
+  // The code has just run again, and may have registered other functions than at load.
   const registered = functions.get(functionId(call.name));
   if (registered === undefined) throw state.raise('Function not found');
   return state.call(registered.callback, [keys, args]);
 }
 
-/** While a library is loaded nothing of the store is there. */
+/** While a library loads, it has no access to the store. */
 const loading = new Environment({
   globals: { redis: makeLibrary({ register_function: register, log: () => [] }, redisConstants) },
 });
@@ -174,7 +173,7 @@ const calling = new Environment({
 
 const DRIVER = compile('return redis.__call()', CHUNK_NAME);
 
-/** `#!lua name=…` on the first line; throws Redis' errors. */
+/** Parses `#!lua name=…` on the first line. Throws Redis's errors. */
 function parseMetadata(code: ByteString): { name: ByteString; body: ByteString } {
   const end = code.indexOf('\n');
   if (!code.startsWith('#!')) throw new CommandError('ERR Missing library metadata');
@@ -220,7 +219,7 @@ function compileLibrary(execution: Execution, code: ByteString): CompiledLibrary
   return library;
 }
 
-/** What the text of a library registers; throws when it is none. */
+/** Runs a library's code to find its functions. Throws if the library is invalid. */
 export function readLibrary(execution: Execution, code: ByteString): KeptLibrary {
   const { name, chunk } = compileLibrary(execution, code);
   const functions: LibraryRun['functions'] = new Map();
@@ -232,12 +231,11 @@ export function readLibrary(execution: Execution, code: ByteString): KeptLibrary
     throw new CommandError(`ERR Error registering functions: ${text}`);
   }
   if (functions.size === 0) throw new CommandError('ERR No functions registered');
-  // A callback would keep alive all that this run has made.
+  // Drop the callbacks, which would keep everything from this run alive.
   const declared = [...functions].map(([id, { callback: _, ...rest }]) => [id, rest] as const);
   return { name, code, functions: new Map(declared) };
 }
 
-/** Runs a function of a library that has it. */
 export function callFunction(
   execution: Execution,
   { code }: KeptLibrary,

@@ -5,24 +5,23 @@ import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
 
 /**
- * What nearly every lock library sends: if the owner in ARGV[1] stands at KEYS[1], delete the key,
- * or give it the time in ARGV[2], and answer 1; else 0. Such a script runs without the interpreter.
- * It takes fewer steps so, which makes the shapes below part of what the log means: another one
- * needs another feature level.
+ * The script that most lock libraries send: if KEYS[1] holds the owner ARGV[1], delete the key or
+ * set its TTL to ARGV[2]. It runs without the interpreter, and so costs fewer steps. That makes the
+ * shapes below part of apply: adding one needs a new feature level.
  */
 export interface LockScript {
-  /** Names of its two commands, as it spells them. */
+  /** The names of its two commands, as the script spells them. */
   readonly read: ByteString;
   readonly write: ByteString;
   readonly takesTime: boolean;
-  /** Its answer when nobody has the lock. */
+  /** The script's result if the key does not exist. */
   readonly whenFree: number;
 }
 
 const LEVEL = 2;
 const SOURCE_BYTES_MAX = 512;
 
-/** Shapes are written in tokens with one space between them; `n` is a local variable. */
+/** Shapes are tokens separated by one space. `n` is a local variable. */
 const call = (words: string) => String.raw`redis \. p?call \( ${words} \)`;
 const KEY = String.raw`KEYS \[ 1 \]`;
 const OWNER = String.raw`ARGV \[ 1 \]`;
@@ -40,7 +39,7 @@ const SHAPES = [
   String.raw`${LOCAL} if not \k<n> or \k<n> ~= ${OWNER} then return 0 end ${WRITE} return 1`,
 ].map((shape) => new RegExp(`^${shape}$`));
 
-/** Of source that compiles; undefined for any other script. */
+/** `text` must compile. Returns undefined if it has none of the shapes. */
 export function recogniseLockScript(text: ByteString): LockScript | undefined {
   if (text.length > SOURCE_BYTES_MAX) return undefined;
   const tokens = text.match(/\w+|'\w*'|"\w*"|[=~]=|[^ \t\r\n;]/g) ?? [];
@@ -54,12 +53,12 @@ export function recogniseLockScript(text: ByteString): LockScript | undefined {
   return undefined;
 }
 
-/** A time that neither EXPIRE nor PEXPIRE refuses. */
+/** A TTL that both EXPIRE and PEXPIRE accept. */
 const TIME = /^[1-9]\d{0,10}$/;
 
 /**
- * Runs it as the interpreter would. Undefined, with nothing done, where a command would fail: the
- * interpreter knows what the script makes of that, and on which line.
+ * Runs the script as the interpreter would. If a command would fail, it does nothing and returns
+ * undefined: only the interpreter knows how the script handles the error, and on which line.
  */
 export function runLockScript(
   execution: Execution,

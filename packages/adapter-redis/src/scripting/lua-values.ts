@@ -9,13 +9,13 @@ import { error, pairsOf, type Reply, status } from '../wire/reply.ts';
 import { doubleText, type Protocol } from '../wire/reply-writer.ts';
 
 const INT64_MIN = -(2n ** 63n);
-/** Tables nested deeper than this are refused, as Redis' Lua stack limit does. */
+/** Deeper tables are refused, like at Redis's Lua stack limit. */
 const DEPTH_MAX = 200;
 const VALUE_STEPS = 12;
-/** For each byte of an error or status: line ends in it are replaced as it is written. */
+/** Steps per byte of an error or status, which is scanned for line breaks when written. */
 export const LINE_STEPS = 4;
 
-/** A Redis reply as a script sees it; errors are tables with `err`. */
+/** Converts a reply to a Lua value. Errors become tables with `err`. */
 export function replyToLua(reply: Reply, protocol: Protocol): LuaValue {
   if (typeof reply === 'string' || typeof reply === 'number') return reply;
   if (typeof reply === 'bigint') return Number(reply);
@@ -69,11 +69,10 @@ function arrayToLua(items: readonly Reply[], protocol: Protocol): LuaTable {
   return LuaTable.fromArray(items.map((item) => replyToLua(item, protocol)));
 }
 
-/** How a script's result is made a reply. */
 export interface Conversion {
-  /** What the script chose by setresp. */
+  /** Set by redis.setresp. */
   readonly protocol: Protocol;
-  /** Pays for each value: a table that holds itself twice makes a reply of 2^200. */
+  /** Charged for each value: a table that contains itself twice would expand to 2^200 values. */
   readonly allowance: Allowance | undefined;
 }
 
@@ -85,7 +84,7 @@ function pay({ allowance }: Conversion, value: LuaValue, byteSteps = 1 / 16): vo
   if (allowance.steps < 0) throw new LuaBudgetError('steps');
 }
 
-/** What a script returned, as a reply. Throws LuaBudgetError. */
+/** Converts a script's result to a reply. Throws LuaBudgetError. */
 export function luaToReply(value: LuaValue, conversion: Conversion, depth = 0): Reply {
   pay(conversion, value);
   switch (typeof value) {
@@ -105,7 +104,7 @@ export function luaToReply(value: LuaValue, conversion: Conversion, depth = 0): 
   }
 }
 
-/** Toward zero; what is no 64-bit integer becomes the smallest one, as on x86. */
+/** Rounds toward zero. A value outside the 64-bit range becomes INT64_MIN, as on x86. */
 function truncate(value: number): number | bigint {
   const whole = Math.trunc(value);
   if (Number.isSafeInteger(whole)) return whole + 0;

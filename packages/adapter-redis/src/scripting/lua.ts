@@ -30,10 +30,10 @@ import { argumentText, LINE_STEPS, luaToReply, replyToLua } from './lua-values.t
 import { type Borrower, isScriptable, settle } from './script-limits.ts';
 import { Sources } from './script-sources.ts';
 
-/** What the functions of `redis` need to know of the run they belong to. */
+/** The state that the `redis.*` functions share during one run. */
 interface ScriptRun extends Borrower {
   readonly readOnly: boolean;
-  /** What a library of functions registers, and which of them is called. */
+  /** For a function library: what it registers, and which function is called. */
   readonly library: unknown;
   protocol: Protocol;
 }
@@ -41,7 +41,7 @@ interface ScriptRun extends Borrower {
 export interface Script {
   readonly sha: ByteString;
   readonly chunk: Chunk;
-  /** Flag `no-writes` of its first line. */
+  /** The script's first line has the flag `no-writes`. */
   readonly readOnly: boolean;
   readonly lock: LockScript | undefined;
 }
@@ -51,7 +51,7 @@ const NOT_FROM_SCRIPT = error('ERR This Redis command is not allowed from script
 
 export const scripts = new Sources(compileScript);
 
-/** Compiles a script, or answers the error EVAL and SCRIPT LOAD give. */
+/** Compiles a script, or returns the error for EVAL and SCRIPT LOAD. */
 function compileScript(text: ByteString, meter: Meter): Script | ErrorReply {
   const head = readShebang(text);
   if ('kind' in head) return head;
@@ -66,16 +66,15 @@ function compileScript(text: ByteString, meter: Meter): Script | ErrorReply {
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
 
-/** The door reads no more of a first line: nothing counts its work. */
+/** Bounds the first line when it is read outside the log, where no budget counts the work. */
 const SHEBANG_BYTES_MAX = 1024;
 
-/** Whether the first line of a script promises that it does not write. */
 export function declaresNoWrites(text: ByteString): boolean {
   const head = readShebang(text.slice(0, SHEBANG_BYTES_MAX));
   return 'readOnly' in head && head.readOnly;
 }
 
-/** `#!lua flags=a,b` on the first line; the line stays, empty, so that numbers are right. */
+/** Parses `#!lua flags=a,b`. The body keeps an empty first line, so line numbers stay right. */
 function readShebang(text: ByteString): { readOnly: boolean; body: ByteString } | ErrorReply {
   if (!text.startsWith('#!')) return { readOnly: false, body: text };
   const end = text.indexOf('\n');
@@ -110,13 +109,13 @@ export function runScript(
       variables: { KEYS: LuaTable.fromArray([...keys]), ARGV: LuaTable.fromArray([...args]) },
       readOnly: readOnly || script.readOnly,
     });
-  // How scripts that take locks without SET NX say no.
+  // Lock scripts that do not use SET NX return 0 to refuse.
   if (reply === 0) tellRefusedOwner(execution, keys[0], args[0]);
   return reply;
 }
 
 export interface Program {
-  /** What errors call it. */
+  /** The name in error messages. */
   readonly name: ByteString;
   readonly chunk: Chunk;
   readonly environment: Environment;
@@ -125,13 +124,13 @@ export interface Program {
   readonly library?: unknown;
 }
 
-/** Before, math.random gave every script the same numbers. */
+/** Below this feature level, math.random gives every script the same numbers. */
 const RANDOM_LEVEL = 2;
 
-/** A step is some ten nanoseconds; a call of ours takes microseconds, however little it does. */
+/** A script step is about 10 ns, but even a trivial redis.* call takes microseconds. */
 const CALL_STEPS = 320;
 const ITEM_STEPS = 64;
-/** Members of the level before count fewer steps for the same script. */
+/** Below this feature level, the same script costs fewer steps. */
 const SURCHARGE_LEVEL = 2;
 
 function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
@@ -141,12 +140,12 @@ function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
 }
 
 /**
- * Runs a script or function. Errors are replies in Redis' form; a budget used up undoes the
- * transaction, so that it leaves as BudgetExceeded.
+ * Runs a script or function. Errors become replies, but an exceeded budget throws BudgetExceeded,
+ * which undoes the transaction.
  */
 export function runProgram(execution: Execution, program: Program): Reply {
   const { name, chunk, environment: globals, variables = {}, readOnly, library } = program;
-  // At the first feature level GUARD lets EVAL through.
+  // At feature level 1, a script can reach EVAL through GUARD.
   if (globals.isRunning) return NOT_FROM_SCRIPT;
   const host: ScriptRun = { execution, readOnly, library, protocol: 2, lent: 0 };
   const { db, nested, allowance } = execution;
@@ -220,7 +219,7 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   }
   if (monitorsOfProcess.size > 0 && !hasFlag(spec, 'admin')) host.execution.show(argv);
   const reply = host.execution.perform(spec, argv);
-  // The budget counts what a script makes the store hand over.
+  // Charge the script for each call, and for the size of its reply.
   state.charge(8 + argv.length);
   state.surcharge(isError(reply) ? CALL_STEPS : ITEM_STEPS * itemsOf(reply));
   settle(host, state);
@@ -240,10 +239,10 @@ const REFUSED: Readonly<Record<Refusal['reason'], ByteString>> = {
   channel: "can't publish to the channel mentioned in the command",
 };
 
-/** As much as what it was refused might have cost: each is noted. */
+/** A denial is not free, because each one is recorded in ACL LOG. */
 const REFUSED_STEPS = 100;
 
-/** Its member tells in ACL LOG what a script was refused. */
+/** Emits the denial, so that the origin member records it in ACL LOG. */
 function refused(execution: Execution, refusal: Refusal): ErrorReply {
   execution.spend(REFUSED_STEPS);
   const event: DeniedEvent = { kind: 'denied', refusal };
@@ -251,7 +250,7 @@ function refused(execution: Execution, refusal: Refusal): ErrorReply {
   return error(`ERR The user executing the script ${REFUSED[refusal.reason]}`);
 }
 
-/** redis.acl_check_cmd: whether the user might call that. */
+/** redis.acl_check_cmd: whether the user may run a command. */
 function checkCommand(args: LuaValue[], state: LuaState): LuaValue[] {
   chargeCall(state, args);
   const argv = args.map((value) => argumentText(value) ?? '');
@@ -267,7 +266,7 @@ function checkCommand(args: LuaValue[], state: LuaState): LuaValue[] {
   return [execution.refuses(spec, argv) === undefined];
 }
 
-/** A wrapper changes something if it raises a fence itself, or if the command inside does. */
+/** GUARD writes if it raises a high-water mark, or if the command inside it writes. */
 function changes(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): boolean {
   if (spec.wraps === undefined) return hasFlag(spec, 'write') || hasFlag(spec, 'may_replicate');
   if (raisesFence(argv)) return true;
@@ -279,7 +278,7 @@ function isErrorReply(spec: CommandSpec | ErrorReply): spec is ErrorReply {
   return 'kind' in spec;
 }
 
-/** Before, an unknown subcommand was refused as it is outside of scripts. */
+/** Below this feature level, an unknown subcommand gets the same error as outside scripts. */
 const SUBCOMMAND_LEVEL = 2;
 
 function unresolved(reply: ErrorReply, level: number): ErrorReply {
@@ -313,13 +312,13 @@ function singleField(name: 'ok' | 'err') {
   };
 }
 
-/** A text without a code gets `ERR`; a leading dash is not doubled. */
+/** Strips a leading dash, and adds `ERR` to a text without an error code. */
 function errorCode(text: ByteString): ByteString {
   const bare = text.startsWith('-') ? text.slice(1) : text;
   return bare.includes(' ') ? bare : `ERR ${bare}`;
 }
 
-/** An error of the library itself: unlike Lua's own it names no position. */
+/** An error of the `redis` library. Unlike Lua's own errors, it has no position. */
 function refusal(state: LuaState, text: ByteString): LuaError {
   return state.raise(LuaTable.fromObject({ err: `ERR ${text}` }));
 }
@@ -365,7 +364,7 @@ export const redisFunctions = {
   sha1hex,
   log,
   setresp,
-  // Scripts replicate by their own entry: there is nothing to choose.
+  // Every member runs the script from its log entry, so replication options have no effect.
   set_repl: () => [],
   replicate_commands: () => [true],
   breakpoint: () => [false],

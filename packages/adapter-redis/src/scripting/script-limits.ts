@@ -3,21 +3,21 @@ import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 
-/** Members of the level before know none of these limits. */
+/** Below this feature level, none of these limits apply. */
 export const LIMITS_LEVEL = 2;
 
-/** Steps of a script that take as long as one of the transaction. */
+/** Script steps per transaction step. */
 export const SCRIPT_STEPS = 4;
 
-/** A run of a script, with the steps that it had when it last settled. */
+/** A script run. `lent` is the number of steps that it had after the last `settle`. */
 export interface Borrower {
   readonly execution: Execution;
   lent: number;
 }
 
 /**
- * Scripts and commands share the transaction's budget: spends what `meter` was counted down since
- * it last settled, and sets it to what the transaction has left.
+ * Scripts and commands share the transaction's budget. Charges what `meter` used since the last
+ * call, then sets it to what the transaction has left.
  */
 export function settle(borrower: Borrower, meter: Meter): void {
   const { execution, lent } = borrower;
@@ -27,7 +27,7 @@ export function settle(borrower: Borrower, meter: Meter): void {
   borrower.lent = meter.steps;
 }
 
-/** Whether a script may call a command, and the one that it wraps. */
+/** Whether a script may call the command, including any command that it wraps. */
 export function isScriptable(
   execution: Execution,
   spec: CommandSpec,

@@ -5,41 +5,41 @@ import type { Execution } from '../state/command.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 import { LIMITS_LEVEL, SCRIPT_STEPS } from './script-limits.ts';
 
-/** Of a transaction's budget: the rest is there to run what was compiled. */
+/** The share of a transaction's budget that compiling may use. The rest is for running. */
 const SHARE_MAX = 3 / 4;
 const TOO_LARGE = error(
   'ERR the script is too large to be compiled in one transaction: split it, pass its data as ' +
     'arguments, or raise the cluster option transaction-steps',
 );
-/** Of the transaction, for each script of an EXEC: to begin a run takes microseconds. */
+/** Transaction steps per script in an EXEC: starting a run takes microseconds. */
 const USE_STEPS = 200;
-/** For its digest, and for keeping it in place of another. */
+/** Script steps for hashing a text and caching it. */
 const TEXT_STEPS = 6000;
-/** For each byte of a first line that begins with `#!`: it is split into words. */
+/** Script steps per byte of a `#!` line, which is split into words. */
 const HEAD_STEPS = 16;
-/** Closures take about a byte for each step that they cost. */
+/** Bounds the cache: compiled closures take about one byte per step that they cost. */
 const KEPT_STEPS_MAX = 32_000_000;
 const KEPT_BYTES_MAX = 2 << 20;
 
 interface Compiled<T> {
   readonly result: T | ErrorReply;
-  /** Of a script, not of the transaction. */
+  /** Script steps, not transaction steps. */
   readonly steps: number;
 }
 
 /**
- * Compiles texts and keeps some. What is kept is invisible: a transaction pays for each of its
- * texts once, and the same whether or not this member has compiled it before.
+ * Compiles texts and caches the results. The cache must not affect apply: a transaction pays once
+ * for each text, and the same amount whether or not this member has it cached.
  */
 export class Sources<T extends object> {
   readonly #compile: (text: ByteString, meter: Meter) => T | ErrorReply;
   readonly #kept = new Map<ByteString, Compiled<T>>();
   #keptSteps = 0;
   #keptBytes = 0;
-  /** By the allowance, which the commands of an EXEC share. */
+  /** Keyed by the allowance, which the commands of an EXEC share. */
   readonly #paid = new WeakMap<Allowance, Map<ByteString, T | ErrorReply>>();
 
-  /** `compile` is a pure function of the text, and counts `meter` down. */
+  /** `compile` must be a pure function of the text, and count `meter` down. */
   constructor(compile: (text: ByteString, meter: Meter) => T | ErrorReply) {
     this.#compile = compile;
   }
@@ -51,7 +51,7 @@ export class Sources<T extends object> {
     if (!execution.nested) return this.#payFor(execution, text);
     const paid = this.#paid.get(execution.allowance) ?? new Map<ByteString, T | ErrorReply>();
     execution.spend(USE_STEPS);
-    // A long text is found by comparing it with others.
+    // Looking up a long text compares it byte by byte.
     execution.spendBytes(text.length);
     const result = paid.get(text) ?? this.#payFor(execution, text);
     this.#paid.set(execution.allowance, paid.set(text, result));
@@ -65,7 +65,7 @@ export class Sources<T extends object> {
       SCRIPT_STEPS * Math.min(limit, execution.stepsLeft),
     );
     const cost = Math.ceil(steps / SCRIPT_STEPS);
-    // Nobody knows how far beyond the limit a text is that was not read to its end.
+    // Charge at most the limit: the full cost of a text whose compilation stopped is unknown.
     execution.spend(Math.min(cost, limit));
     return cost > limit ? TOO_LARGE : result;
   }

@@ -29,10 +29,10 @@ export function administrationRefusal(
   return isAdministrator(session) ? undefined : REFUSED;
 }
 
-/** Members below this level cannot read the mark. */
+/** Members below this feature level cannot decode `mayAdminister` in a log entry. */
 const MARK_LEVEL = 3;
 
-/** What a script calls is known only at apply, so the log carries the client's standing. */
+/** A script's calls are known only at apply, so the entry says if the client may administer. */
 export function withStanding(session: DoorSession, identity: ClientIdentity): ClientIdentity {
   if (session.trusted || session.door.replica.state.featureLevel < MARK_LEVEL) return identity;
   return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };

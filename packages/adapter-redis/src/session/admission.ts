@@ -14,7 +14,7 @@ import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 import { administrationRefusal } from './administration.ts';
 
-/** Commands that run at once although MULTI is open; EXEC is the session's own business. */
+/** Commands that run at once inside MULTI. The session handles EXEC itself. */
 export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
   'multi',
   'discard',
@@ -38,10 +38,10 @@ const RUNS_SUBSCRIBED: ReadonlySet<string> = new Set([
 
 const NO_INSTANCES = error('ERR this port is unavailable until every member is upgraded');
 
-/** Refused inside MULTI without spoiling it. */
+/** This error does not abort the transaction. */
 const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');
 
-/** The command a request names, the error it gets, or `close` for what is not Redis at all. */
+/** Returns the request's command, an error reply, or `close` for an HTTP request. */
 export function admit(
   session: DoorSession,
   request: Request,
@@ -56,14 +56,14 @@ export function admit(
   if (known !== undefined && arityFits(known, request.count) && (known.level ?? 0) <= level) {
     return refusal(session, known, request) ?? known;
   }
-  // A browser tricked into talking to us sends these first.
+  // Cross-protocol attack: a web page can make a browser send an HTTP request to this port.
   if (/^(post|host:)$/i.test(name)) return 'close';
   const resolved = resolveWords(request.argv(), level);
   if (isErrorReply(resolved)) return resolved;
   return refusal(session, resolved, request) ?? resolved;
 }
 
-/** Checks what a wrapper (GUARD) has inside as well; the log must not get passwords that way. */
+/** Also resolves the command inside GUARD, which would otherwise put passwords in the log. */
 function resolveWords(
   argv: readonly ByteString[],
   level: number,
@@ -78,7 +78,7 @@ function resolveWords(
   return wrapped.sealed !== undefined && wrapped.name.startsWith('acl|') ? NOT_GUARDED : spec;
 }
 
-/** Why the connection's user may not run a command now; undefined when he may. */
+/** Why the connection's user may not run the command, or undefined if it is allowed. */
 export function forbids(
   { door, principal }: Pick<DoorSession, 'door' | 'principal'>,
   spec: SessionCommand,
@@ -116,13 +116,13 @@ function refusal(
   return error('ERR Command not allowed inside a transaction');
 }
 
-/** False when it must enter the log as a write. */
+/** False if the command must enter the log as a write. */
 export function onlyReads({ door }: DoorSession, spec: SessionCommand, request: Request): boolean {
   if (!hasFlag(spec, 'readonly') || spec.blocks?.(request.argv()) === true) return false;
   return spec.keeps?.(door.replica.state, request.argv()) !== true;
 }
 
-/** Refuses a request that was not admitted, and counts it if it names a command. */
+/** Refuses a request that was not admitted, and counts it for INFO if it names a command. */
 export function reject(session: DoorSession, request: Request, reply: ErrorReply): ErrorReply {
   const word = (at: number) => request.argument(at).toLowerCase();
   let spec = commandTable.get(word(0));
@@ -132,10 +132,9 @@ export function reject(session: DoorSession, request: Request, reply: ErrorReply
   return refuse(session, reply);
 }
 
-/** What EXEC answers after a refusal. */
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';
 
-/** Books a refusal with the open transaction; the reply may change by it. */
+/** Aborts the open transaction, if any. A malformed EXEC also ends it, with EXECABORT. */
 export function refuse(session: DoorSession, reply: ErrorReply): ErrorReply {
   if (reply.text === "ERR wrong number of arguments for 'exec' command") {
     session.transaction = undefined;

@@ -17,8 +17,8 @@ interface Author {
 const textOf = (bytes: ByteString): string => utf8Text(fromByteString(bytes));
 
 /**
- * Administrative acts of this member's clients, between their transaction and its callback. The
- * transaction knows what was done, also inside a script or MULTI. The callback knows who asked,
+ * Holds audit events from their transaction until its callback. The transaction knows what was
+ * done, even inside a script or MULTI. The callback knows which of this member's clients asked,
  * even if that client has disconnected.
  */
 export class AuditQueue {

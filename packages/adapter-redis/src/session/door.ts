@@ -59,10 +59,10 @@ export interface DoorCoreOptions {
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
   readonly port: number;
-  /** Left out: `mymaster`. */
+  /** Default: `mymaster`. */
   readonly sentinelName?: ByteString;
   readonly clientsMax: number;
-  /** Receives redis.log of scripts run here. */
+  /** Receives the redis.log output of scripts that this member's clients run. */
   readonly log: (level: number, text: string) => void;
 }
 
@@ -70,7 +70,7 @@ const REFRESH_MS = 5_000;
 /** Level of redis.log. */
 const WARNING = 3;
 
-/** Everything of the door but its socket: sessions, subscriptions, watches, waits. */
+/** The Redis server without its sockets: sessions, subscriptions, watches and waits. */
 export class RedisDoorCore implements EventSink {
   readonly door: Door;
   readonly scheduler: Scheduler;
@@ -80,7 +80,7 @@ export class RedisDoorCore implements EventSink {
   readonly stalls: StallDetector;
   readonly backlogs: Backlogs;
   readonly announcer: SubscriptionAnnouncer;
-  /** Commands found by their name alone, in the two spellings clients use. */
+  /** Commands without subcommands or wrapping, by their lower-case and upper-case names. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
   readonly #options: DoorCoreOptions;
   readonly #sessions = new Map<number, Session>();
@@ -91,12 +91,14 @@ export class RedisDoorCore implements EventSink {
   readonly #called = (event: CalledEvent) => showCall(this.door, event);
   #incarnation: Incarnation;
   #applying: Sequence = 0;
-  /** Whose command it is, once somebody asked. */
+  /** The session that sent the command being applied. Looked up on first use. */
   #author: Session | undefined;
-  /** The last FLUSHDB of each database in the transaction given out: a script may have thousands,
-   * and each is news to every lock and listener. */
+  /**
+   * The last flush of each database in the current transaction. Only that one is reported: a script
+   * may flush thousands of times, and each report visits every lock subscriber.
+   */
   #clears: ReadonlyMap<unknown, StateEvent> | undefined;
-  /** The last transaction that changed users: it may have removed thousands. */
+  /** Sessions are rechecked once per transaction, which may delete thousands of users. */
   #usersSeen: AppliedTransaction | undefined;
   #lastConnection = 0;
   #refresh: Timer | undefined;
@@ -158,7 +160,7 @@ export class RedisDoorCore implements EventSink {
     this.#refreshLater();
   }
 
-  /** Undefined when there are too many clients already. */
+  /** Returns undefined at the connection limit. */
   accept(wire: Wire): Session | undefined {
     const { statistics } = this.door;
     statistics.connections++;
@@ -175,14 +177,14 @@ export class RedisDoorCore implements EventSink {
     return { connections: this.#sessions.size, watches: this.#pubsub.subscriptionsHere };
   }
 
-  /** Grows within a member's life and differs between members and incarnations. */
+  /** Ids increase within an incarnation, and differ between members and incarnations. */
   #nextId(): number {
     const { member, incarnation } = this.door.replica;
     this.#lastConnection++;
     return (member % 512) * 2 ** 44 + (incarnation % 4096) * 2 ** 32 + this.#lastConnection;
   }
 
-  /** Where a read behind a barrier runs. */
+  /** Options for a read that runs after a read index, outside the log. */
   readOptions(session: Session, db: number, times: ReadTimes): ExecutionOptions {
     return {
       reader: this.door.replica.state,
@@ -202,7 +204,7 @@ export class RedisDoorCore implements EventSink {
     this.waits.abandon(blocking);
   }
 
-  /** True while the events of that command of ours are given out. */
+  /** True while the events of this member's command `sequence` are being dispatched. */
   isApplying(sequence: Sequence): boolean {
     return this.#applying !== 0 && this.#applying === sequence;
   }
@@ -250,7 +252,7 @@ export class RedisDoorCore implements EventSink {
         const db = databaseOf.get(event.keyspace);
         if (db === undefined) return;
         const { lockHistory, lockNews, replica, statistics } = this.door;
-        // What nobody sent a command for.
+        // A deletion that no client's command caused is an expiry.
         if (event.record === undefined && transaction.origin === 0) statistics.expiredKeys++;
         lockHistory.changed(db, event, transaction, replica.state);
         if (this.#pubsub.hearsOfLocks) tellLock(this.#pubsub, db, event, replica.state);
@@ -317,7 +319,7 @@ export class RedisDoorCore implements EventSink {
         return;
       case 'denied': {
         if (!own) return;
-        // A script may be refused much, and its connection is one of thousands.
+        // Cached: a script may be denied many times, and there may be thousands of sessions.
         if (this.#author?.isAuthor !== true) {
           this.#author = [...this.#sessions.values()].find((session) => session.isAuthor);
         }
@@ -327,7 +329,7 @@ export class RedisDoorCore implements EventSink {
       case 'refused-owner': {
         const { clock, redlock } = this.door;
         const isRedlock = redlock.refused(event, origin, clock.monotonicMs());
-        // Once is enough, and at one member.
+        // Warn only once, and only on the member that received the request.
         if (isRedlock && own && redlock.seen === 1) this.#options.log(WARNING, REDLOCK_WARNING);
         return;
       }
@@ -339,7 +341,7 @@ export class RedisDoorCore implements EventSink {
     if (keyevent) this.#pubsub.publish(`__keyevent@${db}__:${event}`, key);
   }
 
-  /** As in Redis, whoever is no more, or hears or awaits what he may not any more, is cut off. */
+  /** As in Redis, closes connections whose user is deleted or may no longer subscribe or wait. */
   #usersChanged(): void {
     for (const session of [...this.#sessions.values()]) {
       if (session.isWithinRights) continue;
@@ -348,7 +350,7 @@ export class RedisDoorCore implements EventSink {
     }
   }
 
-  /** After a snapshot install messages are missing and waits may be over. */
+  /** A snapshot was installed: messages were missed, and waits may have ended unnoticed. */
   skipped(): void {
     this.#watches.changedAll();
     this.#tracking.changedAll();
@@ -361,7 +363,7 @@ export class RedisDoorCore implements EventSink {
     this.#usersChanged();
   }
 
-  /** A new incarnation: what the old one's connections held or waited for is gone. */
+  /** A new incarnation closes all connections, because their locks and waiters are gone. */
   changed(): void {
     this.door.masterNews.changed(this.door);
     const { incarnation } = this.door.replica;
@@ -375,7 +377,7 @@ export class RedisDoorCore implements EventSink {
     try {
       this.#pubsub.receiveCounts(from, payload, this.door.clock.monotonicMs());
     } catch (failure) {
-      // A member of another version may count differently; only PUBLISH's number suffers.
+      // Another version may use another format. Only subscriber counts are affected.
       if (!(failure instanceof BinaryFormatError)) throw failure;
     }
   }

@@ -15,7 +15,7 @@ import { refuse } from './admission.ts';
 import { countLookups } from './lookups.ts';
 import { LoggedSlot, type ReadSlot } from './slot.ts';
 
-/** Runs a command of the connection itself; its refusals are replies. */
+/** Runs a connection command, and turns a CommandError into its reply. */
 export function runAtDoor<S>(
   session: S,
   spec: { readonly door?: DoorCommand<S> },
@@ -29,13 +29,13 @@ export function runAtDoor<S>(
   }
 }
 
-/** Counts against the limit beside the words of a held command. */
+/** Added to the size of each queued command. */
 const HELD_OVERHEAD_BYTES = 16;
 
-/** EXEC runs them in one go. */
+/** EXEC runs all commands without yielding. */
 const COMMANDS_MAX = 10_000;
 const WORDS_MAX = 2 * NAMES_MAX;
-/** No budget counts these, and some list all commands or connections. */
+/** No step budget covers connection commands, and some list all commands or connections. */
 const SLOW_AT_DOOR_MAX = 16;
 
 function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
@@ -46,7 +46,7 @@ function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
   return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_AT_DOOR_MAX);
 }
 
-/** What MULTI holds becomes one entry, so that the limit of one command is that of all. */
+/** Queues a command in MULTI. EXEC sends them as one, so they share one command's size limit. */
 export function holdCommand(
   session: DoorSession,
   open: OpenTransaction,
@@ -67,7 +67,7 @@ export function holdCommand(
   return QUEUED;
 }
 
-/** What the client gets for the reply of a command that has just run on the state. */
+/** Turns the result of a data command into the client's reply. */
 export function completedReply(
   session: DoorSession,
   slot: LoggedSlot | ReadSlot,
@@ -82,7 +82,7 @@ export function completedReply(
   return slot.spec.completed(session, slot.argv ?? [], reply, slot.db);
 }
 
-/** A command as the log gets it: the request's own bytes, unless the door has to change words. */
+/** Encodes a command for the log. Copies the request's bytes, unless arguments must change. */
 export function encodeCommand(
   { principal, db, lockInterest }: DoorSession,
   identity: ClientIdentity,

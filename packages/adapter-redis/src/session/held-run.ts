@@ -14,16 +14,16 @@ import { mayRunScript, withStanding } from './administration.ts';
 import { forbids } from './admission.ts';
 import { runAtDoor } from './held-commands.ts';
 
-/** Members of the first release know neither turns nor a mark for a client that tracks. */
+/** Members below this feature level cannot decode `turns` or the `tracked` flag. */
 const TURNS_LEVEL = 2;
 
-/** Redis lets a transaction listen to channels and patterns only. */
+/** Inside MULTI, Redis allows SUBSCRIBE and PSUBSCRIBE, but not these. */
 const NOT_IN_MULTI: ReadonlyMap<string, Reply> = new Map([
   ['ssubscribe', error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")],
   ['monitor', error("ERR MONITOR isn't allowed for DENY BLOCKING client")],
 ]);
 
-/** Commands that decide how those behind them enter the log. */
+/** Connection commands that affect how later commands enter the log. */
 const CHOICES: ReadonlyMap<string, DoorCommand<Standing>> = new Map([
   ['select', select],
   ['auth', auth],
@@ -35,14 +35,14 @@ const CHOICES: ReadonlyMap<string, DoorCommand<Standing>> = new Map([
 
 interface Step extends HeldCommand {
   readonly db: number;
-  /** What it reads is to be remembered. */
+  /** Whether CLIENT TRACKING remembers the keys that it reads. */
   readonly tracked: boolean;
 }
 
 /**
- * What MULTI held, from EXEC to its reply. Commands on data become one entry. Those of the
- * connection itself have their turns among the events of that entry, so that a subscription hears
- * what is published behind it, and nothing before.
+ * Runs the commands of a MULTI, from EXEC to its reply. Data commands go into one log entry.
+ * Connection commands run in order among that entry's events, so a SUBSCRIBE receives only the
+ * messages published after it.
  */
 export class HeldRun {
   readonly commands: QueuedCommand[] = [];
@@ -51,7 +51,7 @@ export class HeldRun {
   readonly #session: DoorSession;
   readonly #steps: Step[] = [];
   readonly #replies: Reply[] = [];
-  /** The log tells of turns and reads; else all is done behind it, by what commands declare. */
+  /** Apply emits `turn` and `read` events. If false, this work is done after apply. */
   readonly #isTold: boolean;
   readonly #changesProtocol: boolean;
   #resultsTaken = 0;
@@ -82,12 +82,12 @@ export class HeldRun {
     } else if (this.#isTold) this.turns.push({ after: this.commands.length, principal, tracked });
   }
 
-  /** Whether any of them is the connection's own. */
+  /** Whether the transaction has a connection command. */
   get hasOwn(): boolean {
     return this.commands.length < this.#steps.length;
   }
 
-  /** Goes on up to the next command of the connection itself, and runs that. */
+  /** Completes the data commands up to the next connection command, then runs that command. */
   takeTurn(results: readonly Reply[]): void {
     while (this.#replies.length < this.#steps.length) {
       const step = this.#steps[this.#replies.length]!;
@@ -101,15 +101,15 @@ export class HeldRun {
     }
   }
 
-  /** The reply of EXEC, from the results of the entry. */
+  /** Builds the reply of EXEC from the results of the entry. */
   finish(results: readonly Reply[]): Reply {
     while (this.#replies.length < this.#steps.length) this.takeTurn(results);
-    // A CLIENT CACHING among them ends with the transaction.
+    // CLIENT CACHING inside MULTI lasts only until the end of the transaction.
     if (this.hasOwn) this.#session.caching = undefined;
     return this.#replies;
   }
 
-  /** Its user may have lost the right to it meanwhile. */
+  /** Checks the ACL again: it may have changed since the command was queued. */
   #run({ spec, argv }: Step): Reply {
     const session = this.#session;
     const refusal = forbids(session, spec, { argv: () => [...argv] });
@@ -117,7 +117,7 @@ export class HeldRun {
       session.denied(refusal, 'multi');
       return error(permissionLost(refusal));
     }
-    // What has changed so far is told as the connection wanted it so far.
+    // Send pending invalidations under the old tracking mode.
     if (spec.name === 'client|tracking') session.door.tracking.tellReaders();
     return NOT_IN_MULTI.get(spec.name) ?? runAtDoor(session, spec, argv);
   }

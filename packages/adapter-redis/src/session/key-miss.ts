@@ -4,12 +4,12 @@ import { MEMBER } from '../acl/user-table.ts';
 import { encodeWords } from '../procedures/procedures.ts';
 import { notifyKeyspaceEvents } from '../state/notification.ts';
 
-/** No reader waits for its notifications, so that nothing else would bound them. */
+/** Readers do not wait for these notifications, so nothing else would bound them. */
 const IN_FLIGHT_BYTES_MAX = 1 << 20;
-/** What one counts beside its words. */
+/** Added to the size of each notification. */
 const OVERHEAD_BYTES = 256;
 
-/** Notifications `keymiss` of reads that only this member runs: published through the log. */
+/** Publishes `keymiss` notifications through the log, for reads that only this member ran. */
 export class KeyMisses {
   readonly #replica: Replica;
   readonly #encoder = new BinaryWriter(1024);
@@ -19,7 +19,7 @@ export class KeyMisses {
     this.#replica = replica;
   }
 
-  /** Tells all members, unless too much is under way. */
+  /** Drops the notification if too many bytes are in flight. */
   tell(db: number, key: ByteString): void {
     const flags = this.#replica.state.option(notifyKeyspaceEvents);
     if (flags.includes('K')) this.#publish(`__keyspace@${db}__:${key}`, 'keymiss');

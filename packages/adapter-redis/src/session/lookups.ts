@@ -9,13 +9,13 @@ import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
 import type { LoggedSlot, ReadSlot } from './slot.ts';
 
-/** Counts the keys that a read has found and missed, while the state is still the one it saw. */
+/** Counts a read's hits and misses. Call it while the state is still the one that was read. */
 export function countLookups(door: Door, slot: LoggedSlot | ReadSlot, reply: Reply): void {
   const { spec } = slot;
   // WATCH and scripts name keys that they need not read.
   if (!hasFlag(spec, 'readonly') || hasFlag(spec, 'noscript')) return;
   if (isError(reply) && !reply.text.startsWith('WRONGTYPE')) return;
-  // The most frequent read tells by its reply, without a second look.
+  // Fast path: the reply of GET shows whether the key exists.
   if (spec.name === 'get' && (reply !== null || !tellsMisses(door.replica.state, spec))) {
     count(door, reply !== null);
     return;

@@ -1,6 +1,6 @@
 import { type Clock, LIMITS, type Scheduler } from '@lockstep/model';
 
-/** One connection's work in slices: after each the others have a round of the event loop. */
+/** Splits one connection's work into time slices, and yields to the event loop after each. */
 export class Pace {
   /** True from the end of a slice until `resume` is called. */
   isResting = false;
@@ -8,7 +8,7 @@ export class Pace {
   readonly #scheduler: Scheduler;
   readonly #resume: () => void;
   #sinceMs = 0;
-  /** Over all starts: one round of the event loop may bring dozens of chunks. */
+  /** Adds up across calls of `start`: one event loop iteration may bring dozens of chunks. */
   #workedMs = 0;
 
   constructor(clock: Clock, scheduler: Scheduler, resume: () => void) {
@@ -21,7 +21,7 @@ export class Pace {
     this.#sinceMs = this.#clock.monotonicMs();
   }
 
-  /** Counts the time since the last call of either. */
+  /** Adds the time since the last `start` or `count`, and rests if the slice is used up. */
   count(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#workedMs += nowMs - this.#sinceMs;
@@ -29,7 +29,7 @@ export class Pace {
     if (this.#workedMs < LIMITS.applySliceMs) return;
     this.#workedMs = 0;
     this.isResting = true;
-    // Twice: a door's scheduler runs the first before the event loop looks at its sockets.
+    // Post twice: the scheduler runs the first callback before the event loop polls sockets.
     this.#scheduler.post(() =>
       this.#scheduler.post(() => {
         this.isResting = false;

@@ -3,7 +3,7 @@ import { hasFlag } from '../state/command.ts';
 import { Pace } from './pace.ts';
 import type { ReadBatch, ReadSlot } from './slot.ts';
 
-/** The leader's times that came with a barrier. */
+/** The leader's times that came with a read index. */
 export interface ReadTimes {
   readonly clusterMs: number;
   readonly wallMs: number;
@@ -11,18 +11,17 @@ export interface ReadTimes {
 
 export interface ReadQueueOwner {
   readonly closed: boolean;
-  /** Evaluates one read and answers it. */
   answerRead(slot: ReadSlot, times: ReadTimes): void;
-  /** All reads whose barrier was reached are answered. */
+  /** Called when every read that has its read index is answered. */
   readsAnswered(): void;
 }
 
-/** A fast command up to here is over too soon to be worth a look at the clock. */
+/** A `fast` command up to this size is too quick to be worth timing. */
 const UNTIMED_BYTES_MAX = 256;
 
 /**
- * Reads of one connection whose barrier was reached, in their order and in slices: a pipeline of
- * scripts must not hold up the member.
+ * Runs one connection's reads in order once they have their read index. It works in time slices, so
+ * that a pipeline of scripts cannot stall the member.
  */
 export class ReadQueue {
   readonly #owner: ReadQueueOwner;

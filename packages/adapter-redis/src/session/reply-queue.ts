@@ -5,26 +5,22 @@ import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
 import type { Wire } from '../wire/wire.ts';
 import { type Slot, SlotQueue } from './slot.ts';
 
-/** What the queue must know of its connection while it writes. */
 export interface ReplyQueueOwner {
   readonly protocol: Protocol;
   readonly closed: boolean;
-  /** It is written, or would be if its client wanted it. */
+  /** Called when a reply is written, or suppressed by CLIENT REPLY. */
   answered(slot: Slot, reply: Reply): void;
-  /** There is room again. */
+  /** Called when the output has room again. */
   drained(): void;
 }
 
-/** What tells of subscriptions comes also to whoever wants no replies. */
+/** Subscription replies are sent even under CLIENT REPLY OFF. */
 function isMessage(reply: Reply): boolean {
   const kind = typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind;
   return kind === 'push' || kind === 'many';
 }
 
-/**
- * The answering half of a connection: slots in the order of their requests, replies written when
- * all before them are, one write to the socket per turn.
- */
+/** Writes a connection's replies in request order, and batches them into few socket writes. */
 export class ReplyQueue {
   readonly #output = new ReplyWriter();
   readonly #slots = new SlotQueue();
@@ -58,7 +54,7 @@ export class ReplyQueue {
     return this.#slots.unanswered;
   }
 
-  /** Replies wait for the client to read, or are withheld. */
+  /** True if a finished reply is unwritten: the client is not reading, or it is withheld. */
   get isBehind(): boolean {
     return this.#slots.head?.reply !== undefined;
   }
@@ -67,7 +63,7 @@ export class ReplyQueue {
     return this.#ending;
   }
 
-  /** True while neither requests nor replies of this connection take more than they may. */
+  /** True while requests in flight and unsent replies are within their limits. */
   get hasRoom(): boolean {
     return (
       this.#slots.length < LIMITS.connectionRequestsInFlightMax &&
@@ -100,8 +96,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Writes what is answered, in order, while the socket keeps up: a reply not yet written is a
-   * reference to what the store holds, a written one a copy.
+   * Writes finished replies in order, but only while the socket keeps up. An unwritten reply only
+   * refers to stored values, while a written one is a copy.
    */
   pump(): void {
     for (let head = this.#slots.head; head?.reply !== undefined; head = this.#slots.head) {
@@ -137,7 +133,7 @@ export class ReplyQueue {
     return full;
   }
 
-  /** Out of band; `afterReply` keeps it until all replies that are known by then are written. */
+  /** Writes an out-of-band message. `afterReply` defers it until finished replies are written. */
   message(message: PushReply | StatusReply, afterReply: boolean): void {
     if (afterReply) this.#deferred ??= new ReplyWriter();
     (afterReply ? this.#deferred! : this.#output).write(message, this.#owner.protocol);
@@ -150,7 +146,7 @@ export class ReplyQueue {
     this.#postFlush();
   }
 
-  /** Hands over what was answered, as far as the socket takes it, then closes. */
+  /** Writes the buffered replies, as far as the socket accepts them, then closes. */
   destroy(): void {
     if (this.#output.length > 0) this.#wire.write(this.#output.take());
     this.#wire.destroy();
@@ -173,7 +169,7 @@ export class ReplyQueue {
     }
     const unsent = this.#wire.unsentBytes();
     if (this.#wantsRoom && unsent < LIMITS.connectionBytesUnsentMax) {
-      // A socket that takes everything at once never says that it is drained.
+      // A socket that accepts everything at once never emits 'drain'.
       this.#wantsRoom = false;
       this.#owner.drained();
     }

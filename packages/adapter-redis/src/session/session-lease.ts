@@ -35,7 +35,7 @@ export class SessionLease {
     this.#renewal = this.#door.clock.setTimer(ttlMs / RENEWALS_PER_TTL, () => this.#renew());
   }
 
-  /** The connection has closed: its locks are released. */
+  /** Releases the locks of a connection that has closed. */
   end(): void {
     if (this.#renewal === undefined) return;
     this.#renewal.cancel();
@@ -46,7 +46,7 @@ export class SessionLease {
     const connection = this.#connection;
     const lease = connectionLease(this.#door.replica.state, connection.id);
     if (connection.closed) return;
-    // Its locks are lost: a closed connection is how their holder learns of it.
+    // The locks are lost. Closing the connection is how their holder finds out.
     if (lease === undefined) {
       connection.destroy();
       return;

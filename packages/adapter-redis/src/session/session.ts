@@ -50,19 +50,19 @@ import { recordAnswer } from './slow-commands.ts';
 import { changesLock } from './stall-detector.ts';
 import { Subscriptions } from './subscriptions.ts';
 
-/** Members of the first release would not find what stands behind a library's name. */
+/** Members below this feature level cannot decode a client identity with a library name. */
 const LIBRARY_LEVEL = 2;
-/** It goes into the log with every LOCK. */
+/** The library name goes into the log with every LOCK command. */
 const LIBRARY_BYTES_MAX = 64;
-/** Many clients write a whole pipeline before they read: not reading it would be a deadlock. */
+/** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /** Commands that a member answers before it has joined its cluster. */
 const PROBES = /^(?:ping|info|quit)$/i;
 
 /**
- * One connection: requests in, replies out in their order. Reads alone wait for a
- * barrier; behind a write everything rides the log; behind a command that may block, and before
- * a command that changes the connection itself, requests stay where they are, unnumbered.
+ * One connection. Replies go out in request order. A read waits for a read index, or goes through
+ * the log if it follows a pending write. Later requests wait for a command that may block, and an
+ * `exclusive` connection command waits for all earlier replies.
  */
 export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer {
   readonly id: number;
@@ -79,7 +79,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   #libraryName: ByteString = '';
   libraryVersion: ByteString = '';
   user: ByteString = DEFAULT_NAME;
-  /** Nobody in particular until a login, or until a command shows that none is needed. */
+  /** ANONYMOUS until the client authenticates, or runs a command while no password is required. */
   principal: Principal = ANONYMOUS;
   replyMode: DoorSession['replyMode'] = 'on';
   transaction: OpenTransaction | undefined;
@@ -92,19 +92,19 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
-  /** Nothing starts until `resume`. */
+  /** No request starts until `resume`. */
   #postponed = false;
-  /** Its client has closed its half of the connection. */
+  /** The client has half-closed the connection. */
   #hasSentAll = false;
-  /** What it has received may have waited through a stall of this member. */
+  /** The received bytes may have waited in the socket while this member stalled. */
   #mayBeStale = false;
-  /** The command that is being answered changed what other members have to know of subscribers. */
+  /** The current command changed subscriptions or killed a subscriber on another member. */
   #hasAnnounced = false;
-  /** Replies that wait until they do. */
+  /** Number of replies that wait until the other members can see such a change. */
   #withheld = 0;
   /** Set when the waiting request has its read index, or the error instead. */
   #current: { readonly failure?: Reply } | undefined;
-  /** The log tells what its scripts and transactions read. */
+  /** Whether apply emits `read` events for this connection's scripts and transactions. */
   #isToldReads = false;
   readonly #subscriptions: Subscriptions;
   readonly #lease: SessionLease;
@@ -114,13 +114,13 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   readonly #reads: ReadQueue;
   readonly #wire: Wire;
   readonly #pace: Pace;
-  /** Parsed, but its turn has not come. */
+  /** A parsed request that cannot start yet. */
   #waiting: Request | undefined;
   #gathered: ReadBatch | undefined;
   #logged = 0;
   #reading = 0;
   #watching = 0;
-  /** Nothing behind it starts before it is answered. */
+  /** No later request starts until this one is answered. */
   #blocking: Slot | undefined;
   #processing = false;
   #paused = false;
@@ -159,12 +159,12 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return this.#blocking !== undefined;
   }
 
-  /** The command that it waits in a queue with. */
+  /** The blocking command, if it went through the log. */
   get #queued(): LoggedSlot | undefined {
     return this.#blocking instanceof LoggedSlot ? this.#blocking : undefined;
   }
 
-  /** Takes over the chunk. */
+  /** Takes ownership of the chunk. */
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.door.clock.monotonicMs();
@@ -205,18 +205,17 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     if (this.#hasSentAll) this.#stopWaiting();
   }
 
-  /** Its client may be gone altogether: it keeps no place in a queue, nor in a pause. */
+  /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
   #stopWaiting(): void {
     if (this.#core.waits.has(this.#blocking) || this.door.pause.waiting.has(this)) this.destroy();
   }
 
-  /** False while enough is in flight, or nothing may overtake what is. */
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
     return this.#replies.hasRoom && !this.#postponed && !this.#pace.isResting;
   }
 
-  /** Starts one request; false when there is none, or its turn has not come. */
+  /** Starts one request. Returns false if there is none, or if it has to wait. */
   #next(): boolean {
     let request = this.#waiting;
     if (request === undefined) {
@@ -237,7 +236,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return started;
   }
 
-  /** Stops reading the socket while there is more than we may hold. */
+  /** Pauses the socket while no request can start and too much input is buffered. */
   #throttle(): void {
     const readsAhead = !this.#parser.limited && this.#replies.isFull;
     const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
@@ -296,13 +295,13 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return true;
   }
 
-  /** The waiting request has its read index, or the error instead. */
+  /** Resumes the waiting request, with its read index or with an error. */
   #goOn(failure?: Reply): void {
     this.#current = failure === undefined ? {} : { failure };
     this.resume();
   }
 
-  /** After a stall, a change of a lock starts only if its client is still there. */
+  /** After a stall, delays a lock change until it is clear that the client is still connected. */
   #checksClient(spec: SessionCommand, request: Request): boolean {
     if (!this.#mayBeStale) return false;
     const commands = this.transaction?.held ?? [{ spec, argv: request.argv() }];
@@ -317,7 +316,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return true;
   }
 
-  /** A reply about subscribers starts once this member knows all that were confirmed anywhere. */
+  /** Delays a reply about subscribers until this member has every confirmed subscription. */
   #awaitsSubscribers(spec: SessionCommand): boolean {
     const { transaction } = this;
     if (spec.seesSubscribers === undefined && transaction === undefined) return false;
@@ -355,7 +354,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return true;
   }
 
-  /** A user made at another member may not be known here yet: tried once more behind a barrier. */
+  /** Retries AUTH after a read index: this member may not have applied a new user yet. */
   #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
@@ -367,7 +366,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
         this.#parser.limited = !this.authenticated;
         this.#settle(slot, reply);
       },
-      // Nobody knows whether the password is wrong.
+      // Without a read index, the password is not known to be wrong.
       failed: () => this.#settle(slot, LOGIN_LATER),
     });
   }
@@ -419,8 +418,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const { transaction, watched, dirty } = this;
     const held = transaction?.held ?? [];
     const hasData = watched.length > 0 || held.some((one) => one.spec.door === undefined);
-    // Without data it is the connection's own affair; with WATCH, what stands before it may yet
-    // touch a watched key and leave it looking as before.
+    // Wait for earlier replies if EXEC changes the connection or has no data commands. Also wait
+    // under WATCH: an earlier command may change a watched key and leave it looking as before.
     const isAlone = !hasData || watched.length > 0 || held.some((one) => one.spec.exclusive);
     if (isAlone && this.#replies.length > 0) return false;
     this.lastCommand = spec.name;
@@ -444,7 +443,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   ): void {
     const run = new HeldRun(this, held);
     const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, run);
-    // What EXEC does to the connection itself must be done before anything behind it starts.
+    // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.#blocking = slot;
     const { client, commands, turns } = run;
     const args = { client, watched, posted, commands, turns };
@@ -459,14 +458,14 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return { spec, sizeBytes, silent, tracked, startedMs: this.activeMs };
   }
 
-  /** A request whose reply is known at once. */
+  /** Answers a request whose reply is already known. */
   #answer(spec: SessionCommand, reply: Reply, size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#complete(slot, reply);
   }
 
-  /** A change of subscriptions is confirmed only when every member counts it. */
+  /** Withholds the reply to a subscription change until every member can see the change. */
   #complete(slot: Slot, reply: Reply): void {
     const { announcer } = this.#core;
     // A Sentinel has to work without a quorum.
@@ -523,7 +522,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     });
   }
 
-  /** What has come is still done and answered, then the connection ends. */
+  /** The client has half-closed. Pending requests are answered, then the connection ends. */
   receivedAll(): void {
     this.#hasSentAll = true;
     this.drained();
@@ -534,7 +533,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.drained();
   }
 
-  /** Its EXEC has come to a command of the connection itself. */
+  /** Called when apply of this connection's EXEC reaches a connection command. */
   takeTurn(results: readonly Reply[]): void {
     this.#queued?.held?.takeTurn(results);
   }
@@ -562,7 +561,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return true;
   }
 
-  /** As in Redis: whoever was let in without a password stays when one is set later. */
+  /** As in Redis, a client admitted without a password stays authenticated if one is set later. */
   #letIn(): void {
     if (this.principal === ANONYMOUS && this.authenticated) this.principal = DEFAULT_PRINCIPAL;
   }
@@ -593,7 +592,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.denied({ reason: 'auth', object }, 'toplevel', name);
   }
 
-  /** False when its user is no more, or may not have what it listens to or waits for. */
+  /** False if the user is deleted, or may no longer run its MONITOR, subscriptions or wait. */
   get isWithinRights(): boolean {
     const { state } = this.door.replica;
     const users = usersOf(state);
@@ -616,7 +615,6 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     );
   }
 
-  /** Operators see how long it took. */
   answered(slot: Slot, reply: Reply): void {
     recordAnswer(this.door, this, slot, isError(reply) ? reply.text : undefined);
   }
@@ -686,8 +684,10 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.door.lockNews.changedInterest(this);
   }
 
-  /** Whether what the command reads is to be remembered. CLIENT CACHING counts once: not for a
-   * CLIENT command in between, nor for what MULTI holds. */
+  /**
+   * Whether to track the command's reads. Uses up CLIENT CACHING, except for a CLIENT command or a
+   * command queued in MULTI.
+   */
   #takeCaching({ name }: SessionCommand): boolean {
     if (this.tracking === undefined || this.transaction !== undefined) return false;
     if (name.startsWith('client|')) return false;
@@ -696,7 +696,6 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return tracked;
   }
 
-  /** Who sent a command whose reads are to be remembered. */
   get #trackedIdentity(): ClientIdentity {
     return this.#isToldReads ? { ...this.identity, tracked: true } : this.identity;
   }
@@ -707,7 +706,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     });
   }
 
-  /** A command was evaluated: from now on this connection hears when what it read changes. */
+  /** Tracks the keys that a logged command declares, unless apply reports its actual reads. */
   #rememberLogged({ spec, argv }: LoggedSlot): void {
     if (argv === undefined || this.closed || (this.#isToldReads && spec.identified === true))
       return;
@@ -716,7 +715,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   // ---- the lease of SESSION locks ---------------------------------------------------------
 
-  /** Starts renewing if this connection has a lease now (a LOCK, perhaps inside a script). */
+  /** Starts renewing if LOCK, possibly inside a script, has given this connection a lease. */
   adoptLease(): void {
     this.#lease.adopt();
   }
@@ -725,7 +724,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.#lease.keep();
   }
 
-  // ---- where slots report to --------------------------------------------------------------
+  // ---- callbacks of slots -----------------------------------------------------------------
 
   applied(slot: LoggedSlot, outcome: CommandOutcome): void {
     this.#logged--;
@@ -753,7 +752,6 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return this.#core.waits.leave(this.#blocking, withError);
   }
 
-  /** A blocked command got its reply. */
   unblock(slot: LoggedSlot, reply: Reply): void {
     this.#settle(slot, reply);
   }
@@ -806,7 +804,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.door.replica.barrier(batch);
   }
 
-  // ---- out of band, and the end -----------------------------------------------------------
+  // ---- out-of-band messages and closing ---------------------------------------------------
 
   get isAuthor(): boolean {
     const slot = this.#replies.unanswered;
@@ -815,8 +813,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   deliver(message: PushReply | StatusReply, ahead = false): void {
     if (this.closed) return;
-    // Newer servers, and we, send what a command published to its own sender after its reply.
-    // No invalidation may pass the reply that it is about.
+    // As in newer Redis versions, a command's sender gets the reply before the messages it caused.
+    // An invalidation must not overtake the reply that it invalidates.
     this.#replies.message(message, !ahead && (this.#replies.isBehind || this.isAuthor));
     this.#core.backlogs.grew(this);
   }
@@ -846,7 +844,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.close();
   }
 
-  /** The socket is gone: whatever this connection held in the cluster goes too. */
+  /** The socket is gone. Releases everything that the connection held in the cluster. */
   close(): void {
     if (this.closed) return;
     this.closed = true;

@@ -10,15 +10,15 @@ export type Sent = readonly ByteString[] | Uint8Array;
 export interface SlotBase {
   readonly spec: SessionCommand;
   readonly sizeBytes: number;
-  /** CLIENT REPLY OFF or SKIP: answered by nothing. */
+  /** CLIENT REPLY OFF or SKIP suppresses the reply. */
   readonly silent: boolean;
-  /** CLIENT TRACKING: what it reads is remembered. */
+  /** CLIENT TRACKING remembers the keys that it reads. */
   readonly tracked: boolean;
-  /** When its bytes came, on the monotonic clock. */
+  /** When the request arrived, on the monotonic clock. */
   readonly startedMs: number;
 }
 
-/** Stands for a request that never becomes a command of the table. */
+/** Placeholder for a request that is rejected before it has a command. */
 export const NO_COMMAND: SessionCommand = {
   name: '',
   arity: 1,
@@ -27,7 +27,7 @@ export const NO_COMMAND: SessionCommand = {
   summary: '',
 };
 
-/** One request in the order in which its connection must be answered. */
+/** One request in its connection's reply order. */
 export class Slot implements SlotBase {
   readonly spec: SessionCommand;
   readonly sizeBytes: number;
@@ -38,7 +38,7 @@ export class Slot implements SlotBase {
   reply: Reply | undefined;
   /** Its reply confirms a change that the other members cannot see yet. */
   isWithheld = false;
-  /** It stood in a queue, so its duration says nothing about the member. */
+  /** The command waited in a queue, so its duration says nothing about the member's speed. */
   hasWaited = false;
 
   constructor({ spec, sizeBytes, silent, tracked, startedMs }: SlotBase) {
@@ -49,28 +49,27 @@ export class Slot implements SlotBase {
     this.startedMs = startedMs;
   }
 
-  /** What the client sent, as far as it is still known: its words, or its command of the log. */
+  /** The request's arguments or encoded command if still kept, otherwise only its name. */
   get sent(): Sent {
     return [this.spec.name];
   }
 }
 
-/** Where slots report to: their session. */
 export interface SlotOwner {
   applied(slot: LoggedSlot, outcome: CommandOutcome): void;
   read(batch: ReadBatch, times: { readonly clusterMs: number; readonly wallMs: number }): void;
   failed(slots: readonly Slot[], error: LockstepError): void;
 }
 
-/** A command that rides the log. */
+/** A command that goes through the log. */
 export class LoggedSlot extends Slot implements CommandWaiter {
   readonly owner: SlotOwner;
-  /** Kept only where the door needs the words again. */
+  /** Kept only if the server needs the arguments again after apply. */
   readonly argv: readonly ByteString[] | undefined;
   readonly db: number;
-  /** What MULTI held, of an EXEC. */
+  /** Set for EXEC only. */
   readonly held: HeldRun | undefined;
-  /** Its bytes as they stand in the log, kept for SLOWLOG until it is answered. */
+  /** The encoded command, kept for SLOWLOG until it is answered. */
   command: Uint8Array | undefined;
   sequence: Sequence = 0;
 
@@ -101,7 +100,7 @@ export class LoggedSlot extends Slot implements CommandWaiter {
   }
 }
 
-/** A read behind a barrier. */
+/** A read that waits for a read index. */
 export class ReadSlot extends Slot {
   readonly argv: readonly ByteString[];
   readonly db: number;
@@ -117,7 +116,7 @@ export class ReadSlot extends Slot {
   }
 }
 
-/** Reads of one connection and one turn: they share a barrier. */
+/** Pipelined reads of one connection that share a read index. */
 export class ReadBatch implements BarrierWaiter {
   readonly owner: SlotOwner;
   readonly slots: ReadSlot[] = [];
@@ -135,7 +134,6 @@ export class ReadBatch implements BarrierWaiter {
   }
 }
 
-/** Slots in order; the oldest first. */
 export class SlotQueue {
   #slots: (Slot | undefined)[] = [];
   #head = 0;
@@ -148,14 +146,13 @@ export class SlotQueue {
     return this.#slots[this.#head];
   }
 
-  /** The oldest without a reply: those before it wait for a client that does not read. */
+  /** The oldest slot without a reply. Earlier slots are finished but not written yet. */
   get unanswered(): Slot | undefined {
     let at = this.#head;
     while (this.#slots[at]?.reply !== undefined) at++;
     return this.#slots[at];
   }
 
-  /** How many have their reply. */
   countAnswered(): number {
     return this.#slots.filter((slot) => slot?.reply !== undefined).length;
   }

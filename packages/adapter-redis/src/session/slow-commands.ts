@@ -10,17 +10,17 @@ const KEPT_BYTES_MAX = 1024;
 
 const shown = (sent: Sent): readonly ByteString[] =>
   excerpts(sent instanceof Uint8Array ? commandWords(sent) : sent);
-// Apart, so that each function holds on to nothing else.
+// Separate factories, so that each closure retains only its own argument.
 const given = (words: readonly ByteString[]) => () => words;
 const decoded = (command: ByteString) => () => shown(fromByteString(command));
 
 function wordsLater({ sent }: Slot): () => readonly ByteString[] {
   const isSmall = sent instanceof Uint8Array && sent.length <= KEPT_BYTES_MAX;
-  // A copy: the command itself would pin the buffer that it was cut from.
+  // Copy the command: it is a slice that would keep its whole buffer alive.
   return isSmall ? decoded(toByteString(sent)) : given(shown(sent));
 }
 
-/** Notes what an answered command took, and keeps it if that was long. */
+/** Records a command's duration in the statistics, and in SLOWLOG and LATENCY if it was slow. */
 export function recordAnswer(
   door: Door,
   client: { readonly address: ByteString; readonly name: ByteString },
@@ -31,7 +31,7 @@ export function recordAnswer(
   door.log.answered(slot.spec, tookMs, error);
   if (slot.hasWaited) door.meter?.count();
   else door.meter?.observe(tookMs);
-  // One that waits is not slow.
+  // Time spent blocked does not make a command slow.
   if (hasFlag(slot.spec, 'blocking')) return;
   const { log, clock } = door;
   if (tookMs >= log.slowMs) {

@@ -2,17 +2,17 @@ import type { ByteString, Clock, Timer } from '@lockstep/model';
 import { type CommandSpec, hasFlag } from '../state/command.ts';
 
 const BEAT_MS = 100;
-/** A gap between beats from which on clients may have timed out. */
+/** After a longer gap between beats, clients may have timed out. */
 const STALL_MS = 300;
 /** Time after a stall in which a request may have come from the backlog of a socket. */
 const BACKLOG_MS = 500;
-/** A socket reports its end one turn of the event loop after its last data. */
+/** A socket reports its end one event loop iteration after its last data. */
 const TURN_MS = 5;
 
 /**
- * Notices that this process was stopped for a while. A client may meanwhile have sent a request,
- * given up, and gone on at another member. The member reads such a request before it learns that
- * the connection is closed, so after a stall it waits for that news before it changes a lock.
+ * Detects that this process stalled. During a stall a client may send a request, give up, and
+ * continue on another member. This member reads that request before it sees the connection close,
+ * so after a stall it waits for a possible close before it changes a lock.
  */
 export class StallDetector {
   readonly #clock: Clock;

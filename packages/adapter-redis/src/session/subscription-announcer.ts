@@ -17,25 +17,25 @@ const GOSSIP_DELAY_MS = 50;
 /** Gossip is not acknowledged: after this long it is taken to have arrived. */
 const GOSSIP_WAIT_MS = 3 * GOSSIP_DELAY_MS;
 const GOSSIP_REFRESH_MS = 5_000;
-/** Of one command. */
+/** Limits of one announcement command. */
 const ROWS_MAX = 1000;
 const BYTES_MAX = 256 * 1024;
 
 /**
- * Makes this member's subscriptions known to the others: through the log, one command at a time
- * with all that has changed since the last, or by gossip while an older member is in the cluster.
+ * Announces this member's subscriptions to the others. One log command is in flight at a time, with
+ * the changes since the previous one. Below SUBSCRIPTIONS_LEVEL it uses gossip.
  */
 export class SubscriptionAnnouncer {
   readonly #door: Door;
   readonly #scheduler: Scheduler;
-  /** Rows to announce, oldest first, each with how to get its present value. */
+  /** Rows to announce, oldest first, each with a getter for its current value. */
   #changed = new Map<ByteString, () => ByteString>();
   /** Rows that ever entered `#changed`, and how many of them have been applied. */
   #added = 0;
   #applied = 0;
   /** Each waits until `#applied` has reached `upTo`. */
   #waiting: { readonly upTo: number; readonly done: (isKnown: boolean) => void }[] = [];
-  /** A command is about to be sent, or under way. */
+  /** A command is scheduled or in flight. */
   #isBusy = false;
   /** The incarnation that has begun to announce. */
   #incarnation: Incarnation | undefined;
@@ -71,7 +71,7 @@ export class SubscriptionAnnouncer {
     this.#add(Row.kill + id, () => '');
   }
 
-  /** Calls back once every member can see the changes so far; with false when that has failed. */
+  /** Calls back with true once every member can see the changes so far, or false on failure. */
   whenKnown(done: (isKnown: boolean) => void): void {
     if (!this.usesLog) this.#afterGossip(() => done(true));
     else if (this.#applied === this.#added) done(true);
@@ -99,7 +99,8 @@ export class SubscriptionAnnouncer {
     if (!isEmpty) this.#begin();
     this.#sendSoon();
     if (nowMs - this.#contactMs <= subscriberGraceMs(replica.state)) return;
-    // The others are about to stop counting them. A Sentinel's subscribers wait for just this news.
+    // The others will soon stop counting our subscribers, so close them. Sentinel subscribers stay:
+    // they are waiting for the failover message.
     for (const one of pubsub.subscribers()) if (one.face !== 'sentinel') one.destroy();
   }
 
@@ -116,7 +117,7 @@ export class SubscriptionAnnouncer {
     this.#sendSoon();
   }
 
-  /** An incarnation first announces all it has: some may date from before the feature level. */
+  /** An incarnation first announces all subscriptions: some may predate SUBSCRIPTIONS_LEVEL. */
   #begin(): void {
     const { pubsub, replica, sessions } = this.#door;
     if (this.#incarnation === replica.incarnation) return;

@@ -10,7 +10,7 @@ import { keyspaceOf } from '../state/keyspaces.ts';
 import { error, type Reply } from '../wire/reply.ts';
 import { LoggedSlot, type Slot } from './slot.ts';
 
-/** A connection whose command waits in a queue of the cluster. */
+/** A connection whose command waits in a replicated queue. */
 export interface BlockedSession extends DoorSession {
   readonly closed: boolean;
   unblock(slot: LoggedSlot, reply: Reply): void;
@@ -20,7 +20,7 @@ interface Wait {
   readonly slot: LoggedSlot;
   readonly incarnation: Incarnation;
   readonly session: BlockedSession;
-  /** What it is answered when it leaves the queue unserved. */
+  /** The reply if the waiter leaves the queue without being served. */
   unserved: Reply;
 }
 
@@ -29,12 +29,12 @@ const REPLACED = error(
   'UNBLOCKED another connection with the same owner took this place in the queue: ' +
     'give each contender its own owner name',
 );
-/** Nothing that waits wraps another command. */
+/** Blocking commands never wrap another command, so this resolver is not called. */
 const NO_WRAPPERS = () => UNBLOCKED;
 
 /**
- * Commands of this member that queued a waiter, by their number: the waiter's event finds its
- * connection here. When the client is gone its place, or the lock it got meanwhile, is given back.
+ * This member's blocked commands by sequence number, to route waiter events to connections. If the
+ * client disconnects, its waiter is removed, or what it was granted meanwhile is given back.
  */
 export class WaitTable {
   readonly #waits = new Map<Sequence, Wait>();
@@ -66,8 +66,10 @@ export class WaitTable {
     if (this.has(slot)) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
   }
 
-  /** CLIENT UNBLOCK: the reply comes when the log has taken the waiter out, unless it is served
-   * before. False when the slot does not wait. */
+  /**
+   * CLIENT UNBLOCK. The reply is sent once the log removes the waiter, unless it is served first.
+   * Returns false if the slot is not waiting.
+   */
   leave(slot: Slot | undefined, withError: boolean): boolean {
     const wait = slot instanceof LoggedSlot ? this.#waits.get(slot.sequence) : undefined;
     if (wait === undefined) return false;
@@ -76,8 +78,10 @@ export class WaitTable {
     return true;
   }
 
-  /** A snapshot was installed: who left the queue in between never gets an event here, and what
-   * it got ends with its expiry or its connection. */
+  /**
+   * After a snapshot install, forgets waiters that left their queue, as their events were skipped.
+   * A lock that one of them got ends with its expiry or its connection.
+   */
   skipped(): void {
     const { member, state } = this.#replica;
     for (const [request, { slot, incarnation }] of this.#waits) {
@@ -93,7 +97,6 @@ export class WaitTable {
     }
   }
 
-  /** Commands known to wait, or not yet known to have stopped. */
   get size(): number {
     return this.#waits.size;
   }

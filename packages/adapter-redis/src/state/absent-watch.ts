@@ -4,25 +4,25 @@ import { keyspaceOf } from './keyspaces.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 /**
- * That an absent key was set and deleted again leaves no trace in the store. So an EXEC that
- * watches one first posts a sentry there: a waiter that leaves at any change of its keys. Up to
- * that place in the log the member's events tell, from there on the sentry does.
+ * An absent key that is set and deleted again leaves no trace in the store. So before an EXEC that
+ * watches absent keys, the member queues a waiter that leaves at any change to them. The member's
+ * events cover the log up to that point, and the waiter covers the rest.
  */
 export const sentries: WaiterKind = { name: 'redis.sentry', serve: () => true };
 
 export const isNoSentry = ({ kind }: Waiter): boolean => kind !== sentries.name;
 
 export const SENTRY_LEVEL = 2;
-/** To post at more would hold up others: their EXEC relies on the member's events alone. */
+/** More keys would stall apply. Above this limit, EXEC relies on the member's events alone. */
 export const SENTRY_KEYS_MAX = 10_000;
-/** A sentry whose EXEC never comes leaves after this time. */
+/** The waiter expires after this time if its EXEC never arrives. */
 const SENTRY_MS = 60_000;
-/** A queue is made for each key. */
+/** Steps per key, each of which gets a queue. */
 const KEY_STEPS = 20;
 
 type Place = Pick<WatchedKey, 'db' | 'key'>;
 
-/** Answers the numbers of the sentries, one for each database; none when a key is there. */
+/** Returns the waiters' ids, one per database, or none if a key exists. */
 export const postSentries: Procedure<readonly Place[], readonly number[]> = {
   id: ProcedureFamily.Redis + 4,
   version: 1,
@@ -47,7 +47,6 @@ export const postSentries: Procedure<readonly Place[], readonly number[]> = {
   },
 };
 
-/** The command that posts sentries at these keys. */
 export function encodeSentries(places: readonly Place[]): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(64), postSentries.id, postSentries.version);
   writer.varint(places.length);

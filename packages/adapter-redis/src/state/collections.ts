@@ -23,17 +23,19 @@ import {
   type RedisValue,
 } from './value.ts';
 
-/** Steps of the budget for an element that is written or removed, its name found already. It takes
- * about 4 µs, image and all: ten thousand are what the others may be kept waiting for. */
+/**
+ * Budget steps to write or remove one element. That takes about 4 µs including the checkpoint, and
+ * the budget allows about ten thousand before other clients wait too long.
+ */
 const ELEMENT_STEPS = 100;
 const SHORT_NAME_BYTES = 1024;
-/** For one that is read: out of the record of a small collection, or as a record of its own. */
+/** Steps to read one element of a small and of a large collection. */
 const SMALL_READ_STEPS = 8;
 const LARGE_READ_STEPS = 24;
 
 /** Elements freed in the transaction that drops their collection, and in each one after it. */
 const FREED_AT_ONCE = 100;
-/** Without further commands, so many times that are freed whenever time advances. */
+/** Batches freed each time cluster time advances, even if no command arrives. */
 const ROUNDS_PER_EXPIRY = 10;
 
 /** `redis/N/elements`: the elements of the large collections of a database. */
@@ -42,7 +44,7 @@ export const elementKeyspaces: readonly KeyspaceDefinition<ElementValue>[] = Arr
   (_, db) => ({
     id: elementsTable(db),
     name: `redis/${db}/elements`,
-    // The revision is that of the collection's own record.
+    // Elements use the revision of their collection's record.
     unnumbered: true,
     holdsElements: true,
     history: false,
@@ -52,10 +54,10 @@ export const elementKeyspaces: readonly KeyspaceDefinition<ElementValue>[] = Arr
   }),
 );
 
-/** Under no key: the last number given to a collection. */
+/** The empty key holds the last collection number issued. */
 const LAST_NUMBER = '';
 
-/** `redis/collections`: the last number, and the database of each dropped one not yet freed. */
+/** `redis/collections`: the last number, and the database of each collection still to be freed. */
 export const collectionKeyspace: KeyspaceDefinition<number> = {
   id: FIRST_ELEMENTS_TABLE + DATABASES,
   name: 'redis/collections',
@@ -77,7 +79,7 @@ export const collectionKeyspace: KeyspaceDefinition<number> = {
   },
 };
 
-/** A number for a new large collection; never given twice. */
+/** Collection numbers are never reused. */
 function newCollection(tx: Transaction): number {
   const number = (tx.get(collectionKeyspace, LAST_NUMBER)?.value ?? 0) + 1;
   tx.put(collectionKeyspace, LAST_NUMBER, number);
@@ -93,7 +95,6 @@ export function elementsOf(
   return reader.index<ElementIndex>(elementKeyspaces[db]!).of(number)!;
 }
 
-/** Value of an element of a large collection; undefined when there is none of that name. */
 export function elementValue(
   reader: StateReader,
   db: number,
@@ -103,7 +104,7 @@ export function elementValue(
   return reader.get(elementKeyspaces[db]!, elementKey(number, name))?.value;
 }
 
-/** Steps for reading one element of that collection, beside its bytes. */
+/** Steps to read one element of the collection, not counting its bytes. */
 export function readSteps(value: Collection | undefined): number {
   return value === undefined || value.elements !== undefined ? SMALL_READ_STEPS : LARGE_READ_STEPS;
 }
@@ -112,20 +113,20 @@ export function spendOnSorting(execution: Pick<Transaction, 'spend'>, count: num
   execution.spend(2 * count * (32 - Math.clz32(count)));
 }
 
-/** What would be too much is refused before it writes: to write and undo it takes as long. */
+/** Call before writing: writing too much and undoing it would stall apply all the same. */
 export function spendOnElements(tx: Transaction, count: number): void {
   tx.spend(ELEMENT_STEPS * count);
 }
 
-/** Members of the first release count a long key like any other argument. */
+/** Below this feature level, a long name costs no more than any other argument. */
 const LONG_NAME_LEVEL = 2;
 
-/** A key or an element's name that is written is hashed several times over. */
+/** Charges for a long key or element name, which a write hashes several times. */
 export function spendOnName(tx: Transaction, { length }: ByteString): void {
   if (length > SHORT_NAME_BYTES && tx.featureLevel >= LONG_NAME_LEVEL) tx.spend(length);
 }
 
-/** The caller has spent on it, but for its name. */
+/** Charges only for the name. The caller must have called `spendOnElements`. */
 export function putElement(
   tx: Transaction,
   db: number,
@@ -145,7 +146,7 @@ export function removeElement(
   tx.delete(elementKeyspaces[db]!, elementKey(number, name));
 }
 
-/** Position of the first item of a list whose items move into records: room on both sides. */
+/** Position of the first item when a list becomes large. It leaves room at both ends. */
 const MIDDLE = 2 ** 47;
 
 /** Moves the elements of a small collection into records of their own; a large one stays as is. */
@@ -164,8 +165,8 @@ export function enlarge(tx: Transaction, db: number, value: Collection): LargeCo
 }
 
 /**
- * The record that owned the elements of `value` is gone, or about to be. A large collection is
- * freed by and by, so that dropping it costs no more than a small one.
+ * Call when the record of `value` is removed. A large collection is freed in batches, so that
+ * dropping it costs no more than dropping a small one.
  */
 export function dropElements(tx: Transaction, db: number, value: RedisValue): void {
   if (value.kind === 'string' || value.elements !== undefined) return;
@@ -174,15 +175,15 @@ export function dropElements(tx: Transaction, db: number, value: RedisValue): vo
   noteDropped(tx, numberKey(value.number), db);
 }
 
-/** The deadline makes the memory return even if no Redis command follows. */
+/** The deadline frees the elements even if no Redis command follows. */
 function noteDropped(tx: Transaction, key: ByteString, db: number): void {
   const isTimed = tx.featureLevel >= MEMORY_LIMIT_LEVEL;
   tx.put(collectionKeyspace, key, db, isTimed ? { deadline: tx.time + 1 } : undefined);
 }
 
-/** Frees some of what was dropped before, oldest collection first. */
+/** Frees one batch of the oldest dropped collection. */
 export function freeDropped(tx: Transaction): void {
-  // The number under no key is not a dropped collection.
+  // One record is LAST_NUMBER, which is not a dropped collection.
   if (tx.size(collectionKeyspace) < 2) return;
   let dropped: { readonly key: ByteString; readonly db: number } | undefined;
   tx.range(collectionKeyspace, '\0', undefined, (key, { value }) => {
@@ -195,7 +196,7 @@ export function freeDropped(tx: Transaction): void {
   if (done) tx.delete(collectionKeyspace, key);
 }
 
-/** True when nothing is left of it. */
+/** Returns true when the collection is completely freed. */
 function freeSome(tx: Transaction, db: number, number: number): boolean {
   const elements = tx.index<ElementIndex>(elementKeyspaces[db]!).of(number);
   const page = elements?.names.page(0, FREED_AT_ONCE);
@@ -204,7 +205,7 @@ function freeSome(tx: Transaction, db: number, number: number): boolean {
   return page.next === 0;
 }
 
-/** The same elements once more, for another key or another database. */
+/** Copies a large collection's elements, for another key or database. */
 export function duplicateElements(
   tx: Transaction,
   from: number,

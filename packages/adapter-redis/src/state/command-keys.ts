@@ -2,13 +2,12 @@ import type { ByteString } from '@lockstep/model';
 import type { ErrorReply } from '../wire/reply.ts';
 import type { CommandSpec } from './command.ts';
 
-/** The command that words name. */
 export type Resolve = (argv: readonly ByteString[]) => CommandSpec | ErrorReply;
 
-/** GUARDs around one command: each looks through all words behind it. */
+/** Limits nested GUARDs, because each one scans all the arguments after it. */
 export const WRAPPERS_MAX = 8;
 
-/** Keys among the words of a command; undefined when the words do not tell them. */
+/** Returns a command's keys, or undefined if the arguments are too malformed to find them. */
 export function keysOf(
   spec: CommandSpec,
   argv: readonly ByteString[],

@@ -4,7 +4,7 @@ import type { StateReader, Transaction } from '@lockstep/state-machine';
 import type { ErrorReply, Reply } from '../wire/reply.ts';
 import type { RedisRecord } from './value.ts';
 
-/** Flags of COMMAND INFO; those we act on are described where they are used. */
+/** The flags of COMMAND INFO. */
 export type CommandFlag =
   | 'write'
   | 'readonly'
@@ -27,50 +27,52 @@ export type KeyPositions = readonly [first: number, last: number, step: number];
 export interface CommandSpec {
   /** Lower case; `client|setname` for a subcommand. */
   readonly name: string;
-  /** Arguments with the name; negative: at least that many. */
+  /** Number of arguments including the name. Negative means at least that many. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeyPositions;
   /** One line for COMMAND DOCS. */
   readonly summary: string;
-  /** Runs on replicated state: inside the log, or behind a barrier when it only reads. */
+  /** Runs on replicated state: at apply, or after a read index if it only reads. */
   readonly run?: DataCommand;
-  /** A door command that waits until everything before it is answered. */
+  /** A connection command that waits until all earlier requests are answered. */
   readonly exclusive?: boolean;
-  /** The same for a data command whose arguments decide (a blocking LOCK ACQUIRE). One that reads
-   * goes through the log then, for its place in the queue. */
+  /**
+   * Whether these arguments may block (LOCK ACQUIRE … BLOCK). Later requests then wait. A blocking
+   * read goes through the log, to join the queue.
+   */
   readonly blocks?: (argv: readonly ByteString[]) => boolean;
-  /** A read that has something for the cluster to keep enters the log as a write does. */
+  /** Whether a read has something to store, and so must enter the log as a write. */
   readonly keeps?: (reader: StateReader, argv: readonly ByteString[]) => boolean;
-  /** The words of a read that gives a blocked command's reply, run at its origin. */
+  /** Returns a read command that the origin runs to build a blocked command's reply. */
   readonly reread?: (argv: readonly ByteString[], result: unknown) => readonly ByteString[];
-  /** Reply of a command that blocked when its time runs out; left out: null. */
+  /** The reply of a blocked command that times out. Default: null. */
   readonly unserved?: Reply;
-  /** Command that puts back what a waiter got whose client is gone. */
+  /** Returns a command that gives back what a waiter got after its client disconnected. */
   readonly giveBack?: (argv: readonly ByteString[], result: unknown) => ByteString[] | undefined;
-  /** EXEC depends on what it saw (WATCH). */
+  /** EXEC depends on this command's result (WATCH). */
   readonly watches?: boolean;
-  /** Its entry carries who sent it (LOCK shows that to others). */
+  /** The log entry includes the client's identity, which LOCK shows to others. */
   readonly identified?: boolean;
-  /** Keys when no positions can tell them (EVAL). */
+  /** Finds keys that have no fixed positions (EVAL). */
   readonly keysOf?: (argv: readonly ByteString[]) => readonly ByteString[] | undefined;
-  /** Feature level from which the log may carry it; left out: always. */
+  /** The lowest feature level at which the log may carry the command. Default: any. */
   readonly level?: number;
-  /** The words as the log may hold them: no passwords, no bad payload of RESTORE. */
+  /** Rewrites the arguments for the log, without passwords or an invalid RESTORE payload. */
   readonly sealed?: (argv: readonly ByteString[]) => ByteString[];
   readonly subcommands?: ReadonlyMap<string, CommandSpec>;
-  /** The command inside a wrapper (GUARD): where its name stands. */
+  /** For a wrapper (GUARD): the index of the inner command's name. */
   readonly wraps?: (argv: readonly ByteString[]) => number;
 }
 
 /** Throws CommandError before its first write, never after it. */
 export type DataCommand = (execution: Execution, argv: readonly ByteString[]) => Reply;
 
-/** Why a command is refused, and what it wanted. `auth`: nobody has logged in. */
+/** Why a command is denied, and for which command, key or channel. `auth`: not authenticated. */
 export interface Refusal {
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
   readonly object: ByteString;
-  /** Nobody knows: it took too long to find out. */
+  /** The check ran out of budget before it reached a result. */
   readonly isUndecided?: true;
 }
 
@@ -78,18 +80,18 @@ export interface Refusal {
 export interface ClientIdentity {
   readonly id: number;
   readonly address: ByteString;
-  /** As its library calls itself (CLIENT SETINFO); since feature level 2. */
+  /** From CLIENT SETINFO; since feature level 2. */
   readonly library?: ByteString;
-  /** What this command reads is remembered (CLIENT TRACKING); since feature level 2. */
+  /** CLIENT TRACKING remembers this command's reads; since feature level 2. */
   readonly tracked?: boolean;
   /** False: its scripts may not change cluster options; since feature level 3. */
   readonly mayAdminister?: false;
 }
 
-/** Where one command runs: the state it sees, the time that counts, how it calls others. */
+/** The context of a running command: its state, time, budget and access to other commands. */
 export interface Execution {
   readonly reader: StateReader;
-  /** Undefined behind a barrier, where only read-only commands run. */
+  /** Undefined for a read that runs outside the log. */
   readonly tx: Transaction | undefined;
   readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
@@ -100,28 +102,30 @@ export interface Execution {
   nested: boolean;
   /** True while the interpreter runs a script or a function. */
   inScript?: boolean;
-  /** What scripts may still use: all of one transaction share it. From feature level 2 on its
-   * steps are lent by the transaction. */
+  /**
+   * The script budget, shared by all scripts of a transaction. From feature level 2 on, its steps
+   * come out of the transaction's budget.
+   */
   readonly allowance: Allowance;
   /** 48 bits that look random and are the same on every member. */
   seed(): number;
   /** The command that `argv` names, or the error of an unknown name or wrong arity. */
   resolve(argv: readonly ByteString[]): CommandSpec | ErrorReply;
-  /** Why its user may not run a command here; undefined when he may. */
+  /** Why the user may not run the command, or undefined if it is allowed. */
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined;
-  /** Whether its user may read any key with that command. */
+  /** Whether the user may run the command and read every key. */
   mayReadAll(argv: readonly ByteString[]): boolean;
   /** Runs a command inside another one (EVAL, GUARD); errors are replies. */
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply;
-  /** Tells MONITOR of a command that a script calls. */
+  /** Reports a script's call to MONITOR. */
   show(argv: readonly ByteString[]): void;
   get(key: ByteString): RedisRecord | undefined;
-  /** Counts work against the budget; throws BudgetExceeded over it. */
+  /** Charges steps to the budget. Throws BudgetExceeded when it is used up. */
   spend(steps: number): void;
   readonly stepsLeft: number;
-  /** Counts bytes of values that are gone through or made. */
+  /** Charges for bytes of values that are scanned or built. */
   spendBytes(bytes: number): void;
-  /** Keyspace notification of a change of `key`. */
+  /** Emits a keyspace notification of class `letter`. */
   notify(letter: string, event: ByteString, key: ByteString): void;
 }
 

@@ -7,12 +7,12 @@ import type { ElementValue } from './value.ts';
 /** Bytes of a collection's number in front of each of its elements' keys. */
 const ID_BYTES = 6;
 
-/** Key of an element; big-endian, so that the image keeps a collection together. */
+/** The number is big-endian, so a collection's elements are adjacent in the checkpoint. */
 export function elementKey(collection: number, name: ByteString): ByteString {
   return numberKey(collection) + name;
 }
 
-/** A number below 2^48 in six bytes that sort like it. */
+/** Encodes a number below 2^48 as six bytes that sort in numeric order. */
 export function numberKey(number: number): ByteString {
   const high = Math.floor(number / 2 ** 24);
   const low = number % 2 ** 24;
@@ -34,9 +34,9 @@ export function numberOf(key: ByteString): number {
 
 /** The elements of one large collection. */
 export interface ElementNames {
-  /** By the hash of their names, which no history shows in. */
+  /** Ordered by the hash of the name, so the order does not depend on history. */
   readonly names: ScanIndex;
-  /** By score, a stream's runs by ID alone; empty in the others. */
+  /** A sorted set's members by score, or a stream's runs by ID. Empty for other types. */
   readonly scores: ScoreOrder;
 }
 
@@ -67,7 +67,7 @@ export class ElementIndex implements KeyspaceIndex<ElementValue> {
   }
 }
 
-/** What decides before the name; undefined for what has no order. */
+/** The sort key that precedes the name. Undefined for elements without an order. */
 function rankValue(value: ElementValue | undefined): number | undefined {
   if (typeof value === 'number') return value;
   return Array.isArray(value) ? 0 : undefined;

@@ -12,7 +12,7 @@ import { keyspaceOf } from './keyspaces.ts';
 import { DOOR } from './notification.ts';
 import type { RedisRecord } from './value.ts';
 
-/** A fencing token as an argument; throws `not an integer`. */
+/** Throws `not an integer` for anything but a non-negative safe integer. */
 export function parseToken(text: ByteString): Token {
   const token = parseInteger(text);
   if (typeof token !== 'number' || token < 0) throw new CommandError(NOT_AN_INTEGER);
@@ -25,12 +25,12 @@ export function heldLock(execution: Execution, key: ByteString): RedisRecord | u
   return isClosed(reader, keyspaceOf(db), key) ? undefined : execution.get(key);
 }
 
-/** Fence resource of a key (SET … IFTOKEN); GUARD HIGH names its resources itself. */
+/** The fence resource of a key, for SET … IFTOKEN. GUARD HIGH takes its resource as an argument. */
 export function keyFence(db: number, key: ByteString): ByteString {
   return `redis/${db}/${key}`;
 }
 
-/** A token that the cluster never issued, a timestamp say, would lock out every real holder. */
+/** A token that the cluster never issued, such as a timestamp, would lock out every real holder. */
 export const futureTokens: ClusterOption<string> = {
   name: 'redis-future-tokens',
   default: 'accept',
@@ -39,10 +39,7 @@ export const futureTokens: ClusterOption<string> = {
   since: 3,
 };
 
-/**
- * High-water rule: refuses a token below the highest seen for the resource, accepts
- * an equal one, remembers a higher one. Throws FENCED.
- */
+/** Throws FENCED for a token below the resource's high-water mark. A higher one raises the mark. */
 export function admitToken(
   tx: Transaction,
   resource: ByteString,
@@ -64,7 +61,7 @@ export function admitToken(
   if (token > highest) tx.raiseFence(resource, token);
 }
 
-/** GUARD HIGH, unlike GUARD, remembers the token it is shown. */
+/** Only GUARD HIGH records the token as a high-water mark. */
 export function raisesFence(argv: readonly ByteString[]): boolean {
   return argv[1]?.toUpperCase() === 'HIGH';
 }

@@ -7,10 +7,10 @@ export interface LibraryFunction {
   readonly flags: readonly ByteString[];
 }
 
-/** Names of functions are the same in capitals. Digits alone would be hashed predictably. */
+/** Function names ignore case. The prefix avoids V8's predictable hash of all-digit strings. */
 export const functionId = (name: ByteString): ByteString => `f${name.toLowerCase()}`;
 
-/** A library with what it registered as it was loaded: to find a function, none is compiled. */
+/** A library with the functions that it registered at load, so that lookups compile nothing. */
 export interface KeptLibrary {
   readonly name: ByteString;
   readonly code: ByteString;

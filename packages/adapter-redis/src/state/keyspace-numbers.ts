@@ -1,9 +1,9 @@
-/** As many databases as Redis has by default. */
+/** Redis's default. */
 export const DATABASES = 16;
-/** Databases behind those, each the only one of a port that is an instance for Redlock. */
+/** Further databases, one for each Redlock port. */
 export const INSTANCES = 7;
 
-/** Table numbers of the image, never reused. */
+/** Table numbers in the checkpoint. They are never reused. */
 export const FIRST_TABLE = 0x0400;
 export const SCRIPTS_TABLE = FIRST_TABLE + DATABASES;
 /** Sixteen tables of elements and one of collections. */

@@ -25,7 +25,7 @@ function redisKeyspace(db: number): RedisKeyspace {
     history: false,
     ordered: false,
     codec: valueCodec,
-    // The owner of a lock is its value: setting the same one again is not a new grant.
+    // A lock's value is its owner, so setting the same value again is not a new grant.
     changesOwner: (before, after) =>
       before.kind === 'string' && after.kind === 'string'
         ? before.text !== after.text
@@ -44,7 +44,7 @@ function redisKeyspace(db: number): RedisKeyspace {
   return keyspace;
 }
 
-/** `redis/0` … `redis/15`, then those of instances for Redlock. */
+/** `redis/0` to `redis/15`, then the databases of the Redlock instances. */
 export const redisKeyspaces: readonly RedisKeyspace[] = Array.from(
   { length: DATABASES + INSTANCES },
   (_, db) => redisKeyspace(db),
@@ -70,7 +70,7 @@ export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
   index: () => new ScriptIndex(),
 };
 
-/** When EVAL used each of its scripts last: apart from the bodies, which are written only once. */
+/** When EVAL last used each script. Kept separately, so that a body is written only once. */
 export const scriptUseKeyspace: KeyspaceDefinition<number> = {
   id: SCRIPT_USES_TABLE,
   name: 'redis/script-uses',
@@ -85,7 +85,6 @@ export const scriptUseKeyspace: KeyspaceDefinition<number> = {
   index: () => new ScriptUses(),
 };
 
-/** Libraries of functions by name. */
 export const functionKeyspace: KeyspaceDefinition<KeptLibrary> = {
   id: FUNCTIONS_TABLE,
   name: 'redis/functions',
@@ -95,31 +94,30 @@ export const functionKeyspace: KeyspaceDefinition<KeptLibrary> = {
   codec: libraryCodec,
 };
 
-/** Caller has checked the range. */
+/** The caller must have checked the range. */
 export function keyspaceOf(db: number): RedisKeyspace {
   return redisKeyspaces[db]!;
 }
 
 const common = Array.from({ length: DATABASES }, (_, db) => db);
 
-/** All that a client can reach from a database, by its numbers: an instance has its own as 0. */
+/** The databases reachable from `present`, by client-side number. A Redlock port has only 0. */
 export function databasesFrom(present: number): readonly number[] {
   return present < DATABASES ? common : [present];
 }
 
-/** The database that a client means by a number; throws when there is none. */
+/** Maps a client's database number to ours. Throws if it is out of range. */
 export function databaseFrom(present: number, number: number): number {
   const db = databasesFrom(present)[number];
   if (db === undefined) throw new CommandError(DB_OUT_OF_RANGE);
   return db;
 }
 
-/** Database number by keyspace, for events. */
 export const databaseOf: ReadonlyMap<unknown, number> = new Map(
   redisKeyspaces.map((keyspace, db) => [keyspace, db]),
 );
 
-/** Scripts kept because EVAL brought them; the least recent make room, as in Redis since 7.4. */
+/** The least recently used scripts are evicted, as in Redis since 7.4. */
 export const evaluatedScriptsMax: ClusterOption<number> = {
   name: 'redis-evaluated-scripts-max',
   default: 500,
@@ -128,7 +126,7 @@ export const evaluatedScriptsMax: ClusterOption<number> = {
   max: 1_000_000,
 };
 
-/** Longest queue of one lock; MAXQUEUE may ask for a shorter one. */
+/** MAXQUEUE may ask for a lower limit. */
 export const lockQueueMax: ClusterOption<number> = {
   name: 'redis-lock-queue-max',
   default: 10_000,

@@ -9,7 +9,6 @@ import {
 import type { RedisKeyspace, RedisRecord } from './value.ts';
 import { ownerOf, type RedisValue, stringValue } from './value.ts';
 
-/** Rules with spaces between, each the time in ms, a colon and the prefix. */
 export const lockDelay: ClusterOption<string> = {
   name: 'redis-lock-delay',
   default: '',
@@ -21,14 +20,14 @@ export const lockDelay: ClusterOption<string> = {
   },
 };
 
-/** Longest delay: a lock that nobody may have for longer is better taken by an operator. */
+/** One hour. A lock that must stay closed for longer should be held by an operator. */
 export const DELAY_MS_MAX = 3_600_000;
 const TEXT_MAX = 4096;
 
 /** Delays in ms by prefix. */
 export type LockDelays = ReadonlyMap<ByteString, number>;
 
-/** Undefined when a rule is malformed, or all together are too long. */
+/** Returns undefined if a rule is malformed or the text is too long. */
 export function parseDelays(text: string): LockDelays | undefined {
   const delays = new Map<ByteString, number>();
   if (text.length > TEXT_MAX) return undefined;
@@ -41,17 +40,17 @@ export function parseDelays(text: string): LockDelays | undefined {
   return delays;
 }
 
-/** What separates rules cannot stand in them. */
+/** A prefix cannot contain a space, which separates rules, or a byte below it. */
 export const isPrefix = (text: ByteString): boolean => /^[!-\u00ff]*$/.test(text);
 
 export function showDelays(delays: LockDelays): string {
   return [...delays].map(([prefix, ms]) => `${ms}:${prefix}`).join(' ');
 }
 
-/** Locks expire by the thousand, rules hardly ever change. */
+/** Caches the parsed rules: locks expire by the thousand, and rules rarely change. */
 let known: { readonly text: string; readonly delays: LockDelays } = { text: '', delays: new Map() };
 
-/** The longest prefix counts. */
+/** The longest matching prefix takes precedence. */
 export function delayOf(text: string, key: ByteString): number {
   if (known.text !== text) known = { text, delays: parseDelays(text) ?? new Map() };
   let longest = -1;
@@ -64,7 +63,7 @@ export function delayOf(text: string, key: ByteString): number {
   return delayMs;
 }
 
-/** The record of a key whose time or connection ended: if it was a lock, that may now be closed. */
+/** Removes a key whose TTL or connection ended. A lock with a delay rule is closed instead. */
 export function loseLock(
   tx: Transaction,
   keyspace: RedisKeyspace,
@@ -77,12 +76,12 @@ export function loseLock(
   else closeLock(tx, keyspace, key, nobodys(record.value), delayMs);
 }
 
-/** Of the same type, since a library that keeps its lock in a hash looks for a hash. */
+/** An ownerless value of the same type: a library that locks with a hash expects a hash. */
 function nobodys({ kind }: RedisValue): RedisValue {
   return kind === 'string' ? stringValue('') : { kind, elements: [{ name: '', value: '1' }] };
 }
 
-/** A connection ended without giving its SESSION locks back. */
+/** Called when a connection ends without releasing its SESSION locks. */
 export function loseSessionLocks(tx: Transaction, { handle }: Lease): void {
   for (const { keyspace, key } of tx.leaseKeys(handle)) {
     if (outliveLease(tx, keyspace, key, handle)) continue;

@@ -9,7 +9,6 @@ import {
 import type { ClusterOption, Lease, StateReader, Transaction } from '@lockstep/state-machine';
 import type { ClientIdentity } from './command.ts';
 
-/** How long the locks of a connection outlive a member that died without a word. */
 export const sessionLockTtl: ClusterOption<number> = {
   name: 'redis-session-lock-ttl',
   default: 10_000,
@@ -18,12 +17,11 @@ export const sessionLockTtl: ClusterOption<number> = {
   max: 3_600_000,
 };
 
-/** The lease of a connection's SESSION locks, if it has one. */
 export function connectionLease(reader: StateReader, connection: number): Lease | undefined {
   return reader.leaseById(LeaseKind.RedisConnection, BigInt(connection));
 }
 
-/** The same, opened when missing. */
+/** Returns the connection's lease, and grants one if there is none. */
 export function openConnectionLease(tx: Transaction, connection: number): LeaseHandle {
   const present = connectionLease(tx, connection);
   if (present !== undefined) return present.handle;
@@ -32,7 +30,7 @@ export function openConnectionLease(tx: Transaction, connection: number): LeaseH
   return tx.grantLease(LeaseKind.RedisConnection, id, ttlMs, EMPTY_BYTES).handle;
 }
 
-/** Our bytes in a lock's note: META, and who took it. */
+/** The adapter's part of a lock note: the META argument and the client that acquired the lock. */
 export interface LockDetails {
   readonly meta: ByteString;
   readonly client: ClientIdentity | undefined;
@@ -45,7 +43,7 @@ export function encodeLockDetails({ meta, client }: LockDetails): Uint8Array {
   return writer.copy();
 }
 
-/** Empty bytes are the details of a lock that a plain SET took. */
+/** A lock taken by a plain SET has empty bytes. */
 export function decodeLockDetails(bytes: Uint8Array): LockDetails {
   if (bytes.length === 0) return { meta: '', client: undefined };
   const reader = new BinaryReader(bytes);

@@ -5,7 +5,7 @@ import type { Collection, RedisRecord } from './value.ts';
 /** From this feature level on, a string records that it was `claimed`. */
 export const CLAIMS_LEVEL = 3;
 
-/** Redisson's field for a holder: client id and thread id, marked in a write lock. */
+/** Redisson's hash field for a holder: client id, thread id, and `:write` in a write lock. */
 const REDISSON_HOLDER = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?\d+(:write)?$/;
 const NOBODY: readonly ByteString[] = [];
 
@@ -46,14 +46,14 @@ export function lockOwner(
   return reader.lockNote(keyspace, key) === undefined ? undefined : value.text;
 }
 
-/** Name of the only field of a hash, if it counts something. */
+/** The name of a hash's only field, if its value is a positive integer. */
 function onlyCounter({ elements = [] }: Collection): ByteString | undefined {
   const [field] = elements;
   if (elements.length !== 1 || field === undefined) return undefined;
   return /^[1-9]\d*$/.test(String(field.value)) ? field.name : undefined;
 }
 
-/** Database and key in one string: database 0 has no prefix, the others a character above 255. */
+/** Joins database and key. The prefix is one character above 255, or nothing for database 0. */
 export const lockKey = (db: number, key: ByteString): string =>
   db === 0 ? key : String.fromCharCode(256 + db) + key;
 

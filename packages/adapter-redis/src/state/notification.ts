@@ -4,10 +4,10 @@ import type { Reply } from '../wire/reply.ts';
 import type { Refusal } from './command.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 
-/** Name of this door in door events and gossip. */
+/** This adapter's name in events and gossip. */
 export const DOOR = 'redis';
 
-/** What the door's procedures say to every member. */
+/** The events that this adapter's procedures emit at apply. */
 export type RedisDoorEvent =
   | MessageEvent
   | NotificationEvent
@@ -23,7 +23,7 @@ export type RedisDoorEvent =
   | KillEvent
   | RefusedOwnerEvent;
 
-/** redis.log of a script; written by the member whose client ran it. */
+/** Output of redis.log, written by the origin member. */
 export interface ScriptLogEvent {
   readonly kind: 'script-log';
   /** 0 debug … 3 warning. */
@@ -31,7 +31,7 @@ export interface ScriptLogEvent {
   readonly text: ByteString;
 }
 
-/** An administrative act; logged by the member whose client asked for it. */
+/** An administrative action, logged by the origin member. */
 export interface AuditEvent {
   readonly kind: 'audit';
   readonly action: string;
@@ -42,20 +42,20 @@ export function audit(tx: Transaction, action: string, subject: ByteString): voi
   tx.emit(DOOR, { kind: 'audit', action, subject } satisfies AuditEvent);
 }
 
-/** A script calls a command; told only at the member whose client ran it, for MONITOR. */
+/** A script's call, for MONITOR. Emitted only on the origin member. */
 export interface CalledEvent {
   readonly kind: 'called';
   readonly db: number;
   readonly argv: readonly ByteString[];
 }
 
-/** A script called what its user may not; noted by the member whose client ran it. */
+/** The ACL denied a script's call. The origin member records it in ACL LOG. */
 export interface DeniedEvent {
   readonly kind: 'denied';
   readonly refusal: Refusal;
 }
 
-/** LOCK FORCE removes a lock in this transaction: LOCK HISTORY tells it from a release. */
+/** LOCK FORCE removed a lock. LOCK HISTORY uses this to distinguish it from a release. */
 export interface ForcedEvent {
   readonly kind: 'forced';
   readonly key: ByteString;
@@ -77,21 +77,21 @@ export interface ReadEvent {
   readonly keys: readonly ByteString[];
 }
 
-/** An EXEC has come to a command of its connection; told only at the member that has this. */
+/** An EXEC has reached a connection command. Emitted only on the origin member. */
 export interface TurnEvent {
   readonly kind: 'turn';
   readonly connection: number;
-  /** Of the commands in the entry. */
+  /** The results of the entry's data commands. */
   readonly results: readonly Reply[];
 }
 
-/** CLIENT KILL at another member has named a subscriber. */
+/** CLIENT KILL asks the member that has this subscriber to close it. */
 export interface KillEvent {
   readonly kind: 'kill';
   readonly connection: number;
 }
 
-/** FLUSHALL: those who track are told even when there was nothing. */
+/** FLUSHALL invalidates tracking clients even if the databases were empty. */
 export interface FlushedEvent {
   readonly kind: 'flushed';
 }
@@ -104,7 +104,6 @@ export interface RefusedOwnerEvent {
   readonly owner: ByteString;
 }
 
-/** A published message. */
 export interface MessageEvent {
   readonly kind: 'message';
   readonly channel: ByteString;
@@ -127,7 +126,7 @@ export interface NotificationEvent {
 const ALL_CLASSES = 'g$lshzxetd';
 const KNOWN = `${ALL_CLASSES}KEAmn`;
 
-/** Letters of Redis' directive. Replicated, since it changes what apply emits. */
+/** Replicated, because it changes what apply emits. */
 export const notifyKeyspaceEvents: ClusterOption<string> = {
   name: 'redis-notify-keyspace-events',
   default: '',
@@ -135,7 +134,7 @@ export const notifyKeyspaceEvents: ClusterOption<string> = {
   alphabet: KNOWN,
 };
 
-/** The directive in the order in which Redis shows it; undefined when a letter is unknown. */
+/** Puts the flags in the order in which Redis shows them. Undefined for an unknown letter. */
 export function normalizeNotifyFlags(text: string): string | undefined {
   let flags = '';
   for (const letter of text) {
@@ -175,10 +174,10 @@ export function notifyKeyspace(
   tx.emit(DOOR, payload);
 }
 
-/** Members of the first release tell of no missing key. */
+/** Below this feature level, members emit no `keymiss`. */
 const KEY_MISS_LEVEL = 2;
 
-/** Whether a key that this command does not find makes a notification `keymiss`. */
+/** Whether this command emits `keymiss` for a key that it does not find. */
 export function tellsMisses(reader: StateReader, spec: CommandSpec): boolean {
   if (!reader.option(notifyKeyspaceEvents).includes('m')) return false;
   const reads = hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');

@@ -4,23 +4,23 @@ import { DATABASES, INSTANCES } from './keyspace-numbers.ts';
 import { DOOR, type RefusedOwnerEvent } from './notification.ts';
 
 /**
- * Redlock takes a lock at several servers and holds it when most of them agree. The members of a
- * cluster are one store: the first grants the lock, and at all others it is taken. So either each
- * address leads to an instance of its own, or somebody must be told.
+ * Redlock needs a majority of independent servers to grant a lock. A cluster's members share one
+ * store, so the first grants it and the others refuse. Each Redlock port therefore has its own
+ * database, and a Redlock client on ordinary ports causes a warning.
  */
 
 export const REDLOCK_INSTANCES_MAX = INSTANCES;
 
-/** Out of reach of SELECT, COPY and FLUSHALL elsewhere, as another server would be. */
+/** Like another server's data, it is out of reach of SELECT, COPY and FLUSHALL on other ports. */
 export const instanceDatabase = (instance: number): number => DATABASES + instance;
 
-/** Before it a member would not know their databases. */
+/** Members below this feature level do not have the instances' databases. */
 export const INSTANCE_LEVEL = 2;
 
-/** Shorter values may be the same for everybody, like `1`. */
+/** Shorter values, such as `1`, may be shared by all clients. */
 const OWNER_BYTES_MIN = 16;
 
-/** Says so when an owner did not get a lock because it is held already, by the same owner. */
+/** Emits an event if an owner was refused a lock that it already holds. */
 export function tellRefusedOwner(
   execution: Execution,
   key: ByteString | undefined,
@@ -37,7 +37,7 @@ const TOGETHER_MS = 1000;
 
 /** Recognises a Redlock whose endpoints are members of one cluster. */
 export class RedlockDetector {
-  /** How often one was seen. */
+  /** Number of detections. */
   seen = 0;
   #last: (RefusedOwnerEvent & { readonly member: MemberId; readonly atMs: number }) | undefined;
 

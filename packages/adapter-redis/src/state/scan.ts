@@ -6,12 +6,12 @@ import type { RedisRecord } from './value.ts';
 const HASH_BITS = 48;
 const HASHES = 2 ** HASH_BITS;
 const BUCKET_KEYS_MAX = 64;
-/** Bounds the directory (a million slots) against keys chosen to share leading bits. */
+/** Bounds the directory at a million slots, even if keys are chosen to share leading hash bits. */
 const DEPTH_MAX = 20;
 
 /**
- * The fixed 48-bit hash that orders SCAN on every member: two multiply-xor lanes over
- * the bytes, each finished by an avalanche. Part of the protocol: cursors survive failover.
+ * The 48-bit hash that orders SCAN: two multiply-xor lanes, each finished by an avalanche. It must
+ * not change, because a cursor has to stay valid on every member.
  */
 export function scanHash(key: ByteString): number {
   let a = 0x811c9dc5 ^ key.length;
@@ -33,12 +33,12 @@ function avalanche(value: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Keys in the order of their hash, equal hashes in the order of the keys. */
+/** Keys sorted by hash, then by key. */
 interface Bucket {
-  /** Leading bits of the hash that its keys share. */
+  /** Number of leading hash bits that the keys share. */
   readonly depth: number;
   readonly keys: ByteString[];
-  /** Of each key: keys may be long, and a page must not cost more than what it gives. */
+  /** Cached, so that paging does not have to hash long keys again. */
   readonly hashes: number[];
 }
 
@@ -51,9 +51,8 @@ export interface ScanPage {
 }
 
 /**
- * The keys of one keyspace by leading bits of their hash: an extendible hash directory, so that
- * buckets lie in hash order, as do the keys in each. What a reader sees depends on the set of keys
- * alone, never on the order in which they came.
+ * A keyspace's keys in hash order, as an extendible hash directory. What a reader sees depends only
+ * on the set of keys, never on the order of insertion.
  */
 export class ScanIndex implements KeyspaceIndex {
   #depth = 0;
@@ -86,8 +85,8 @@ export class ScanIndex implements KeyspaceIndex {
   }
 
   /**
-   * Keys whose hash is at least `from`, in hash order, at least `count` of them if there are as
-   * many; keys of equal hash share a page.
+   * Returns `count` keys in hash order, starting at hash `from`. Keys with equal hashes share a
+   * page, so it may be longer.
    */
   page(from: number, count: number): ScanPage {
     const keys: ByteString[] = [];
@@ -106,15 +105,15 @@ export class ScanIndex implements KeyspaceIndex {
     return { keys, next: 0 };
   }
 
-  /** A key chosen by 48 bits of a seed; undefined when there are none. */
+  /** Picks a key by a 48-bit seed. Undefined if there are no keys. */
   choose(seed: number): ByteString | undefined {
     return this.round(seed, 1)[0];
   }
 
-  /** Up to `count` different keys from `from` on in hash order, going on at the beginning. */
+  /** Up to `count` distinct keys in hash order, starting at `from` and wrapping around. */
   round(from: number, count: number): ByteString[] {
     const { keys } = this.page(from, count);
-    // One by one: there may be more than a call can have arguments.
+    // No spread: there may be more keys than a call can have arguments.
     for (const key of this.page(0, count - keys.length).keys) {
       if (keys.length >= Math.min(count, this.#size)) break;
       keys.push(key);
@@ -126,7 +125,7 @@ export class ScanIndex implements KeyspaceIndex {
     return Math.floor((hash / HASHES) * this.#directory.length);
   }
 
-  /** First slot behind those that share the bucket at `slot`. */
+  /** The first slot after those that share the bucket at `slot`. */
   #after(slot: number, bucket: Bucket): number {
     const span = 2 ** (this.#depth - bucket.depth);
     return (Math.floor(slot / span) + 1) * span;
@@ -192,7 +191,7 @@ function part({ keys, hashes }: Bucket, depth: number, from: number, to: number)
   return { depth, keys: keys.slice(from, to), hashes: hashes.slice(from, to) };
 }
 
-/** Where the keys whose hash is at least `hash` begin. */
+/** Index of the first key whose hash is at least `hash`. */
 function firstFrom({ hashes }: Bucket, hash: number): number {
   let low = 0;
   let high = hashes.length;
@@ -204,7 +203,7 @@ function firstFrom({ hashes }: Bucket, hash: number): number {
   return low;
 }
 
-/** Where a key is, or belongs. */
+/** Index at which the key is, or would be inserted. */
 function placeOf(bucket: Bucket, hash: number, key: ByteString): number {
   const { keys, hashes } = bucket;
   let at = firstFrom(bucket, hash);

@@ -1,23 +1,22 @@
 import type { Element } from './value.ts';
 
-/** Longest run; a longer one is cut in two. */
+/** A longer run is split in two. */
 const RUN_MAX = 512;
 
-/** Members of a sorted set by score, equal scores by name. */
 export function comesBefore(a: Element, b: Element): boolean {
   if (a.value !== b.value) return (a.value as number) < (b.value as number);
   return a.name < b.name;
 }
 
 /**
- * The members of one sorted set in their order, in runs that are never empty. A rank costs a search
- * and a sum over the runs, which is little beside what a command on that many members does.
+ * A sorted set's members in order, stored in non-empty runs. A rank costs a binary search and a sum
+ * over the run lengths, which is small next to the rest of a command.
  */
 export class ScoreOrder {
   readonly #runs: Element[][] = [];
   #size = 0;
 
-  /** Takes over a list that is in order. */
+  /** Takes ownership of a sorted array. */
   static of(elements: readonly Element[]): ScoreOrder {
     const order = new ScoreOrder();
     if (elements.length > 0) order.#runs.push(elements as Element[]);
@@ -42,7 +41,7 @@ export class ScoreOrder {
     if (run.length > RUN_MAX) this.#runs.splice(at + 1, 0, run.splice(RUN_MAX / 2));
   }
 
-  /** The element is there. */
+  /** The element must be present. */
   remove(element: Element): void {
     const precedes = (other: Element) => comesBefore(other, element);
     const at = this.#runOf(precedes);
@@ -52,7 +51,7 @@ export class ScoreOrder {
     this.#size--;
   }
 
-  /** How many come first for which `precedes` holds; it holds for none behind them. */
+  /** Counts the elements for which `precedes` holds. They must form a prefix of the order. */
   rank(precedes: (element: Element) => boolean): number {
     const at = this.#runOf(precedes);
     let rank = 0;
@@ -61,7 +60,7 @@ export class ScoreOrder {
     return run === undefined ? rank : rank + placeIn(run, precedes);
   }
 
-  /** Elements from a rank on; with `step` −1 downwards. */
+  /** Iterates from a rank, downwards if `step` is -1. */
   *from(rank: number, step: 1 | -1): Generator<Element> {
     if (rank < 0 || rank >= this.#size) return;
     let run = 0;

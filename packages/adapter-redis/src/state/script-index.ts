@@ -1,14 +1,13 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 
-/** A kept script: what SCRIPT LOAD keeps stays until SCRIPT FLUSH. */
 export interface KeptScript {
   readonly body: ByteString;
-  /** By SCRIPT LOAD; false: it came with an EVAL and makes room for newer ones. */
+  /** True: from SCRIPT LOAD, kept until SCRIPT FLUSH. False: from EVAL, and may be evicted. */
   readonly loaded: boolean;
 }
 
-/** Scripts that came with EVAL and how old they are: which one goes when there are too many. */
+/** The scripts that EVAL cached, for choosing which to evict. */
 export class ScriptIndex implements KeyspaceIndex<KeptScript> {
   readonly #evaluated = new Map<ByteString, Revision>();
 
@@ -25,8 +24,10 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
     return this.#evaluated.size;
   }
 
-  /** The one used longest ago, then by the revision at which it came, then by digest: nothing of
-   * it depends on how this index was built. */
+  /**
+   * The least recently used script. Ties go by creation revision, then by digest, so the result
+   * does not depend on how the index was built.
+   */
   oldest(uses: ScriptUses): ByteString | undefined {
     let found: ByteString | undefined;
     let use = 0;
@@ -44,10 +45,10 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
   }
 }
 
-/** The order in which EVAL used scripts last, as a growing number for each. */
+/** The order in which EVAL last used each script, as an increasing number. */
 export class ScriptUses implements KeyspaceIndex<number> {
   readonly #uses = new Map<ByteString, number>();
-  /** Undefined: to be looked for, as the highest was taken back. */
+  /** Undefined after the highest use was removed, until `latest` recomputes it. */
   #latest: number | undefined = 0;
 
   changed(
@@ -62,12 +63,12 @@ export class ScriptUses implements KeyspaceIndex<number> {
     else if (before?.value === this.#latest) this.#latest = undefined;
   }
 
-  /** 0 for one that was not used since feature level 2. */
+  /** 0 for a script that has not been used since feature level 2. */
   of(sha: ByteString): number {
     return this.#uses.get(sha) ?? 0;
   }
 
-  /** The highest there is, and so the same after a reload. */
+  /** The highest stored use, so it is the same after loading a checkpoint. */
   get latest(): number {
     this.#latest ??= [...this.#uses.values()].reduce((a, b) => Math.max(a, b), 0);
     return this.#latest;

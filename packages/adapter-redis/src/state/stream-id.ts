@@ -2,8 +2,8 @@ import type { ByteString } from '@lockstep/model';
 import { CommandError } from '../wire/errors.ts';
 
 /**
- * The ID of a stream's entry as 16 bytes that sort like it: milliseconds, then a sequence, each an
- * unsigned 64-bit number. As one number of 128 bits it is counted up and down.
+ * A stream entry's ID: milliseconds, then a sequence number, each as 64 unsigned big-endian bits.
+ * The 16 bytes sort in ID order, and are incremented and decremented as one number.
  */
 export type StreamId = ByteString;
 
@@ -14,7 +14,7 @@ export const HIGHEST_ID: StreamId = '\xff'.repeat(ID_BYTES);
 
 const HALF_BYTES = 8;
 const HALF_MAX = 2n ** 64n - 1n;
-/** A longer text is no ID, whatever it says. */
+/** A longer text is never a valid ID. */
 const TEXT_MAX = 127;
 const INVALID = 'ERR Invalid stream ID specified as stream command argument';
 
@@ -46,7 +46,7 @@ function uint32(id: StreamId, at: number): number {
   return high * 2 ** 16 + (id.charCodeAt(at + 2) << 8) + id.charCodeAt(at + 3);
 }
 
-/** The next one there can be; undefined behind the highest. */
+/** Returns undefined for the highest ID. */
 export function idAfter(id: StreamId): StreamId | undefined {
   let at = id.length - 1;
   while (at >= 0 && id.charCodeAt(at) === 0xff) at--;
@@ -54,7 +54,7 @@ export function idAfter(id: StreamId): StreamId | undefined {
   return id.slice(0, at) + String.fromCharCode(id.charCodeAt(at) + 1) + LOWEST_ID.slice(at + 1);
 }
 
-/** The one before; undefined for the lowest. */
+/** Returns undefined for the lowest ID. */
 export function idBefore(id: StreamId): StreamId | undefined {
   let at = id.length - 1;
   while (at >= 0 && id.charCodeAt(at) === 0) at--;
@@ -62,19 +62,19 @@ export function idBefore(id: StreamId): StreamId | undefined {
   return id.slice(0, at) + String.fromCharCode(id.charCodeAt(at) - 1) + HIGHEST_ID.slice(at + 1);
 }
 
-/** The ID that `*` gives: of this moment, or the next one where the clock is behind the stream. */
+/** The ID for `*`: the current time, or the ID after `last` if the clock has not passed it. */
 export function idAt(wallMs: number, last: StreamId): StreamId | undefined {
   const now = makeId(BigInt(Math.floor(wallMs)), 0n);
   return now.slice(0, HALF_BYTES) > last.slice(0, HALF_BYTES) ? now : idAfter(last);
 }
 
-/** The ID that `MS-*` gives: the next sequence of that millisecond; undefined when it has none. */
+/** The ID for `MS-*`: the next sequence number in that millisecond, or undefined on overflow. */
 export function idWithin(first: StreamId, last: StreamId): StreamId | undefined {
   if (first.slice(0, HALF_BYTES) !== last.slice(0, HALF_BYTES)) return first;
   return last.endsWith(HIGHEST_ID.slice(HALF_BYTES)) ? undefined : idAfter(last);
 }
 
-/** `MS` or `MS-SEQUENCE`; a sequence left out is `missing`. Throws Redis' error for others. */
+/** Parses `MS` or `MS-SEQUENCE`. The sequence defaults to `missing`. */
 export function parseId(text: ByteString, missing: 0n | typeof HALF_MAX = 0n): StreamId {
   const dash = text.indexOf('-');
   if (text.length > TEXT_MAX) throw new CommandError(INVALID);
@@ -89,7 +89,7 @@ function parseHalf(text: ByteString): bigint {
   return value;
 }
 
-/** The first ID of an interval: `-`, `+`, an ID, or `(` and the ID before it. */
+/** Parses the start of a range: `-`, `+`, an ID, or `(ID` to exclude that ID. */
 export function intervalStart(text: ByteString): StreamId {
   const isOpen = text.length > 1 && text.startsWith('(');
   const id = isOpen ? parseId(text.slice(1)) : bound(text, 0n);
@@ -98,7 +98,6 @@ export function intervalStart(text: ByteString): StreamId {
   return start;
 }
 
-/** The last one, likewise. */
 export function intervalEnd(text: ByteString): StreamId {
   const isOpen = text.length > 1 && text.startsWith('(');
   const id = isOpen ? parseId(text.slice(1), HALF_MAX) : bound(text, HALF_MAX);

@@ -22,19 +22,19 @@ import {
 import { SUBSCRIPTIONS_TABLE } from './keyspace-numbers.ts';
 import { DOOR, type KillEvent } from './notification.ts';
 
-/*
- * What each member's connections are subscribed to, as replicated state. Lock libraries take the
- * number of subscribers for the number of holders, so it has to be linearizable like any read.
- * A member's records hang on one lease, which ends with the member's incarnation.
+/**
+ * Each member's subscriptions, as replicated state. Some lock libraries count holders by counting
+ * subscribers, so the counts must be linearizable. A member's records are attached to one lease,
+ * which ends with the member's incarnation.
  */
 
 /** Below this feature level members gossip their counts instead. */
 export const SUBSCRIPTIONS_LEVEL = 3;
 
-/** What a subscription is to: a channel, a pattern, or a channel of SSUBSCRIBE. */
+/** `shard` is a channel of SSUBSCRIBE. */
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
 
-/** The first character of a row's name. The rest of the name, and the row's value, follow here. */
+/** The first character of a row's name. Each comment gives the rest of the name and the value. */
 export const Row = {
   /** A name, and the number of its subscribers. */
   channel: 'c',
@@ -42,7 +42,7 @@ export const Row = {
   shard: 's',
   /** The id of a subscribed connection, and its line of CLIENT LIST. */
   client: 'i',
-  /** Nothing: the member has announced all it had, and its gossip is obsolete. */
+  /** No name. The member has announced all its subscriptions, so its gossip is obsolete. */
   complete: '!',
   /** The id of a connection that its member is asked to close. Not stored. */
   kill: 'k',
@@ -104,17 +104,17 @@ export const subscriptionKeyspace: KeyspaceDefinition<ByteString> = {
   index: () => new SubscriptionIndex(),
 };
 
-/** The order of all its maps depends on history: procedures may only add up what they find. */
+/** The order of these maps depends on history, so procedures may only sum over them. */
 export function subscriptionsOf(reader: StateReader): ReadonlyMap<MemberId, MemberSubscriptions> {
   return reader.index<SubscriptionIndex>(subscriptionKeyspace).members;
 }
 
-/** Connections have positive ids. */
+/** Negative, because connections' leases have positive ids. */
 const leaseIdOf = (member: MemberId): bigint => BigInt(-member);
 
 export const isSubscriptionLease = ({ id }: Lease): boolean => id < 0n;
 
-/** Connections that hold SESSION locks. The members' own leases are of the same kind. */
+/** Counts connections with SESSION locks, leaving out the members' leases of the same kind. */
 export function countConnectionLeases(state: StateReader): number {
   const kind = LeaseKind.RedisConnection;
   const own = state.members().filter(({ id }) => state.leaseById(kind, leaseIdOf(id)));
@@ -160,15 +160,13 @@ export function encodeAnnouncements(rows: readonly Announcement[]): Uint8Array {
 
 /**
  * How long a member that has lost contact keeps its subscribers. It notices the loss before its
- * lease can end, and the cluster counts them this long after the end, so they are closed first.
+ * lease can end, and the cluster counts them this long after that, so they are closed first.
  */
 export function subscriberGraceMs(reader: StateReader): number {
   return 4 * reader.option(ELECTION_TIMEOUT_OPTION);
 }
 
-/**
- * A member's incarnation has ended. Until its next one begins, its subscribers may be there yet.
- */
+/** Ends an incarnation's rows. Without a restart, its subscribers may still be connected. */
 export function endSubscriptions(tx: Transaction, { handle, origin, incarnation }: Lease): void {
   const hasRestarted = tx.origin === origin && tx.incarnation > incarnation;
   const deadline = tx.time + subscriberGraceMs(tx);

@@ -3,30 +3,28 @@ import { UnknownFormatError } from '@lockstep/model';
 import type { KeyspaceDefinition, LiveRecord, ValueCodec } from '@lockstep/state-machine';
 import type { StreamId } from './stream-id.ts';
 
-/** What a key of a Redis keyspace holds. */
 export type RedisValue = StringValue | Collection;
 
 export interface StringValue {
   readonly kind: 'string';
   readonly text: ByteString;
-  /** Set by EXAT and PXAT only: the wall time asked for, for EXPIRETIME. */
+  /** Set by EXAT and PXAT only: the requested wall time, which EXPIRETIME returns. */
   readonly absolute?: AbsoluteExpiry;
-  /** It was written only because the key was free, as a lock is. Since feature level 3. */
+  /** The write required the key to be absent, as taking a lock does. Since feature level 3. */
   readonly claimed?: true;
 }
 
 export type CollectionKind = 'set' | 'hash' | 'zset' | 'list' | 'stream';
 
 /**
- * What holds elements. A small one holds them itself, so that a lock which is a hash of one field
- * is one small record; those of a large one are records of their own. Only a stream may be empty,
- * and is small then.
+ * A small collection stores its elements inline, so a lock that is a one-field hash is one record.
+ * A large one has a record per element. Only a stream may be empty, and it is then small.
  */
 export type Collection = SmallCollection | LargeCollection;
 
 export interface SmallCollection {
   readonly kind: CollectionKind;
-  /** By score in a sorted set, else as they came. */
+  /** By score in a sorted set, otherwise in insertion order. */
   readonly elements: readonly Element[];
   readonly marks?: StreamMarks;
   readonly absolute?: AbsoluteExpiry;
@@ -35,20 +33,20 @@ export interface SmallCollection {
 export interface LargeCollection {
   readonly kind: CollectionKind;
   readonly elements?: undefined;
-  /** Never given twice, so that a new one under an old name owns none of the former's elements. */
+  /** Never reused, so a new collection under an old key inherits no elements. */
   readonly number: number;
   readonly size: number;
-  /** Position of a list's head; 0 in the others. */
+  /** Position of a list's head. 0 for other types. */
   readonly first: number;
   readonly marks?: StreamMarks;
   readonly absolute?: AbsoluteExpiry;
 }
 
-/** What a stream, and nothing else, keeps beside its entries. */
+/** A stream's metadata. */
 export interface StreamMarks {
-  /** Entries there are; an element has several. */
+  /** Number of entries. One element holds a run of several. */
   readonly length: number;
-  /** Highest ID that it has given, and that XDEL has taken out. */
+  /** The highest ID issued, and the highest that XDEL removed. */
   readonly lastId: StreamId;
   readonly deletedId: StreamId;
   /** Entries ever added. */
@@ -56,16 +54,15 @@ export interface StreamMarks {
 }
 
 export interface Element {
-  /** Member, field, or a run's first ID. An item of a list has none while its list is small, then
-   * its position. */
+  /**
+   * A member, a field, or a run's first ID. For a list item: empty while the list is small,
+   * otherwise its position.
+   */
   readonly name: ByteString;
   readonly value: ElementValue;
 }
 
-/**
- * Of a set's member nothing, of a hash's field and a list's item the text, of a sorted set's member
- * the score, of a stream a run of entries.
- */
+/** Null in a set, text in a hash or list, a score in a sorted set, a run of entries in a stream. */
 export type ElementValue = null | ByteString | number | readonly ByteString[];
 
 export function sizeOf(value: Collection | undefined): number {
@@ -91,15 +88,17 @@ function elementsBytes(elements: readonly Element[]): number {
 
 export interface AbsoluteExpiry {
   readonly wallMs: number;
-  /** The deadline it was turned into; another deadline on the record makes this void. */
+  /** The deadline that `wallMs` became. If the record's deadline differs, `wallMs` is obsolete. */
   readonly deadline: ClusterTimeMs;
 }
 
 export type RedisKeyspace = KeyspaceDefinition<RedisValue>;
 export type RedisRecord = LiveRecord<RedisValue>;
 
-/** Owner of a record that ends by itself: a string, or a hash of one field as Redisson has it. An
- * empty one is nobody: the lock is closed. */
+/**
+ * The owner of a record with a deadline or lease: a string's value, or a hash's only field
+ * (Redisson). Undefined if that is empty, which means that the lock is closed.
+ */
 export function ownerOf(record: RedisRecord | undefined): ByteString | undefined {
   if (record === undefined || (record.deadline === 0 && record.lease === 0)) return undefined;
   const { value } = record;
@@ -118,23 +117,23 @@ export function claimedValue(text: ByteString): StringValue {
 }
 
 /**
- * Bytes that a command pays for which writes the value once more. Part of what the log means, since
- * a budget that is used up undoes a transaction: for a string as the first release counted.
+ * The bytes charged for rewriting a value. An exceeded budget undoes a transaction, so changing
+ * this count changes what apply does.
  */
 export function writtenBytes(value: RedisValue): number {
   if (value.kind === 'string') return value.text.length;
   return value.elements === undefined ? 0 : elementsBytes(value.elements);
 }
 
-/** Kinds by the number they have in the image; all but the first from feature level 2 on. */
+/** Indexed by their number in the checkpoint. All but `string` need feature level 2. */
 const KINDS = [undefined, 'string', 'set', 'hash', 'zset', 'list', 'stream'] as const;
 const HAS_ABSOLUTE = 1;
 const IS_LARGE = 2;
 const IS_CLAIMED = 4;
-/** Fixed part of a record or an element beside its text, as the quota counts it. */
+/** Overhead per record or element, as the quota counts it. */
 const OVERHEAD_BYTES = 8;
 
-/** Memory beside the text, as the memory limit counts it. A change needs a new feature level. */
+/** Overheads as the memory limit counts them. A change needs a new feature level. */
 const MEMORY = {
   collection: 160,
   marks: 160,
@@ -156,8 +155,7 @@ function valueMemory(value: ElementValue): number {
 
 const CLAIMED = { valueOf: claimedValue };
 
-/** Image format of a value: kind, flags, what the kind holds, then what the flags announce; a
- * stream's marks stand between the two. */
+/** Checkpoint format: kind, flags, contents, a stream's metadata, then any absolute expiry. */
 export const valueCodec: ValueCodec<RedisValue> = {
   encode(writer: BinaryWriter, value: RedisValue): void {
     const { kind, absolute } = value;
@@ -245,7 +243,7 @@ const TEXT = 1;
 const SCORE = 2;
 const ENTRIES = 3;
 
-/** An element's value behind its name, in the record of a small collection or in its own. */
+/** An element's value, either inside a small collection's record or in its own. */
 export const elementCodec: ValueCodec<ElementValue> = {
   encode(writer: BinaryWriter, value: ElementValue): void {
     if (value === null) writer.u8(NOTHING);

@@ -1,8 +1,8 @@
 import type { ClusterOption } from '@lockstep/state-machine';
 
-/** Version that clients gate on; the commands of 8.4 work as well. */
+/** Clients enable features by this version. The commands of 8.4 work as well. */
 export const REPORTED_VERSION = '7.2.4';
-/** For clients that use newer commands only when they are told of a newer server. */
+/** For clients that use newer commands only if the server reports a newer version. */
 export const reportedVersion: ClusterOption<string> = {
   name: 'redis-reported-version',
   default: REPORTED_VERSION,

@@ -5,7 +5,7 @@ import { keysOf } from './command-keys.ts';
 import { keyspaceOf } from './keyspaces.ts';
 import type { RedisRecord } from './value.ts';
 
-/** Whoever can read a key can read a token, with any client. */
+/** Lets any client library read a token with a plain GET. */
 export const fenceKeySuffix: ClusterOption<string> = {
   name: 'redis-fence-key-suffix',
   default: '',
@@ -13,14 +13,14 @@ export const fenceKeySuffix: ClusterOption<string> = {
   since: 2,
 };
 
-/** The lock whose token such a key shows; undefined for ordinary keys. */
+/** The lock whose token a virtual key shows. Undefined for ordinary keys. */
 export function lockOfVirtualKey(reader: StateReader, key: ByteString): ByteString | undefined {
   const suffix = reader.option(fenceKeySuffix);
   if (suffix === '' || !key.endsWith(suffix)) return undefined;
   return key.slice(0, -suffix.length);
 }
 
-/** A string with the token; it is there as long as somebody holds the lock. */
+/** A string record with the token. It exists while the lock is held. */
 export function virtualRecord(
   reader: StateReader,
   db: number,

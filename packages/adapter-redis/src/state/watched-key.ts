@@ -1,7 +1,9 @@
 import type { ByteString, Revision, Token } from '@lockstep/model';
 
-/** One watched key: the revision of its last change, 0 when it was absent. With a token, that it is
- * a lock held under it, whatever its revision. */
+/**
+ * `revision` is the key's last change, or 0 if it was absent. With `token`, EXEC ignores the
+ * revision and requires the lock to be held under that token.
+ */
 export interface WatchedKey {
   readonly db: number;
   readonly key: ByteString;

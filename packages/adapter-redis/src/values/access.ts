@@ -16,13 +16,13 @@ import {
 import { CommandError, WRONG_TYPE } from '../wire/errors.ts';
 import type { Expiry } from './expiry.ts';
 
-/** The transaction of a command that writes; the door never runs those behind a barrier. */
+/** The transaction of a write command. Writes never run outside the log. */
 export function writing(execution: Execution): Transaction {
   invariant(execution.tx !== undefined, 'a command that writes ran on a read-only view');
   return execution.tx;
 }
 
-/** Puts a record at `key` of any database, and tells when nothing was there. */
+/** Writes a record in any database, and emits the `new` notification if the key was absent. */
 export function putRecord(
   execution: Execution,
   db: number,
@@ -39,7 +39,7 @@ export function putRecord(
   return tx.put(keyspace, key, value, options);
 }
 
-/** NX: nobody has the key, nor a right to have it before us (option lock-barging). */
+/** For NX: the key is absent, and no waiter has priority (see the option lock-barging). */
 export function isFree(execution: Execution, key: ByteString): boolean {
   const { reader, db } = execution;
   if (execution.get(key) !== undefined) return false;
@@ -47,10 +47,10 @@ export function isFree(execution: Execution, key: ByteString): boolean {
   return mayTake(reader, keyspaceOf(db), key);
 }
 
-/** Members of the first release count no waiters. */
+/** Below this feature level, scanning waiters costs no steps. */
 const QUEUE_LEVEL = 2;
 
-/** One look through a queue is bounded by its length; a script or EXEC may take thousands. */
+/** One scan of a queue is bounded by its length, but a script or EXEC may do thousands. */
 export function spendOnQueue(execution: Execution, key: ByteString, stepsEach: number): void {
   const { reader, db, nested } = execution;
   if (!nested || reader.featureLevel < QUEUE_LEVEL) return;
@@ -73,7 +73,7 @@ export function getText(execution: Execution, key: ByteString): ByteString | und
   return text;
 }
 
-/** SET: a whole new value, the former deadline, lease and hold gone. */
+/** SET: replaces the value, and drops the former deadline, lease and hold. */
 export function replaceText(
   execution: Execution,
   key: ByteString,
@@ -89,7 +89,7 @@ export function replaceText(
   return putRecord(execution, execution.db, key, value, options);
 }
 
-/** APPEND, INCR …: other text, same deadline, lease and hold. */
+/** APPEND, INCR and the like: changes the text, but keeps the deadline, lease and hold. */
 export function updateText(execution: Execution, key: ByteString, text: ByteString): RedisRecord {
   execution.spendBytes(text.length);
   const value = execution.get(key)?.value;
@@ -98,7 +98,7 @@ export function updateText(execution: Execution, key: ByteString, text: ByteStri
   return putRecord(execution, execution.db, key, next);
 }
 
-/** Moves a record's deadline and nothing else. */
+/** Changes only a record's deadline. */
 export function setExpiry(
   execution: Execution,
   key: ByteString,
@@ -111,14 +111,14 @@ export function setExpiry(
   writing(execution).put(keyspaceOf(execution.db), key, value, { deadline });
 }
 
-/** The same value as a rule: a lock that is extended seldom has an absolute time. */
+/** Usually returns `value` itself: a lock that is extended seldom has an absolute expiry. */
 function expiresAt(value: RedisValue, absolute: RedisValue['absolute']): RedisValue {
   if (value.absolute === absolute) return value;
   const { absolute: _, ...rest } = value;
   return absolute === undefined ? rest : { ...rest, absolute };
 }
 
-/** Deletes with its notification; false when there was nothing. */
+/** Deletes a key and emits its notification. Returns false if it did not exist. */
 export function deleteKey(execution: Execution, key: ByteString): boolean {
   dropFormer(execution, key);
   const gone = writing(execution).delete(keyspaceOf(execution.db), key) !== undefined;
@@ -126,7 +126,7 @@ export function deleteKey(execution: Execution, key: ByteString): boolean {
   return gone;
 }
 
-/** What stands at `key` is about to be deleted or replaced by something else. */
+/** Frees the elements of the value at `key`. Call before deleting or replacing it. */
 export function dropFormer(execution: Execution, key: ByteString, db = execution.db): void {
   const former = execution.reader.get(keyspaceOf(db), key);
   if (former !== undefined) dropElements(writing(execution), db, former.value);
@@ -146,9 +146,9 @@ export function getCollection(
 
 const COPIED_STEPS = 6;
 
-/** Writes the record of a collection: same deadline, same token while it exists. */
+/** Writes a collection's record. An existing one keeps its deadline and token. */
 export function putCollection(execution: Execution, key: ByteString, value: Collection): void {
-  // A small one is copied and encoded whole.
+  // A small collection is copied and encoded whole.
   execution.spend(COPIED_STEPS * (value.elements?.length ?? 0));
   execution.spendBytes(writtenBytes(value));
   putRecord(execution, execution.db, key, value);

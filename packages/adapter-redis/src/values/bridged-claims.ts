@@ -21,13 +21,13 @@ export function refuseIfBridged(
 const shedLockHost = (text: ByteString): ByteString | undefined =>
   /^ADDED:[^@]{1,40}@([^:]{0,255})/.exec(text)?.[1];
 
-/** A write that needs a held key is the holder's, so its new value keeps the ticket. */
+/** A write that requires a held key comes from the holder, so its new value keeps the ticket. */
 export function renewIfBridged(execution: Execution, key: ByteString, text: ByteString): void {
   const { tx, db } = execution;
   if (!tx?.bridge?.isStrict || isMirrorKey(tx, keyspaceOf(db), key)) return;
   const value = execution.get(key)?.value;
   if (value === undefined) return;
-  // ShedLock compares nothing, so one that has lost its lock would overwrite the next holder's.
+  // ShedLock does not compare values, so a client that lost its lock would overwrite the next.
   const [host, holder] = [text, value.kind === 'string' ? value.text : ''].map(shedLockHost);
   if (host !== undefined && host !== holder) refuseIfBridged(execution, key, Unserved.Stranger);
   if (value.kind === 'string') tx.bridge.renews?.(keyspaceOf(db), key);

@@ -14,7 +14,6 @@ import { flatItems, type Reply } from '../wire/reply.ts';
 import { membersOf, memberValue } from './members.ts';
 import { matches, pageOf, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from './scan-options.ts';
 
-/** Collections came with this feature level. */
 const LEVEL = 2;
 
 export const ONE_KEY: KeyPositions = [1, 1, 1];
@@ -26,7 +25,6 @@ export const WRITE_FAST: readonly CommandFlag[] = ['write', 'fast'];
 export const GROW: readonly CommandFlag[] = ['write', 'denyoom'];
 export const GROW_FAST: readonly CommandFlag[] = ['write', 'denyoom', 'fast'];
 
-/** A command on hashes, lists, sets or sorted sets. */
 export function collectionCommand(
   name: string,
   arity: number,
@@ -38,28 +36,27 @@ export function collectionCommand(
   return { name, arity, flags, keys, summary, run, level: LEVEL };
 }
 
-/** A count as an argument; throws `otherwise` when it is none. */
+/** Parses a count. Throws `otherwise` if it is not an integer. */
 export function countOf(text: ByteString, otherwise: ByteString): number {
   const count = parseInteger(text);
   if (count === undefined) throw new CommandError(otherwise);
   return clampInteger(count);
 }
 
-/** How many to choose at random; so many that no reply could hold them is an error of its own. */
+/** Parses the count of a random selection. An extreme negative count has its own error. */
 export function randomCount(text: ByteString): number {
   const count = countOf(text, NOT_AN_INTEGER);
   if (count > Number.MIN_SAFE_INTEGER) return count;
   throw new CommandError('ERR value is out of range');
 }
 
-/** The same for a count that may be 0 but not less. */
 export function notNegative(text: ByteString, otherwise: ByteString): number {
   const count = countOf(text, otherwise);
   if (count < 0) throw new CommandError(otherwise);
   return count;
 }
 
-/** SSCAN, HSCAN, ZSCAN: a small collection comes whole, as in Redis, a large one by pages. */
+/** SSCAN, HSCAN and ZSCAN. As in Redis, a small collection is returned whole. */
 export function scanCommand(
   find: (execution: Execution, key: ByteString) => Collection | undefined,
   shown: (element: Element) => readonly Reply[],

@@ -3,13 +3,13 @@ import type { Execution } from '../state/command.ts';
 import { digestOf } from '../wire/digest.ts';
 import { CommandError } from '../wire/errors.ts';
 
-/** Condition on the text that stands at a key, or on its digest (SET, DELEX). */
+/** A condition of SET or DELEX on a key's value or its digest. */
 export interface Comparison {
   readonly kind: 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
   readonly text: ByteString;
 }
 
-/** Digests came with this feature level; before, the words are unknown to all members. */
+/** Below this feature level, IFDEQ and IFDNE are unknown options. */
 const DIGEST_LEVEL = 2;
 
 export function isComparison(execution: Execution, word: string): word is Comparison['kind'] {
@@ -20,7 +20,7 @@ export function isComparison(execution: Execution, word: string): word is Compar
 
 const DIGEST_LENGTH = 16;
 
-/** Throws when a digest has not the length of one; as in Redis, only once it is compared. */
+/** Throws for a digest of the wrong length. As in Redis, that is checked only on comparison. */
 export function holdsFor(
   execution: Execution,
   { kind, text }: Comparison,
@@ -34,7 +34,7 @@ export function holdsFor(
   return (countedDigest(execution, present) === text.toLowerCase()) === (kind === 'IFDEQ');
 }
 
-/** Hashing costs more than the bytes alone. */
+/** Hashing costs more steps than `spendBytes` charges. */
 export function countedDigest(execution: Execution, text: ByteString): ByteString {
   execution.spend(text.length >> 3);
   return digestOf(text);

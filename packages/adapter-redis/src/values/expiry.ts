@@ -6,7 +6,7 @@ import { type Integer, narrow, requireInteger } from '../wire/integer.ts';
 
 export type ExpiryUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
-/** When a record ends. `past`: not after the present, so that it ends at once. */
+/** When a record expires. `past` means that the deadline is already reached. */
 export interface Expiry {
   readonly deadline: ClusterTimeMs;
   readonly absolute?: AbsoluteExpiry;
@@ -17,7 +17,7 @@ export function isExpiryUnit(word: string): word is ExpiryUnit {
   return word === 'EX' || word === 'PX' || word === 'EXAT' || word === 'PXAT';
 }
 
-/** For SET and its kind, where zero and negative times are errors. Throws with `name` in it. */
+/** For SET and similar commands, where a time must be positive. `name` goes into the error. */
 export function positiveExpiry(
   execution: Execution,
   unit: ExpiryUnit,
@@ -29,7 +29,7 @@ export function positiveExpiry(
   return expiryAt(execution, unit, amount, name);
 }
 
-/** For EXPIRE and its kind: any integer. Throws `invalid expire time` when it overflows. */
+/** For EXPIRE and similar commands. Throws `invalid expire time` on overflow. */
 export function anyExpiry(
   execution: Execution,
   unit: ExpiryUnit,
@@ -39,7 +39,7 @@ export function anyExpiry(
   return expiryAt(execution, unit, requireInteger(text), name);
 }
 
-/** What is beyond 2^53 in the past was refused before. */
+/** Below this feature level, a time under -2^53 ms is an error instead of being in the past. */
 const LONG_AGO_LEVEL = 2;
 
 function expiryAt(
@@ -52,7 +52,7 @@ function expiryAt(
   const scale = unit === 'EX' || unit === 'EXAT' ? 1000 : 1;
   const amountMs = Number(amount) * scale;
   const isAbsolute = unit === 'EXAT' || unit === 'PXAT';
-  // An absolute time is turned into cluster time by the entry's own pair of stamps.
+  // Convert an absolute time to cluster time with the entry's own two timestamps.
   const deadline = isAbsolute ? time + (amountMs - wall) : time + amountMs;
   const isLongAgo =
     amountMs < Number.MIN_SAFE_INTEGER && narrow(BigInt(amount) * BigInt(scale)) !== undefined;
@@ -68,13 +68,13 @@ function expiryAt(
     : { deadline, past };
 }
 
-/** Milliseconds left: −1 without deadline. Late is allowed, so a due record shows 0. */
+/** Returns -1 without a deadline. Expiry may run late, so an overdue record returns 0. */
 export function millisecondsLeft(execution: Execution, record: RedisRecord): number {
   if (record.deadline === 0) return -1;
   return Math.max(0, record.deadline - execution.time);
 }
 
-/** The wall time at which it ends: as asked for, else the present one plus what is left. */
+/** The wall time of expiry: as the client gave it, or else now plus the time left. */
 export function absoluteExpiryMs(execution: Execution, record: RedisRecord): number {
   if (record.deadline === 0) return -1;
   const { absolute } = record.value;

@@ -16,8 +16,8 @@ import { putCollection, writing } from './access.ts';
 import { staysSmall } from './members.ts';
 
 /**
- * Lists. A small one is an array; the items of a large one stand at positions without gaps, so that
- * an index is a position and both ends grow without touching the rest.
+ * A small list is an array. A large list's items have consecutive positions, so an index maps to a
+ * position, and either end grows without moving other items.
  */
 export type End = 'head' | 'tail';
 
@@ -95,7 +95,7 @@ export function popItems(
   return end === 'head' ? items : items.reverse();
 }
 
-/** Keeps the items with from ≤ index < to; a list without items does not stay. */
+/** Keeps the items with from ≤ index < to. Deletes the key if none is left. */
 export function trimList(
   execution: Execution,
   key: ByteString,
@@ -137,7 +137,7 @@ export function replaceItem(
   putCollection(execution, key, kept);
 }
 
-/** Puts an item in front of the one at `index`, moving those on the shorter side. */
+/** Inserts an item before `index`, and moves the items on the shorter side. */
 export function insertItem(
   execution: Execution,
   key: ByteString,
@@ -167,7 +167,7 @@ export function insertItem(
   putCollection(execution, key, { ...large, first: first - 1, size: size + 1 });
 }
 
-/** Takes out items at ascending indexes, at least one; those on the shorter side close the gaps. */
+/** `indexes` must be ascending and non-empty. The items on the shorter side close the gaps. */
 export function removeItems(
   execution: Execution,
   key: ByteString,

@@ -2,11 +2,10 @@ import type { ByteString } from '@lockstep/model';
 import { CommandError, invalidExpire, NOT_POSITIVE, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 
-/** LOCK ACQUIRE key owner … as parsed. */
 export interface AcquireOptions {
-  /** 0: no expiry, the session alone ends it. */
+  /** 0 means no expiry: the lock lasts as long as its session. */
   readonly ttlMs: number;
-  /** Undefined: do not wait; 0: wait for ever. */
+  /** Undefined: do not wait. 0: wait forever. */
   readonly blockMs: number | undefined;
   readonly queueMax: number;
   readonly meta: ByteString;
@@ -38,7 +37,7 @@ export function parseAcquire(argv: readonly ByteString[]): AcquireOptions {
     else parseValue(parsed, word, argv[++i]);
   }
   const session = words.has('SESSION');
-  // A lock without any end would outlive its holder for good.
+  // A lock with neither a TTL nor a session would outlive its holder forever.
   if (parsed.ttlMs === undefined && !session) throw new CommandError(SYNTAX_ERROR);
   const shared = words.has('SHARED');
   if (shared && (session || words.has('REENTRANT'))) {

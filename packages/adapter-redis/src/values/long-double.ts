@@ -3,9 +3,9 @@ import type { Execution } from '../state/command.ts';
 import { parseDecimal, splitHexadecimal } from '../wire/float.ts';
 
 /**
- * The 80-bit numbers in which Redis adds on x86-64: `mantissa * 2 ** exponent`. They are computed
- * with integers, so that members agree whatever their processors. No sum with an infinity is
- * stored, which is why it needs no sign.
+ * The 80-bit floats that Redis adds on x86-64, as `mantissa * 2 ** exponent`. Integer arithmetic
+ * gives every member the same result on any processor. Infinity needs no sign, because a sum that
+ * involves it is never stored.
  */
 export type LongDouble = Finite | 'infinite';
 
@@ -16,17 +16,17 @@ interface Finite {
 
 const ZERO: Finite = { mantissa: 0n, exponent: 0 };
 const MANTISSA_BITS = 64;
-/** Powers of two: the least number above zero, and the first that is too large. */
+/** Exponents of the smallest positive number, and of the first that is too large. */
 const EXPONENT_MIN = -16_445;
 const EXPONENT_END = 16_384;
-/** Redis reads no longer text. */
+/** The longest text that Redis parses. */
 const TEXT_BYTES_MAX = 5119;
 /** Beyond this power of ten no digits bring a number back into range. */
 const POWER_MAX = 2 * TEXT_BYTES_MAX;
 const DECIMALS = 17;
-/** For each digit of an operand written out; it pays for adding and printing too. */
+/** Steps per digit of an operand written out in full. They also cover adding and printing. */
 const DIGIT_STEPS = 2;
-/** For each operand however short: a dozen bigints are made of it. */
+/** Fixed steps per operand, since even a short one allocates a dozen bigints. */
 const OPERAND_STEPS = 100;
 
 const magnitude = (value: bigint) => (value < 0n ? -value : value);
@@ -36,7 +36,7 @@ function bitLength(value: bigint): number {
   return 4 * (hex.length - 1) + 32 - Math.clz32(Number.parseInt(hex[0]!, 16));
 }
 
-/** `value / 2 ** bits` to the nearest integer, a tie to the even one. */
+/** `value / 2 ** bits`, rounded to nearest, ties to even. */
 function shiftRounding(value: bigint, bits: number): bigint {
   const shift = BigInt(bits);
   if (bits <= 0) return value << -shift;
@@ -57,7 +57,7 @@ function fromDecimal(digits: bigint, power: number): LongDouble {
   if (power >= 0) return nearest(digits * factor, 0);
   const extra = bitLength(factor) + MANTISSA_BITS + 2;
   const scaled = magnitude(digits) << BigInt(extra);
-  // The lowest bit stands for any remainder, so that what is nearly a tie is none.
+  // Sticky bit: it records any remainder, so that a near tie is not rounded as a tie.
   const quotient = (scaled / factor) | (scaled % factor === 0n ? 0n : 1n);
   return nearest(digits < 0n ? -quotient : quotient, -extra);
 }
@@ -74,7 +74,7 @@ function fromHexadecimal(execution: Execution, text: ByteString): LongDouble | u
   return value === 'infinite' || value === ZERO ? undefined : value;
 }
 
-/** Undefined for what is no number or out of range. The work is counted. */
+/** Returns undefined if the text is not a number or out of range. Charges for the work. */
 export function parseLongDouble(execution: Execution, text: ByteString): LongDouble | undefined {
   if (text.length > TEXT_BYTES_MAX) return undefined;
   if (parseDecimal(text) === undefined) return fromHexadecimal(execution, text);
@@ -91,7 +91,7 @@ export function parseLongDouble(execution: Execution, text: ByteString): LongDou
   return value === 'infinite' || value === ZERO ? undefined : value;
 }
 
-/** The sum with 17 decimals, less trailing zeros; undefined unless it is finite. */
+/** The sum to 17 decimals, without trailing zeros. Undefined unless it is finite. */
 export function formatSum(a: LongDouble, b: LongDouble): ByteString | undefined {
   if (a === 'infinite' || b === 'infinite') return undefined;
   const scale = Math.min(a.exponent, b.exponent);

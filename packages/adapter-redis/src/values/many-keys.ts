@@ -3,7 +3,7 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { countOf } from './collection-command.ts';
 
-/** `… numkeys key… where [COUNT n]`, as LMPOP and ZMPOP have it, from `at` on. */
+/** Parses `numkeys key… where [COUNT n]` of LMPOP and ZMPOP, starting at `at`. */
 export function parseManyKeys(argv: readonly ByteString[], at: number) {
   const numkeys = parseInteger(argv[at]!);
   if (typeof numkeys !== 'number' || numkeys < 1) {
@@ -23,7 +23,7 @@ function parseCount(word: ByteString | undefined, text: ByteString | undefined):
   return count;
 }
 
-/** Keys of such a command for ACLs and tracking. */
+/** Builds `keysOf` for a command whose key count is argument `at`. */
 export function manyKeysAt(at: number) {
   return (argv: readonly ByteString[]): readonly ByteString[] | undefined => {
     const numkeys = parseInteger(argv[at] ?? '');

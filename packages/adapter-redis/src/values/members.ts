@@ -27,17 +27,16 @@ import { dropFormer, putCollection, writing } from './access.ts';
 /** Elements with names: members of sets and sorted sets, fields of hashes. */
 export type NamedKind = 'set' | 'hash' | 'zset';
 
-/** A collection that outgrows either moves into records of its own, and stays there. */
+/** A collection that exceeds either limit becomes large, and does not become small again. */
 const SMALL_ELEMENTS_MAX = 128;
 const SMALL_BYTES_MAX = 4096;
 
-/** Undefined when there is no such element. */
 export function memberValue(
   execution: Execution,
   value: Collection | undefined,
   name: ByteString,
 ): ElementValue | undefined {
-  // A small one is searched from its beginning.
+  // A small collection is searched linearly.
   execution.spend(readSteps(value) + ((value?.elements?.length ?? 0) >> 2) + (name.length >> 4));
   if (value === undefined) return undefined;
   if (value.elements === undefined) {
@@ -46,8 +45,10 @@ export function memberValue(
   return value.elements.find((element) => element.name === name)?.value;
 }
 
-/** By score in a sorted set; else in the order of the record, or of a hash when it is large.
- * Unless the caller may stop early, all are paid for first: too many are refused unread. */
+/**
+ * Iterates by score in a sorted set, otherwise in record order, or hash order if large. Without
+ * `mayStop` it charges up front, so an oversized collection fails before it is read.
+ */
 export function* membersOf(
   execution: Execution,
   value: Collection | undefined,
@@ -77,7 +78,7 @@ function* byHash(execution: Execution, value: LargeCollection): Generator<Elemen
   }
 }
 
-/** A small set of integers shows them in ascending order, as Redis does. */
+/** As in Redis, a small set of only integers is returned in ascending order. */
 function integersFirst(elements: readonly Element[]): readonly Element[] {
   const numbers = elements.map(({ name }) => parseInteger(name));
   if (numbers.includes(undefined)) return elements;
@@ -96,10 +97,7 @@ export function scoresOf(
   return elementsOf(reader, db, value).scores;
 }
 
-/**
- * Up to `count` different members, from a place that the seed decides; a negative count gives so
- * many that may repeat.
- */
+/** Picks up to `count` distinct members at random. A negative count allows repeats. */
 export function chooseMembers(execution: Execution, value: Collection, count: number): Element[] {
   if (count < 0) {
     execution.spend(-count * 2 * readSteps(value));
@@ -122,7 +120,7 @@ export function chooseMembers(execution: Execution, value: Collection, count: nu
   return chosen;
 }
 
-/** Adds elements of different names, or replaces those of their names. Returns how many are new. */
+/** Adds or replaces elements, whose names must be distinct. Returns how many are new. */
 export function putMembers(
   execution: Execution,
   key: ByteString,
@@ -132,7 +130,7 @@ export function putMembers(
 ): number {
   const before = former === undefined ? [] : former.elements;
   if (before !== undefined && staysSmall(before, added)) {
-    // Each is looked for among the others.
+    // Each added element is searched for among the others.
     execution.spend((added.length * (before.length + added.length)) >> 1);
     const elements = merged(kind, before, added);
     putCollection(execution, key, { ...former, kind, elements });
@@ -150,7 +148,7 @@ export function putMembers(
   return size - sizeOf(former);
 }
 
-/** Keeps what a command found in place of what stands at `target`; nothing found leaves no key. */
+/** Replaces `target` with a command's result. An empty result deletes the key. */
 export function storeMembers(
   execution: Execution,
   target: ByteString,
@@ -168,7 +166,7 @@ export function storeMembers(
   return found.length;
 }
 
-/** Takes out elements that are there; an empty collection does not stay. */
+/** The elements must exist. Deletes the key if the collection becomes empty. */
 export function removeMembers(
   execution: Execution,
   key: ByteString,
@@ -193,7 +191,6 @@ export function removeMembers(
   if (size === 0) execution.notify('g', 'del', key);
 }
 
-/** Whether a small collection may take these in and stay small. */
 export function staysSmall(before: readonly Element[], added: readonly Element[]): boolean {
   if (before.length + added.length > SMALL_ELEMENTS_MAX) return false;
   let bytes = 0;

@@ -7,16 +7,16 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 
-/** Hashes have 48 bits; a cursor beyond them is at the end. */
+/** Hashes have 48 bits, so a cursor from here on is past the end. */
 export const SCAN_CURSOR_MAX = 2 ** 48;
 const COUNT_DEFAULT = 10;
 
 export interface ScanOptions {
   readonly count: number;
   readonly pattern: ByteString;
-  /** Value of the option that one command has beside MATCH and COUNT. */
+  /** The value of the command's extra option, such as TYPE. */
   readonly other: ByteString | undefined;
-  /** Whether the option without a value was given, for a command that has one. */
+  /** Whether the command's option without a value, such as NOVALUES, was given. */
   readonly flagged: boolean;
 }
 
@@ -26,7 +26,7 @@ export function parseCursor(text: ByteString): number {
   return Number(text);
 }
 
-/** `MATCH pattern`, `COUNT n` and perhaps one more, from `at` on. */
+/** Parses MATCH, COUNT and the command's extra options, starting at `at`. */
 export function parseScanOptions(
   argv: readonly ByteString[],
   at: number,
@@ -55,16 +55,15 @@ export function parseScanOptions(
   return { count, pattern, other, flagged };
 }
 
-/** Members of the first release count what a match may take at worst, and pages once they are
- * made. */
+/** Below this feature level, a match is charged for its worst case, and pages have no limit. */
 const COUNTED_LEVEL = 2;
-/** COUNT is a hint: a longer page would hold up others. */
+/** COUNT is only a hint, and a longer page would stall other clients. */
 const PAGE_MAX = 10_000;
-/** For each name that is gone through. */
+/** Steps per name on a page. */
 const NAME_STEPS = 6;
 const RECORD_STEPS = 40;
 
-/** So many names from a cursor on, paid for. */
+/** Reads and charges for a page of names. */
 export function pageOf(
   execution: Execution,
   index: ScanIndex,
@@ -77,13 +76,13 @@ export function pageOf(
   return page;
 }
 
-/** The record of a key that a page has named, paid for. */
+/** Reads and charges for the record of a key on a page. */
 export function recordOnPage(execution: Execution, key: ByteString): RedisRecord | undefined {
   if (execution.reader.featureLevel >= COUNTED_LEVEL) execution.spend(RECORD_STEPS);
   return execution.get(key);
 }
 
-/** Whether a key or member matches; the work is counted. */
+/** Matches a key or member, and charges for the work. */
 export function matches(execution: Execution, pattern: ByteString, name: ByteString): boolean {
   if (pattern === '*') return true;
   if (execution.reader.featureLevel < COUNTED_LEVEL) {

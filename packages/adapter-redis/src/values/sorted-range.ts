@@ -11,7 +11,7 @@ export interface Ranks {
   readonly to: number;
 }
 
-/** Finds the part of a sorted set that arguments name. */
+/** Finds the ranks that a command's range arguments select. */
 export type SortedRange = (order: ScoreOrder) => Ranks;
 
 type Precedes = (element: Element) => boolean;
@@ -23,7 +23,7 @@ const between =
     return { from, to: Math.max(from, order.rank(notAboveMax)) };
   };
 
-/** `1`, `(1`, `-inf` …; throws Redis' error for what is none. */
+/** Parses bounds such as `1`, `(1` or `-inf`. Throws Redis's error for others. */
 export function scoreRange(min: ByteString, max: ByteString): SortedRange {
   const [low, high] = [min, max].map((text) => {
     const isOpen = text.startsWith('(');
@@ -37,7 +37,7 @@ export function scoreRange(min: ByteString, max: ByteString): SortedRange {
   );
 }
 
-/** `[a`, `(a`, `-` and `+`; of use when all scores are equal. */
+/** Parses bounds such as `[a`, `(a`, `-` or `+`. Meaningful only if all scores are equal. */
 export function nameRange(min: ByteString, max: ByteString): SortedRange {
   const [low, high] = [nameBound(min), nameBound(max)];
   return between(
@@ -51,7 +51,7 @@ export function nameRange(min: ByteString, max: ByteString): SortedRange {
 interface NameBound {
   readonly name: ByteString;
   readonly isOpen: boolean;
-  /** −1 before all names, 1 behind them. */
+  /** -1 is before all names, 1 is after them. */
   readonly side: -1 | 0 | 1;
 }
 

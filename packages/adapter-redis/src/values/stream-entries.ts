@@ -15,10 +15,9 @@ import { getCollection, writing } from './access.ts';
 import { scoresOf, staysSmall } from './members.ts';
 
 /**
- * Streams without consumer groups. Entries that follow each other share an element, a run, named by
- * the first it had: adding one writes a short record, however long the stream is, and each takes
- * little more than its own bytes. Functions that change a stream return what is still to be put at
- * its key.
+ * Streams without consumer groups. Consecutive entries share one element, a run, named by the ID of
+ * its first entry at creation. So appending writes one short record however long the stream is, and
+ * an entry has little overhead. The caller stores the stream that a function returns.
  */
 export const NEW_STREAM: Collection = {
   kind: 'stream',
@@ -26,15 +25,14 @@ export const NEW_STREAM: Collection = {
   marks: { lastId: LOWEST_ID, deletedId: LOWEST_ID, added: 0, length: 0 },
 };
 
-/** A longer run gets no more entries. */
+/** A run at either limit takes no more entries. */
 const RUN_ENTRIES_MAX = 100;
 const RUN_BYTES_MAX = 1024;
 
-/** Steps of the budget for an entry that is shown, and for each of its fields and values. */
+/** Budget steps per returned entry, and per field or value. */
 const ENTRY_STEPS = 32;
 const FIELD_STEPS = 4;
 
-/** What reading takes. */
 type Place = Pick<Execution, 'reader' | 'db'>;
 
 export const getStream = (execution: Execution, key: ByteString) =>
@@ -44,16 +42,15 @@ export function marksOf(stream: Collection): StreamMarks {
   return stream.marks!;
 }
 
-/** How many entries it has. */
 export function lengthOf(stream: Collection | undefined): number {
   return stream?.marks?.length ?? 0;
 }
 
-// ---- entries as a run keeps them ------------------------------------------------------------
+// ---- encoding of entries --------------------------------------------------------------------
 
 const LENGTH_BYTES = 3;
 
-/** An entry as one string: its ID, then each field and value behind its length. */
+/** An entry as one string: its ID, then each field and value with a length prefix. */
 function pack(id: StreamId, fields: readonly ByteString[]): ByteString {
   const parts = [id];
   for (const text of fields) {
@@ -83,7 +80,7 @@ interface Run {
   readonly value: readonly ByteString[];
 }
 
-/** Runs from a rank on; with `step` −1 downwards. */
+/** Iterates runs from a rank, downwards if `step` is -1. */
 function* runsFrom(place: Place, stream: Collection, rank: number, step: 1 | -1): Generator<Run> {
   for (const { name, value } of scoresOf(place, stream).from(rank, step)) {
     const isHere = stream.elements !== undefined;
@@ -92,7 +89,7 @@ function* runsFrom(place: Place, stream: Collection, rank: number, step: 1 | -1)
   }
 }
 
-/** Rank of the run that has the entry of an ID, if there is one; −1 when all begin behind it. */
+/** Rank of the run that would contain the ID, or -1 if all runs start after it. */
 function rankOf(place: Place, stream: Collection, id: StreamId): number {
   return scoresOf(place, stream).rank(({ name }) => name <= id) - 1;
 }
@@ -102,7 +99,7 @@ function newestRun(place: Place, stream: Collection): Run | undefined {
   return undefined;
 }
 
-/** The highest ID of an entry that is there; the lowest of all when there is none. */
+/** The ID of the newest existing entry, or LOWEST_ID if the stream is empty. */
 export function newestId(place: Place, stream: Collection): StreamId {
   const run = newestRun(place, stream);
   return run === undefined ? LOWEST_ID : idOf(run.value.at(-1)!);
@@ -110,7 +107,7 @@ export function newestId(place: Place, stream: Collection): StreamId {
 
 export type ShownEntry = readonly [id: ByteString, fields: readonly ByteString[]];
 
-/** Entries with first ≤ ID ≤ last as replies, from either end, at most `count`; 0 is all. */
+/** Up to `count` entries with first ≤ ID ≤ last, from either end. A count of 0 means all. */
 export function showEntries(
   execution: Execution,
   stream: Collection,
@@ -140,7 +137,7 @@ export function showEntries(
 
 // ---- writing --------------------------------------------------------------------------------
 
-/** The ID is above all that the stream has given. */
+/** `id` must be above the stream's `lastId`. */
 export function addEntry(
   execution: Execution,
   stream: Collection,
@@ -164,7 +161,7 @@ function hasRoom({ value }: Run, entry: ByteString): boolean {
   return value.length < RUN_ENTRIES_MAX && bytes <= RUN_BYTES_MAX;
 }
 
-/** Adds a run, or replaces the one of its name. */
+/** Adds a run, or replaces the run with the same name. */
 function putRun(execution: Execution, stream: Collection, run: Element): Collection {
   if (stream.elements !== undefined) {
     const at = stream.elements.findIndex(({ name }) => name === run.name);
@@ -193,7 +190,7 @@ function removeRuns(
   return { ...stream, size: stream.size - names.length };
 }
 
-/** Takes out an entry; undefined when there is none of that ID. */
+/** Returns undefined if no entry has the ID. */
 export function removeEntry(
   execution: Execution,
   stream: Collection,
@@ -216,7 +213,6 @@ export function removeEntry(
   return undefined;
 }
 
-/** Takes out the oldest entries. */
 export function removeOldest(execution: Execution, stream: Collection, count: number): Collection {
   const former = marksOf(stream);
   const marks = { ...former, length: former.length - count };
@@ -244,29 +240,29 @@ function emptied(execution: Execution, stream: Collection, marks: StreamMarks): 
   return absolute === undefined ? empty : { ...empty, absolute };
 }
 
-/** What a stream is cut down to, from its oldest entries on. */
+/** How to trim a stream's oldest entries. */
 export interface Trim {
-  /** How many may stay, or the lowest ID that may. */
+  /** MAXLEN as a number, or MINID. */
   readonly to: number | StreamId;
-  /** With `~`: only where it is cheap. */
+  /** `~`: trim only where it is cheap. */
   readonly isApproximate: boolean;
-  /** Most entries to take out; 0 is any number. */
+  /** The most entries to remove. 0 means no limit. */
   readonly limit: number;
 }
 
-/** Entries in a node of Redis' streams, which `~` removes whole or not at all. */
+/** Entries per node in Redis's streams. `~` removes only whole nodes. */
 export const NODE_ENTRIES = 100;
-/** With `~` one command takes out so many at most: about 20 ms. */
+/** The most entries that one command removes with `~`. That takes about 20 ms. */
 const APPROXIMATE_MAX = 5000;
 
-/** How many entries go. */
+/** How many entries the trim removes. */
 export function trimmedCount(execution: Execution, stream: Collection, trim: Trim): number {
   const { to, isApproximate, limit } = trim;
   const length = lengthOf(stream);
   const wanted =
     typeof to === 'number' ? Math.max(0, length - to) : countBelow(execution, stream, to);
   if (!isApproximate) return wanted;
-  // All of them at once cost nothing.
+  // Dropping all entries at once is cheap.
   const isAll = wanted === length && (limit === 0 || limit >= length);
   if (isAll) return length;
   const most = Math.min(wanted, limit === 0 ? APPROXIMATE_MAX : limit, APPROXIMATE_MAX);

@@ -1,8 +1,7 @@
 import { type BinaryWriter, type ByteString, LIMITS, readByteString } from '@lockstep/model';
 import { isSpace, splitInline } from './inline.ts';
 
-/** One parsed request: arguments as ranges of the buffer they arrived in, nothing copied. Valid
- * until the parser is asked for the next one. */
+/** A parsed request, as ranges of its input buffer. Valid until the parser's next request. */
 export class Request {
   buffer: Buffer = Buffer.alloc(0);
   count = 0;
@@ -35,7 +34,7 @@ export class Request {
   }
 }
 
-/** The client broke the protocol: answered with the text, then closed. */
+/** A protocol violation. The client gets the text as an error, then the connection closes. */
 export interface ProtocolError {
   readonly text: ByteString;
 }
@@ -51,16 +50,16 @@ const STAR = 0x2a;
 const DOLLAR = 0x24;
 
 /**
- * Incremental RESP request parser: arrays of bulks and inline lines.
- * It resumes where the bytes ended, so that a large request in many pieces is read once.
- * Bytes before the present write position never move in place: ranges handed out stay good.
+ * Incremental parser of RESP requests: arrays of bulks, and inline commands. It resumes where the
+ * input ended, so a large request is scanned once. Received bytes are never overwritten, so ranges
+ * that were handed out stay valid.
  */
 export class RequestParser {
-  /** True before authentication when a password is set: much smaller limits. */
+  /** Applies much smaller limits. Set while the client still has to authenticate. */
   limited = false;
   readonly request = new Request();
   #buffer: Buffer = Buffer.alloc(0);
-  /** Whether we may write behind `#end`: never into a chunk that somebody else gave us. */
+  /** Whether we may write after `#end`. False for a chunk that came from the caller. */
   #owned = false;
   #at = 0;
   #end = 0;
@@ -73,12 +72,12 @@ export class RequestParser {
     return this.#end - this.#start;
   }
 
-  /** Bytes that fit behind them. */
+  /** Free bytes at the end of the buffer. */
   get room(): number {
     return this.#buffer.length - this.#end;
   }
 
-  /** Takes over the chunk. */
+  /** Takes ownership of the chunk. */
   append(chunk: Buffer): void {
     const kept = this.#end - this.#start;
     if (kept === 0) {
@@ -96,7 +95,7 @@ export class RequestParser {
   }
 
   #adopt(buffer: Buffer, end: number, owned: boolean): void {
-    // A complete request keeps the buffer it lies in; only the one being read moves along.
+    // A complete request keeps its old buffer. Only an incomplete one needs its ranges moved.
     const ranges = this.#argumentsLeft > 0 ? this.request.ranges : [];
     for (let i = 0; i < ranges.length; i++) ranges[i]! -= this.#start;
     this.#at -= this.#start;
@@ -148,7 +147,7 @@ export class RequestParser {
     return this.request;
   }
 
-  /** Without making anything of it: millions may come at once, and none is a request. */
+  /** Allocates nothing: millions of blank lines may arrive at once, and none is a request. */
   #skipBlankLine(): boolean {
     for (let at = this.#at; at < this.#end && isSpace(this.#buffer[at]!); at++) {
       if (this.#buffer[at] !== LF) continue;
@@ -233,10 +232,10 @@ export class RequestParser {
     return undefined;
   }
 
-  /** Position of the CR that ends the line at `#at`, with the byte after it received; else −1. */
+  /** Index of the CR that ends the line at `#at`, or -1 until the byte after it has arrived. */
   #lineEnd(): number {
     const buffer = this.#buffer;
-    // Nearly always within a few bytes: a call into native code would cost more.
+    // The CR is nearly always within a few bytes, where a native call would cost more.
     const near = Math.min(this.#end - 1, this.#at + 16);
     for (let i = this.#at; i < near; i++) if (buffer[i] === CR) return i;
     const found = buffer.indexOf(CR, near);
@@ -257,7 +256,7 @@ export class RequestParser {
     return negative ? -value : value;
   }
 
-  /** A request that cannot be a command any more is refused before all of it is here. */
+  /** Refuses an oversized request before all of it has arrived. */
   #tooLarge(end: number): ProtocolError | undefined {
     if (end - this.#start <= REQUEST_BYTES_MAX) return undefined;
     return protocolError('invalid bulk length');

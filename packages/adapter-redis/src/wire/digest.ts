@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 
 /**
- * XXH3 with 64 bits and seed 0, by its specification (xxHash project, doc/xxhash_spec.md): the
- * digest of DIGEST and IFDEQ. Short texts are hashed with 64-bit integers; of long ones the inner
- * loop works on halves, so that a text of megabytes takes milliseconds.
+ * The digest of DIGEST and IFDEQ: 64-bit XXH3 with seed 0, from the xxHash project's
+ * doc/xxhash_spec.md. Short texts use bigints. For long ones the inner loop uses 32-bit halves, so
+ * that megabytes take milliseconds.
  */
 
 const MASK = 0xffff_ffff_ffff_ffffn;
@@ -18,7 +18,7 @@ const PRIME64_5 = 0x27d4eb2f165667c5n;
 const PRIME_MX1 = 0x165667919e3779f9n;
 const PRIME_MX2 = 0x9fb21c651e98df25n;
 
-/** Constants of the algorithm. */
+/** XXH3's default secret. */
 const SECRET = Buffer.from(
   'b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671f' +
     'cb79e64eccc0e578825ad07dccff7221b8084674f743248ee03590e6813a264c' +
@@ -131,7 +131,7 @@ function hash129to240(bytes: Buffer): bigint {
 // ---- more than 240 bytes ------------------------------------------------------------------
 
 const STRIPE_BYTES = 64;
-/** The secret moves on by eight bytes from stripe to stripe. */
+/** The secret's offset advances by eight bytes per stripe. */
 const STRIPES_PER_BLOCK = (192 - STRIPE_BYTES) / 8;
 const SECRET_WORDS = wordsOf(SECRET);
 const LAST_WORDS = wordsOf(SECRET.subarray(192 - STRIPE_BYTES - 7, 192 - 7));
@@ -178,7 +178,7 @@ function accumulate(
   }
 }
 
-/** Adds 64 bits to the accumulator whose low half stands at `i`. */
+/** Adds 64 bits to the accumulator whose low half is at `i`. */
 function add(sums: Accumulators, i: number, low: number, high: number): void {
   const sum = sums[i]! + low;
   sums[i] = sum;
@@ -208,7 +208,7 @@ function scramble(sums: Accumulators): void {
   }
 }
 
-/** Little-endian words, whatever the machine's order and the bytes' place in memory. */
+/** Reads little-endian words, regardless of the machine's byte order and of alignment. */
 function wordsOf(bytes: Buffer): Uint32Array {
   const words = new Uint32Array(bytes.length / 4);
   for (let i = 0; i < words.length; i++) words[i] = bytes.readUInt32LE(4 * i);

@@ -7,13 +7,13 @@ import {
 } from '@lockstep/model';
 import { type ErrorReply, error } from './reply.ts';
 
-/** A refusal on its way to the client as an error reply; thrown before the first write. */
+/** Becomes the command's error reply. Must be thrown before the command's first write. */
 export class CommandError extends Error {
   override name = 'CommandError';
   readonly reply: ErrorReply;
 
   constructor(text: ByteString) {
-    // Nobody reads its stack, and taking it costs several times the rest: a script may loop on it.
+    // Skip the stack trace: it is never read, it is costly, and a script may fail in a loop.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(text);
@@ -22,18 +22,18 @@ export class CommandError extends Error {
   }
 }
 
-/** Texts as Redis 7.0.15 words them; clients switch on them. */
+/** The texts of Redis 7.0.15. Clients match on them. */
 export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
 export const NOT_POSITIVE = 'ERR value is out of range, must be positive';
 export const SYNTAX_ERROR = 'ERR syntax error';
 export const NO_SUCH_KEY = 'ERR no such key';
 export const NO_AUTH = 'NOAUTH Authentication required.';
-/** One object, so that whoever sees it can tell a failed login. */
+/** One shared object, so that a failed authentication can be recognized by identity. */
 export const WRONG_PASSWORD: ErrorReply = error(
   'WRONGPASS invalid username-password pair or user is disabled.',
 );
-/** LOADING is what every client library takes as "try again", also while it connects. */
+/** Client libraries treat LOADING as "try again", even while they connect. */
 export const LOGIN_LATER: ErrorReply = error(
   'LOADING Users cannot be looked up without a majority, try again',
 );
@@ -47,7 +47,7 @@ export const OVER_BUDGET = 'ERR the transaction exceeds its budget and was undon
 
 const UNKNOWN_ARGS_BYTES_MAX = 128;
 
-/** `name` as typed; arguments are shown until about 128 bytes are used up. */
+/** Echoes the name as typed, and about 128 bytes of the arguments. */
 export function unknownCommand(argv: readonly ByteString[]): ErrorReply {
   let shown = '';
   for (let i = 1; i < argv.length && shown.length < UNKNOWN_ARGS_BYTES_MAX; i++) {
@@ -71,8 +71,10 @@ export function tooLarge(sizeBytes: number): ErrorReply {
   return error(`ERR command of ${sizeBytes} bytes exceeds the limit of ${limit} bytes`);
 }
 
-/** Words of a request, and what a connection watches or listens to: each takes a microsecond or
- * two, and all are gone through at once. */
+/**
+ * Limits a request's arguments, and a connection's watched keys and subscriptions. Each takes a
+ * microsecond or two, and all are processed without yielding.
+ */
 export const NAMES_MAX = 25_000;
 
 export function tooMany(what: string, most = NAMES_MAX): ErrorReply {
@@ -83,7 +85,7 @@ export function invalidExpire(name: ByteString): ByteString {
   return `ERR invalid expire time in '${name}' command`;
 }
 
-/** What a client may learn of an operating error; undefined: close the connection. */
+/** The reply for an operating error, or undefined if the connection must be closed instead. */
 export function replyOf(failure: LockstepError): ErrorReply | undefined {
   switch (failure.code) {
     case 'UNKNOWN_OUTCOME':

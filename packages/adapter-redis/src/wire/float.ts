@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 
-// No two neighbouring parts match the same characters: a long text must not backtrack.
+// No two adjacent parts match the same characters, so a long text cannot cause backtracking.
 const DECIMAL = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?)$/i;
 
-/** A number as Redis accepts it from clients: no spaces, no NaN. Undefined otherwise. */
+/** Parses a number as Redis does, without spaces or NaN. Returns undefined for anything else. */
 export function parseFloatStrict(text: ByteString): number | undefined {
   return parseDecimal(text) ?? hexadecimalDouble(text);
 }
@@ -38,7 +38,7 @@ export function splitHexadecimal(text: ByteString): Hexadecimal | undefined {
   const rest = digits.slice(HEX_DIGITS_MAX);
   return {
     sign: sign === '-' ? -1 : 1,
-    // A last digit stands for all that are cut off, so that what is nearly a tie is none.
+    // Sticky digit: it records any cut-off digits, so that a near tie is not rounded as a tie.
     integer: `0x${digits.slice(0, HEX_DIGITS_MAX)}${/[^0]/.test(rest) ? 1 : 0}`,
     exponent: Number(power) + 4 * (rest.length - fraction.length - 1),
   };
@@ -47,13 +47,13 @@ export function splitHexadecimal(text: ByteString): Hexadecimal | undefined {
 const EXPONENT_BIAS = 1023;
 const double = new DataView(new ArrayBuffer(8));
 
-/** Made of its bits, since `**` need not be exact. */
+/** Built from bits, because `**` need not be exact. */
 function powerOfTwo(exponent: number): number {
   double.setUint16(0, (exponent + EXPONENT_BIAS) << 4);
   return double.getFloat64(0);
 }
 
-/** Undefined also when out of range. Below 2^-1022 more than 53 bits are rounded twice. */
+/** Undefined if malformed or out of range. Below 2^-1022, more than 53 bits are rounded twice. */
 function hexadecimalDouble(text: ByteString): number | undefined {
   const parts = splitHexadecimal(text);
   if (parts === undefined) return undefined;

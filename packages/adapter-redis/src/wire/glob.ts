@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import { CommandError } from './errors.ts';
 
-/** Some 15 ms. */
+/** About 15 ms. */
 const STEPS_MAX = 1_500_000;
-/** To try a pattern at all. */
+/** Fixed steps per match. */
 const ATTEMPT_STEPS = 8;
 
 const STAR = 0x2a;
@@ -13,15 +13,15 @@ const ESCAPE = 0x5c;
 const END = -1;
 
 /**
- * Redis' glob patterns (KEYS, SCAN MATCH, PSUBSCRIBE): `*`, `?`, `[a-c]`, `[^x]`, backslash
- * escapes. Matches bytes, and backtracks to the last star only. Patterns and names come from
- * clients, so that all matches of one purpose share a Matcher, and with it a limit.
+ * Redis's glob patterns (KEYS, SCAN MATCH, PSUBSCRIBE): `*`, `?`, `[a-c]`, `[^x]` and backslash
+ * escapes. Matches bytes, and backtracks only to the last star. Clients control patterns and names,
+ * so all matches of one operation share a Matcher and its step limit.
  */
 export class Matcher {
-  /** About one for each character that was compared. */
+  /** About one per character compared. */
   steps = 0;
   readonly #stepsMax: number;
-  /** Called whenever a match is given up. */
+  /** Called whenever a match is abandoned at the step limit. */
   readonly #spent: (() => void) | undefined;
 
   constructor(stepsMax = STEPS_MAX, spent?: () => void) {
@@ -29,12 +29,12 @@ export class Matcher {
     this.#stepsMax = stepsMax;
   }
 
-  /** From then on nothing matches. */
+  /** Once true, nothing matches. */
   get isSpent(): boolean {
     return this.steps > this.#stepsMax;
   }
 
-  /** What they count in the budget of a transaction. */
+  /** The steps, converted to those of a transaction's budget. */
   get budgetSteps(): number {
     return this.steps >> 1;
   }
@@ -77,14 +77,14 @@ export class Matcher {
   }
 }
 
-/** Where what stands behind a star may begin: a plain character is found far sooner natively. */
+/** The next position that can match after a star. `indexOf` finds a literal much faster. */
 function nextStart(first: string, text: ByteString, from: number): number {
   if (first === '?' || first === '[' || first === '\\') return from;
   const found = text.indexOf(first, from);
   return found < 0 ? text.length : found;
 }
 
-/** The names that match any pattern, where no transaction counts the work. Throws CommandError. */
+/** Filters names outside a transaction's budget. Throws CommandError if that takes too long. */
 export function globFilter(
   patterns: readonly ByteString[],
   names: readonly ByteString[],
@@ -95,7 +95,7 @@ export function globFilter(
   throw new CommandError('ERR matching takes too long: use a simpler pattern');
 }
 
-/** Position in the pattern after the element at `p`; its complement unless that matches `char`. */
+/** The position after the pattern element at `p`, or its bitwise complement on a mismatch. */
 function matchOne(pattern: ByteString, p: number, code: number, char: number): number {
   switch (code) {
     case ANY:

@@ -5,10 +5,10 @@ const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
 const DIGITS_SAFE = 15;
 
-/** An integer of Redis: 64 bit, a number while that is exact, a bigint beyond. */
+/** A Redis integer of 64 bits: a number while that is exact, otherwise a bigint. */
 export type Integer = number | bigint;
 
-/** Strict as string2ll: no sign but `-`, no leading zeros or spaces, 64-bit range. */
+/** As strict as Redis's string2ll: no `+`, no leading zeros or spaces, 64-bit range. */
 export function parseInteger(text: ByteString): Integer | undefined {
   const negative = text.charCodeAt(0) === 0x2d;
   const start = negative ? 1 : 0;
@@ -47,7 +47,7 @@ export function addIntegers(a: Integer, b: Integer): Integer | undefined {
   return narrow(BigInt(a) + BigInt(b));
 }
 
-/** For counts, cursors and indexes: what is beyond 2^53 counts as 2^53. */
+/** For counts, cursors and indexes: clamps to the safe integer range. */
 export function clampInteger(value: Integer): number {
   if (typeof value === 'number') return value;
   return value < 0n ? Number.MIN_SAFE_INTEGER : Number.MAX_SAFE_INTEGER;

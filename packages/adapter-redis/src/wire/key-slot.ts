@@ -3,7 +3,7 @@ import type { ByteString } from '@lockstep/model';
 /** Hash slots of a Redis Cluster. */
 export const SLOTS = 16_384;
 
-/** CRC-16/XMODEM of the key, or of what stands between its first braces. */
+/** CRC-16/XMODEM of the key, or of its hash tag (the text between its first braces). */
 export function keySlot(key: ByteString): number {
   const open = key.indexOf('{');
   const close = open < 0 ? -1 : key.indexOf('}', open + 1);

@@ -3,7 +3,7 @@ import { pairsOf, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
-/** A new connection starts small, since most are idle; the chunk follows what a turn writes. */
+/** Chunks start small, since most connections are idle, and grow with the size of a batch. */
 const CHUNK_BYTES_MIN = 512;
 const CHUNK_BYTES_MAX = 16 * 1024;
 const ROOM_BYTES_MIN = 64;
@@ -13,8 +13,8 @@ const LF = 0x0a;
 const SPACE = 0x20;
 
 /**
- * Turns replies into bytes, corked: everything of one turn becomes one buffer. Taken bytes are
- * never written again; the rest of the chunk serves the next turn.
+ * Encodes replies into one buffer per batch. Bytes that were taken are never overwritten, and the
+ * next batch uses the rest of the chunk.
  */
 export class ReplyWriter {
   #buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES_MIN);
@@ -26,7 +26,6 @@ export class ReplyWriter {
     return this.#at - this.#taken;
   }
 
-  /** Bytes of the present chunk, and how far it has been filled. */
   get chunk(): { readonly size: number; readonly filled: number } {
     return { size: this.#buffer.length, filled: this.#at };
   }
@@ -53,7 +52,7 @@ export class ReplyWriter {
     else this.#resp2(reply);
   }
 
-  /** What another writer has made. */
+  /** Appends replies that another writer has encoded. */
   append(bytes: Buffer): void {
     this.#reserve(bytes.length);
     this.#at += bytes.copy(this.#buffer, this.#at);
@@ -161,7 +160,7 @@ export class ReplyWriter {
   /** A line break inside a one-line reply would let its text forge the next reply. */
   #oneLine(mark: string, text: ByteString): void {
     this.#line(mark, text);
-    // In the bytes: an error may repeat an argument, and replacing much in a string is slow.
+    // Replace in the buffer: an error may echo a long argument, and string replacement is slow.
     const buffer = this.#buffer;
     const end = this.#at - 2;
     for (let at = end - text.length; at < end; at++) {

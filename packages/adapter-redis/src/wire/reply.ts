@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 
 /**
- * A reply before it becomes bytes, the same for plain commands, MULTI and scripts. The common
- * kinds are bare values: number or bigint is an integer, string a bulk, null the null bulk, an
- * array an array. Whoever writes it picks RESP2 or RESP3.
+ * A reply before encoding, the same for plain commands, MULTI and scripts. The common kinds are
+ * bare values: a number or bigint is an integer, a string a bulk, null the null bulk, and an array
+ * an array. ReplyWriter encodes it as RESP2 or RESP3.
  */
 export type Reply =
   | number
@@ -45,7 +45,7 @@ export interface NullArrayReply {
 export interface MapReply {
   readonly kind: 'map';
   readonly items: readonly Reply[];
-  /** In RESP2 an array of pairs, as XREAD answers. */
+  /** An array of pairs in RESP2, as XREAD returns. */
   readonly paired?: true;
 }
 
@@ -93,11 +93,11 @@ export interface PushReply {
   readonly items: readonly Reply[];
 }
 
-/** Several replies to one command, one after another (SUBSCRIBE a b c); none at all when empty. */
+/** Zero or more consecutive replies to one command (SUBSCRIBE a b c). */
 export interface ManyReplies {
   readonly kind: 'many';
   readonly items: readonly Reply[];
-  /** The version at their place in an EXEC with HELLO; left out: that of the connection. */
+  /** Overrides the connection's protocol, for an EXEC that contains HELLO. */
   readonly protocol?: 2 | 3;
 }
 
@@ -129,7 +129,7 @@ export function isQueued(reply: Reply): reply is QueuedReply {
   return typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind === 'queued';
 }
 
-/** The items that each of `rows` is shown as, in one list: `flatMap` takes ten times as long. */
+/** Like `flatMap`, which is ten times slower. */
 export function flatItems<T, R extends Reply>(
   rows: Iterable<T>,
   shown: (row: T) => readonly R[],

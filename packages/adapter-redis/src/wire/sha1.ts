@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 
 /**
- * SHA-1 (FIPS 180-4, §6.1) in lower-case hex: the name of a script. Written out here because
+ * SHA-1 (FIPS 180-4, §6.1) in lower-case hex, which names a script. It is implemented here because
  * procedures are pure and may not call the platform's.
  */
 export function sha1(text: ByteString): ByteString {

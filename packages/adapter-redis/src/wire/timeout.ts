@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { CommandError } from './errors.ts';
 import { clampInteger, parseInteger } from './integer.ts';
 
-/** A timeout in whole milliseconds; throws when it is none. */
+/** Parses a timeout in whole milliseconds. Throws if it is invalid. */
 export function parseTimeoutMs(text: ByteString): number {
   const timeout = parseInteger(text);
   if (timeout === undefined)

@@ -1,10 +1,7 @@
-/**
- * What the port a client came in by looks like: a plain Redis, or, for clients configured for
- * those, a Sentinel or a node of a Redis Cluster with one shard.
- */
+/** A port's mode: standalone Redis, a Sentinel, or a node of a one-shard Redis Cluster. */
 export type Face = 'standalone' | 'sentinel' | 'cluster';
 
-/** A connection's bytes, as a session sees them; the listener puts a socket behind it. */
+/** A session's view of its connection. The listener implements it with a socket. */
 export interface Wire {
   /** `host:port` of both ends. */
   readonly address: string;
@@ -13,13 +10,13 @@ export interface Wire {
   readonly trusted?: boolean | undefined;
   /** For the audit log; see `describeSocket`. */
   origin?(): string;
-  /** What the port looks like that it came in by; left out: a plain Redis. */
+  /** The mode of the port. Default: `standalone`. */
   readonly face?: Face | undefined;
-  /** The one database of a port that is an instance for Redlock. */
+  /** The only database of a Redlock port. */
   readonly home?: number | undefined;
-  /** Takes over the bytes. */
+  /** Takes ownership of the bytes. */
   write(bytes: Uint8Array): void;
-  /** Closes after what was written. */
+  /** Closes after the written bytes are sent. */
   end(): void;
   destroy(): void;
   pause(): void;

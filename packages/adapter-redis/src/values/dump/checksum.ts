@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 
-/** CRC-64 of Jones, reflected, in two halves: low, high. */
+/** The Jones CRC-64 polynomial, reflected, as its low and high halves. */
 const POLYNOMIAL = [0xac4bc9b5, 0x95ac9329] as const;
 const lows = new Int32Array(256);
 const highs = new Int32Array(256);
@@ -20,7 +20,7 @@ for (let byte = 0; byte < 256; byte++) {
   highs[byte] = high;
 }
 
-/** Of the bytes before `end`, lowest byte first. */
+/** The CRC-64 of the bytes before `end`, little-endian. */
 export function checksum(bytes: ByteString, end: number): ByteString {
   let low = 0;
   let high = 0;

@@ -9,7 +9,7 @@ export function encodeFunctions(codes: readonly ByteString[]): ByteString {
   return withFooter(codes.map((code) => OPCODE + encodeString(code)).join(''));
 }
 
-/** Texts of the libraries in a payload; throws Redis' errors. */
+/** Returns the code of each library in a payload. Throws Redis's errors. */
 export function decodeFunctions(
   payload: ByteString,
   spend?: (steps: number) => void,

@@ -1,13 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import { ByteCursor, littleEndian, type PayloadReader, wellFormed } from './payload.ts';
 
-/** Redis keeps short rows of strings and integers in one string, and dumps that as it is. */
+/** Redis packs short sequences of strings and integers into one string, and dumps that as is. */
 
 const END = 0xff;
-/** In place of a count that takes more than 16 bits. */
+/** Marks a count that does not fit in 16 bits. */
 const UNCOUNTED = 0xffff;
 
-/** A size, `skipped` bytes, a count, items, an end mark. */
+/** Layout: size, `skipped` bytes, count, items, end marker. */
 function readPacked(
   reader: PayloadReader,
   skipped: number,
@@ -27,12 +27,12 @@ function readPacked(
   return items;
 }
 
-/** Since Redis 7, and in all streams. */
+/** The format of Redis 7 and later, and of all streams. */
 export function readListpack(reader: PayloadReader): ByteString[] {
   return readPacked(reader, 0, (cursor, first) => {
     const start = cursor.at - 1;
     const item = listpackItem(cursor, first);
-    // At the borders of its widths, releases differ in whether a zero leads.
+    // Where the length changes width, Redis releases differ in whether it has a leading zero.
     const back = backLength(cursor.at - start);
     const lead = cursor.byte();
     cursor.take(lead === 0 ? back.length : back.length - 1);
@@ -50,7 +50,7 @@ function listpackItem(cursor: ByteCursor, first: number): ByteString {
   return cursor.signed(first === 0xf4 ? 8 : first - 0xef);
 }
 
-/** The size of an item once more behind it, seven bits a byte, for whoever walks backwards. */
+/** An item's size, repeated after it at seven bits per byte, for backward traversal. */
 function backLength(size: number, hasLeadingZero = false): ByteString {
   let bytes = '';
   let rest = size;
@@ -60,10 +60,10 @@ function backLength(size: number, hasLeadingZero = false): ByteString {
   return String.fromCharCode(rest) + bytes;
 }
 
-/** Sizes for which Redis 7.0 takes a byte more than they need. */
+/** Sizes that Redis 7.0 encodes with one byte more than necessary. */
 const BORDERS = [0x3fff, 0x1f_ffff];
 
-/** Numbers are counts: of 31 bits, and not negative. */
+/** Numbers must be non-negative and fit in 31 bits. */
 export function encodeListpack(items: readonly (ByteString | number)[]): ByteString {
   const body = items
     .map(encodeItem)
@@ -83,7 +83,7 @@ function encodeItem(item: ByteString | number): ByteString {
   return `\xf0${littleEndian(length, 4)}${item}`;
 }
 
-/** Bytes of a ziplist's integers by their mark. */
+/** The size of a ziplist integer, by its encoding byte. */
 const INTEGER_BYTES = new Map([
   [0xfe, 1],
   [0xc0, 2],
@@ -92,7 +92,7 @@ const INTEGER_BYTES = new Map([
   [0xe0, 8],
 ]);
 
-/** Before Redis 7: each item begins with the size of the one before. */
+/** The format before Redis 7: each item starts with the size of the previous one. */
 export function readZiplist(reader: PayloadReader): ByteString[] {
   return readPacked(reader, 4, (cursor, before) => {
     if (before === 0xfe) cursor.take(4);

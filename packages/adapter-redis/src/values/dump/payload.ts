@@ -3,20 +3,19 @@ import { CommandError } from '../../wire/errors.ts';
 import { checksum } from './checksum.ts';
 
 /**
- * What DUMP and FUNCTION DUMP give: a piece of an RDB file, then the version of that format and a
- * CRC-64 of all before it. We write the version of Redis 7.0.
+ * A payload of DUMP or FUNCTION DUMP is a piece of an RDB file, the RDB version, and a CRC-64 of
+ * both. We write the version of Redis 7.0.
  */
 const VERSION = 10;
-/** That of Redis 8.8; Valkey 9 counts from elsewhere. */
+/** The RDB version of Redis 8.8. Valkey 9 has its own numbering. */
 const VERSION_MAX = 14;
 const VALKEY_VERSION = 80;
 const FOOTER_BYTES = 10;
 
-/** Of what is unpacked from one payload: a few bytes may stand for kilobytes. */
+/** Limits the unpacked size of a payload: a few bytes may expand to kilobytes. */
 export const PAYLOAD_BYTES_MAX = LIMITS.commandBytesMaxRedis;
 /** Strings and numbers in one payload. */
 const ITEMS_MAX = 100_000;
-/** Steps of the budget. */
 export const ITEM_STEPS = 8;
 export const BYTES_PER_STEP = 8;
 
@@ -25,18 +24,18 @@ export const BAD_FORMAT = 'ERR Bad data format';
 export const TOO_MUCH =
   'ERR the content of the DUMP payload is longer than 4 MiB or has more than 100000 items';
 
-/** Throws Redis' error for a payload that is not well formed. */
+/** Throws Redis's error for a malformed payload. */
 export function wellFormed(condition: boolean): asserts condition {
   if (!condition) throw new CommandError(BAD_FORMAT);
 }
 
-/** A body with what stands behind it. */
+/** Appends the version and the checksum. */
 export function withFooter(body: ByteString): ByteString {
   const summed = body + littleEndian(VERSION, 2);
   return summed + checksum(summed, summed.length);
 }
 
-/** The lowest bytes, four at most, of a number. */
+/** `size` is at most 4. */
 export function littleEndian(value: number, size: number): ByteString {
   let bytes = '';
   for (let i = 0; i < size; i++) bytes += String.fromCharCode((value >> (8 * i)) & 0xff);
@@ -63,7 +62,7 @@ export function encodeString(text: ByteString): ByteString {
   return String.fromCharCode(0xc0 + kind) + littleEndian(value, 1 << kind);
 }
 
-/** Bytes from front to back; reading behind the end throws. */
+/** Reads bytes in order. Reading past the end throws. */
 export class ByteCursor {
   readonly #bytes: ByteString;
   at = 0;
@@ -87,20 +86,20 @@ export class ByteCursor {
     return this.#bytes.slice(this.at - length, this.at);
   }
 
-  /** For what the store keeps: a mere slice would hold on to the whole payload. */
+  /** For data that will be stored: a slice would keep the whole payload in memory. */
   copy(length: number): ByteString {
     const text = this.take(length);
     return [text.slice(0, 1), text.slice(1)].join('');
   }
 
-  /** Lowest byte first; four bytes at most. */
+  /** Little-endian. `size` is at most 4. */
   unsigned(size: number): number {
     let value = 0;
     for (let i = 0; i < size; i++) value |= this.byte() << (8 * i);
     return value >>> 0;
   }
 
-  /** Lowest byte first, as decimal text; four bytes at most, or eight. */
+  /** Little-endian, returned as decimal text. `size` is at most 4, or 8. */
   signed(size: number): ByteString {
     if (size === 8) return String(BigInt(this.unsigned(4)) + (BigInt(this.unsigned(4) | 0) << 32n));
     const spare = 32 - 8 * size;
@@ -114,7 +113,7 @@ export class ByteCursor {
   }
 }
 
-/** The body of a payload whose footer is right. `spend` is told of work before it is done. */
+/** Checks a payload's footer and reads its body. Calls `spend` before doing the work. */
 export class PayloadReader extends ByteCursor {
   readonly #spend: ((steps: number) => void) | undefined;
   #bytesLeft = PAYLOAD_BYTES_MAX;
@@ -132,7 +131,7 @@ export class PayloadReader extends ByteCursor {
     }
   }
 
-  /** Counts an item, and bytes that it has without their standing in the payload. */
+  /** Counts one item, and the `bytes` that it expands to beyond the payload. */
   count(bytes = 0): void {
     this.#bytesLeft -= bytes;
     if (--this.#itemsLeft < 0 || this.#bytesLeft < 0) throw new CommandError(TOO_MUCH);
@@ -152,7 +151,7 @@ export class PayloadReader extends ByteCursor {
     return length;
   }
 
-  /** Plain, an integer, or compressed. */
+  /** Reads a plain, integer-encoded or compressed string. */
   string(): ByteString {
     const first = this.byte();
     if (first === 0xc3) {
@@ -165,7 +164,7 @@ export class PayloadReader extends ByteCursor {
     return isInteger ? this.signed(1 << (first - 0xc0)) : this.copy(this.length(first));
   }
 
-  /** A length and so many things, each of which counts as an item. */
+  /** Reads a count, then that many values. `read` must count each as an item. */
   several<T>(read: () => T): T[] {
     const things: T[] = [];
     for (let left = this.length(); left > 0; left--) things.push(read());
@@ -173,7 +172,7 @@ export class PayloadReader extends ByteCursor {
   }
 }
 
-/** LZF: runs of literals, and references to what came before. */
+/** LZF: runs of literals, and back-references. */
 function decompress(packed: ByteCursor, size: number): ByteString {
   const output = new Uint8Array(size);
   let written = 0;

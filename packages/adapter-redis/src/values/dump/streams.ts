@@ -14,7 +14,6 @@ import {
 
 type Entry = readonly [id: StreamId, fields: readonly ByteString[]];
 
-/** A stream outside of the store. */
 export interface DumpedStream {
   readonly kind: 'stream';
   readonly entries: readonly Entry[];
@@ -33,7 +32,7 @@ function halves(id: StreamId): readonly [ms: bigint, sequence: bigint] {
   return [cursor.bigEndian(8), cursor.bigEndian(8)];
 }
 
-/** As Redis 7.0 has it, with a node for each entry. */
+/** The layout of Redis 7.0, with one node per entry. */
 export function encodeStream({ entries, marks }: DumpedStream): ByteString {
   const nodes = entries.map(([id, fields]) => {
     const names = fields.filter((_, i) => i % 2 === 0);
@@ -48,7 +47,7 @@ export function encodeStream({ entries, marks }: DumpedStream): ByteString {
   return [encodeLength(nodes.length), ...nodes, ...numbers].join('');
 }
 
-/** `release`: the major version of Redis that brought the layout. */
+/** `release` is the major version of Redis that introduced the layout. */
 export function readStream(reader: PayloadReader, release: 5 | 7 | 8): DumpedStream {
   const entries = reader.several(() => readNode(reader)).flat();
   const readId = () => makeId(BigInt(reader.longLength()), BigInt(reader.longLength()));
@@ -61,7 +60,7 @@ export function readStream(reader: PayloadReader, release: 5 | 7 | 8): DumpedStr
   wellFormed(entries.every(([id], i) => id > (entries[i - 1]?.[0] ?? LOWEST_ID) && id <= lastId));
   if (reader.length() > 0) throw new CommandError(HAS_GROUPS);
   if (release === 8) {
-    // Two limits of idempotent producers, how many there are, two counters.
+    // Idempotent producers: two limits, the number of producers, then two counters.
     const [, , producers] = Array.from({ length: 3 }, () => reader.length());
     if (producers !== 0) throw new CommandError(HAS_GROUPS);
     reader.length();
@@ -70,7 +69,6 @@ export function readStream(reader: PayloadReader, release: 5 | 7 | 8): DumpedStr
   return { kind: 'stream', entries, marks: { length, lastId, deletedId, added } };
 }
 
-/** The items of a node from front to back. */
 class NodeCursor {
   readonly #items: readonly ByteString[];
   #at = 0;
@@ -96,7 +94,7 @@ class NodeCursor {
   }
 }
 
-/** An ID and names of fields, then entries that tell how they differ from these. */
+/** A node has a base ID and field names, then entries encoded relative to them. */
 function readNode(reader: PayloadReader): Entry[] {
   const first = reader.string();
   wellFormed(first.length === ID_BYTES);

@@ -12,14 +12,14 @@ import {
 } from './payload.ts';
 import { type DumpedStream, encodeStream, readStream } from './streams.ts';
 
-/** A value outside of the store. */
+/** A value with all its elements, independent of the store. */
 export type Dumped =
   | StringValue
   | { readonly kind: 'list'; readonly items: readonly ByteString[] }
   | { readonly kind: NamedKind; readonly elements: readonly Element[] }
   | DumpedStream;
 
-/** The types of RDB files that we write: the plainest of each kind. */
+/** The RDB types that we write: the simplest for each kind. */
 const TYPES = { string: 0, list: 1, set: 2, hash: 4, zset: 5, stream: 19 } as const;
 
 const double = new DataView(new ArrayBuffer(8));
@@ -75,7 +75,7 @@ function paired(kind: 'hash' | 'zset', items: readonly ByteString[]): Dumped {
   return named(kind, elements);
 }
 
-/** One long item, or a listpack. */
+/** A node is one long item or a listpack. */
 function readListNode(reader: PayloadReader): ByteString[] {
   const container = reader.length();
   wellFormed(container === 1 || container === 2);
@@ -86,7 +86,7 @@ const strings = (reader: PayloadReader) => reader.several(() => reader.string())
 const scored = (reader: PayloadReader) =>
   reader.several(() => ({ name: reader.string(), value: readScore(reader) }));
 
-/** By type: what Redis has written for our kinds since 4.0, but hashes whose fields expire. */
+/** By RDB type: all that Redis 4.0 and later write for our kinds, except expiring hash fields. */
 const READERS: Readonly<Record<number, (reader: PayloadReader) => Dumped>> = {
   0: (reader) => ({ kind: 'string', text: reader.string() }),
   1: (reader) => list(strings(reader)),
