@@ -43,6 +43,10 @@ class Attempt {
         return answer;
       });
   }
+
+  get holds(): boolean {
+    return this.answer !== undefined && !(this.answer instanceof Error);
+  }
 }
 
 /** Its methods throw if the outcome is neither Works nor Refused. */
@@ -87,7 +91,7 @@ export class Cell {
       await this.#overlap(other, 'lets the other hold beside it');
       this.#checkRises(token);
       if (this.#row.renews !== false) await orFail(this.#renewal(first), 'does not renew');
-      if (other.answer !== undefined) throw new Error('does not keep the other waiting');
+      if (other.holds) throw new Error('lets the other hold beside it');
       if ((await this.#tokenOf(first)) !== this.#lastToken)
         throw new Error('its token changes while it holds');
       await orFail(first.release(), 'cannot release');
@@ -124,8 +128,7 @@ export class Cell {
     };
     await orFail(arrives(), 'a contender is neither queued nor refused');
     await Promise.race([contender.answered, sleep(OVERLAP_MS)]);
-    const { answer } = contender;
-    if (answer !== undefined && !(answer instanceof Error)) throw new Error(fault);
+    if (contender.holds) throw new Error(fault);
   }
 
   /** Returns when the server reports more time left than it did before. */

@@ -11,8 +11,8 @@ export const OPPONENTS = {
 } as const satisfies Record<string, Protocol>;
 export type Opponent = keyof typeof OPPONENTS;
 
-/** The TTL of a lock that its library renews by itself. `consul lock` has this one built in. */
-export const SESSION_MS = 15_000;
+/** The TTL of a lock that its library renews by itself. A cell waits for one renewal. */
+export const SESSION_MS = 30_000;
 /** The TTL of a lock that the test renews. A waiter that sleeps it out counts as hanging. */
 export const LEASE_MS = 180_000;
 /** The pause in a loop around a call that tries only once. */

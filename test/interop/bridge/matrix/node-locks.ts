@@ -44,6 +44,8 @@ async function lockAcquire(stage: Stage, name: string, ...options: string[]): Pr
   return { token, renew: () => send('EXTEND', 'PX', LEASE_MS), release: () => send('RELEASE') };
 }
 
+const TTL = { ttl: SESSION_MS };
+
 const SEMAPHORE_OPTIONS = {
   lockTimeout: SESSION_MS,
   refreshInterval: SESSION_MS / 3,
@@ -108,9 +110,9 @@ export const NODE_LOCKS = {
     await campaign.wait();
     return { release: () => campaign.resign() };
   },
-  'client/lock': async (stage, name) => (await lockstep(stage)).lock(name),
-  'client/campaign': async (stage, name) => (await lockstep(stage)).campaign(name, 'node'),
-  'client/semaphore': async (stage, name) => (await lockstep(stage)).semaphore(name, 2),
+  'client/lock': async (stage, name) => (await lockstep(stage)).lock(name, TTL),
+  'client/campaign': async (stage, name) => (await lockstep(stage)).campaign(name, 'node', TTL),
+  'client/semaphore': async (stage, name) => (await lockstep(stage)).semaphore(name, 2, TTL),
   async consul(stage, key) {
     const [host, port] = stage.addresses.Consul.split(':');
     const { kv, session } = new Consul({ host, port: Number(port) });

@@ -116,7 +116,7 @@ export const ROWS: readonly Row[] = [
   redis('redsync', { '4.18': R.go }, { Mutex: 'redsync' }, { pollMs: 250 }),
   redis('bsm/redislock', { '0.10': R.go }, { Obtain: 'redislock' }, LOOP),
   redis('rueidislock', { '1.0': R.go },
-    { 'KeyMajority: 1': 'rueidislock/1' },
+    { 'KeyMajority: 1': 'rueidislock/1', 'KeyMajority: 2': 'rueidislock/2' },
     { place: 'rueidislock:0:NAME' }),
   redis('Redisson', REDISSON, named('', 'getLock getFencedLock getMultiLock')),
   redis('Redisson', REDISSON, named('', 'getSpinLock'), { pollMs: 128 }),

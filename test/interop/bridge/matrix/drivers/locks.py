@@ -127,7 +127,7 @@ def aioredlock(name: str) -> Hold:
 
 def portalocker(name: str) -> Hold:
     host, port = host_and_port(REDIS)
-    lock = load("portalocker").RedisLock(name, redis_kwargs={"host": host, "port": port})
+    lock = load("portalocker").RedisLock(name, unavailable_timeout=SESSION, redis_kwargs={"host": host, "port": port})
     return Hold(acquired(lock, check_interval=POLL).release)
 
 
