@@ -20,7 +20,7 @@ import { plainAddress } from './wire/addresses.ts';
 import { subjectNames } from './wire/subject-name.ts';
 import type { Wire } from './wire/wire.ts';
 
-/** Gauges, and counters since the door was opened. */
+/** Gauges, and counters since the server started. */
 export interface DoorCounts {
   readonly connections: number;
   readonly watches: number;
@@ -30,26 +30,22 @@ export interface DoorCounts {
   readonly authFailures: number;
 }
 
-/** A door that is open. */
 export interface ZooKeeperDoor {
-  /** `host:port` it listens on, the port as chosen. */
+  /** The `host:port` that it listens on, with the actual port if 0 was requested. */
   readonly address: string;
-  /** For metrics. */
   counts(): DoorCounts;
-  /** Stops listening and closes every connection; sessions live on until they expire. */
-  /** Takes nothing new, answers what is in flight and closes each connection behind its last
-   * reply; sessions live on and go to other members. Done when the last connection is gone. */
+  /**
+   * Stops accepting requests, and closes each connection after its last reply. Sessions stay alive
+   * and move to other members. Calls `done` when the last connection has closed.
+   */
   drain(done: () => void): void;
   close(done: () => void): void;
 }
 
-/** End of the present call-back: all frames of one read or one apply pass leave as one write. */
+/** Runs after the current callback, so all frames of one read or apply pass go out in one write. */
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
-/**
- * Opens the ZooKeeper port. Fails with ADDRESS_IN_USE or INVALID_OPTION; otherwise `done` gets the
- * open door.
- */
+/** Opens the ZooKeeper port. Fails with ADDRESS_IN_USE or INVALID_OPTION. */
 export function startZookeeperDoor(
   options: ZooKeeperDoorOptions,
   done: (error: LockstepError | undefined, door?: ZooKeeperDoor) => void,
@@ -125,7 +121,7 @@ function attach(door: Door, socket: Socket, clientAuth: ClientAuth): void {
   }
   socket.on('data', (chunk) => session.receive(chunk));
   socket.on('drain', () => session.drained());
-  // The error itself says nothing that the close after it does not.
+  // A socket error is handled like any other disconnect.
   socket.on('error', () => session.close());
   socket.on('close', () => session.close());
 }

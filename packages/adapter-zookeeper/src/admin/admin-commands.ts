@@ -30,9 +30,9 @@ const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
   Symbol.iterator in answer;
 
 /**
- * JSON text of a command of ZooKeeper's AdminServer, by its name or one of its short ones.
- * Session ids are numbers there, too long for JavaScript's, so they go in as written. An answer
- * whose length depends on the store comes as work to be done in slices.
+ * Runs an AdminServer command, given by name or alias, and returns its JSON. Session ids are JSON
+ * numbers too large for a JavaScript number, so they are written from bigints. An answer that grows
+ * with the store is returned as sliced work.
  */
 export function beginCommand(
   name: string,
@@ -52,7 +52,7 @@ export function beginCommand(
   })();
 }
 
-/** The whole text at once. */
+/** Like `beginCommand`, but runs sliced work to completion. */
 export function answerCommand(name: string, door: Door, query: URLSearchParams): string {
   const answer = beginCommand(name, door, query);
   return typeof answer === 'string' ? answer : Buffer.concat(runWhole(answer)).toString();
@@ -198,7 +198,7 @@ function serverStats(door: Door): Answer {
   };
 }
 
-/** Server ids are numbers in JSON. */
+/** AdminServer writes server ids as JSON numbers. */
 const serverIdOf = (door: Door, member: MemberId): number =>
   Number(serverOf(door, member)?.id ?? member);
 
@@ -234,7 +234,7 @@ function resetObservers({ settings, statistics }: Door): Answer {
   return {};
 }
 
-/** Both are -1 before the first, as in ZooKeeper. */
+/** Both fields are -1 before the first checkpoint, as in ZooKeeper before its first snapshot. */
 function lastSnapshot({ settings }: Door): Answer {
   const { zxid = -1, timestamp = -1 } = settings.replication?.lastSnapshot ?? {};
   return { zxid: BigInt.asUintN(64, BigInt(zxid)).toString(16), timestamp };
@@ -285,7 +285,7 @@ function addressesOf(door: Door, member: MemberId): Answer {
   };
 }
 
-/** The one command that takes an argument; as `stmk` it is kept and traces nothing. */
+/** Like `stmk`, this only stores the mask. Nothing is traced. */
 function setTraceMask(door: Door, query: URLSearchParams): Answer {
   const mask = query.get('traceMask') ?? '';
   if (!/^-?\d{1,18}$/.test(mask)) {
@@ -310,7 +310,7 @@ function zabState(door: Door): Answer {
   };
 }
 
-/** By the names that AdminServer gives them; its index page lists them in this order. */
+/** The commands by AdminServer's names, in the order of its index page. */
 export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ['configuration', configuration],
   [

@@ -13,9 +13,8 @@ const METRICS = '/metrics';
 const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
- * What ZooKeeper answers over HTTP, the same on each port: AdminServer's commands below
- * `/commands`, and `/metrics` for Prometheus. GET only; nothing here changes data. On an error
- * none stays open.
+ * Serves AdminServer's commands under `/commands`, and `/metrics` for Prometheus, on each address.
+ * Only GET is accepted, and no command changes data. If one address fails, all servers are closed.
  */
 export function startAdminServers(
   door: Door,

@@ -3,10 +3,10 @@ import type { Door } from '../session/door.ts';
 
 const MEBIBYTE = 1024 * 1024;
 
-/** Where Java has another name for a processor. */
+/** Architectures that Java names differently from Node.js. */
 const PROCESSORS: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'aarch64' };
 
-/** What `envi` tells of the process, under ZooKeeper's keys where there is something to tell. */
+/** The output of `envi`, with ZooKeeper's keys where they apply. */
 export function environmentOf({ settings }: Door): Record<string, string> {
   return {
     'zookeeper.version': settings.version,
@@ -18,7 +18,7 @@ export function environmentOf({ settings }: Door): Record<string, string> {
   };
 }
 
-/** Those of Java's system properties that any process has. */
+/** The Java system properties that also apply to a Node.js process. */
 export function systemProperties(): Record<string, string> {
   return {
     'node.version': process.version,

@@ -13,12 +13,12 @@ import { serverMode, serverOf } from './server-mode.ts';
 
 type Word = (door: Door, argument: Buffer) => WordAnswer;
 
-/** Answered whatever the state of the member. */
+/** Words that are answered even while the member is not serving requests. */
 const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'dirs']);
 
 /**
- * The answer to a four-letter word on a fresh connection; undefined when it is none, so that its
- * bytes count as a frame length.
+ * Answers a four-letter word on a new connection. Returns undefined for an unknown word; the caller
+ * then reads the bytes as a frame length.
  */
 export function answerWord(word: string, door: Door, argument: Buffer): WordAnswer | undefined {
   const answer = WORDS.get(word);
@@ -31,7 +31,7 @@ export function answerWord(word: string, door: Door, argument: Buffer): WordAnsw
   return answer(door, argument);
 }
 
-/** What clients may do here; undefined: nothing. Who only reads looks for `rw` elsewhere. */
+/** The answer to `isro`; undefined when not serving. Read-only clients search for `rw`. */
 function access({ isReadOnly, settings }: Door): 'ro' | 'rw' | undefined {
   if (isReadOnly) return 'ro';
   const { serving, inContact } = settings.replica;
@@ -41,7 +41,6 @@ function access({ isReadOnly, settings }: Door): 'ro' | 'rw' | undefined {
 const lines = (list: readonly string[]): string => `${list.join('\n')}\n`;
 const hex = (value: number | bigint): string => `0x${value.toString(16)}`;
 
-/** Lines, or lists of them at any depth. */
 type Lines = string | readonly Lines[];
 
 function* eachLine(list: readonly Lines[]): Generator<string, void> {
@@ -77,7 +76,7 @@ function serverLines(door: Door): string[] {
   ];
 }
 
-/** Up to four places, at least one, as Java prints it. */
+/** Formats like Java: one to four decimal places. */
 function decimal(value: number): string {
   const text = String(fourPlaces(value));
   return text.includes('.') ? text : `${text}.0`;
@@ -85,7 +84,7 @@ function decimal(value: number): string {
 
 const addressOf = ({ wire }: Session): string => `/${wire.address}:${wire.port}`;
 
-/** Address and packets; whether it is being read stands in the brackets. */
+/** Address and packet counts. The number in brackets is 1 while the session is open. */
 function connectionHead(session: Session): string {
   const { received, sent } = session.statistics;
   const reading = session.isOpen ? 1 : 0;
@@ -124,7 +123,7 @@ function* cons(door: Door): Sliced<Buffer[]> {
   return yield* manyLines([rows, '']);
 }
 
-/** As Java prints a long of -1. */
+/** Java prints a long of -1 in hex as sixteen `f`s. */
 const hexOrNone = (zxid: number): string => (zxid < 0 ? `0x${'f'.repeat(16)}` : hex(zxid));
 
 function conf(door: Door): string {
@@ -148,7 +147,7 @@ function conf(door: Door): string {
   const members = memberLines(state, settings.ensemble);
   if (members.length === 0) return lines(pairs);
   const version = `version=${configVersion(state).toString(16)}`;
-  // What follows is the text of a node, which no line end closes.
+  // The rest is the text of `/zookeeper/config`, which has no final newline.
   return lines([...pairs, ...peerPairs(door), 'membership: ', ...members]) + version;
 }
 
@@ -182,7 +181,7 @@ function sessionName(watcher: Watcher): string {
   return watcher instanceof Session ? hex(watcher.sessionId) : '0x0';
 }
 
-/** Sessions with the paths they watch; costs as much as there are watches, so off by default. */
+/** Watched paths by session. Off by default, because its cost grows with the number of watches. */
 function* wchc(door: Door): Sliced<Buffer[]> {
   const rows: Lines[] = [];
   for (const [watcher, paths] of yield* door.watches.byWatcher()) {
@@ -191,7 +190,7 @@ function* wchc(door: Door): Sliced<Buffer[]> {
   return yield* manyLines([rows, '']);
 }
 
-/** The same by path. */
+/** Watching sessions by path. */
 function* wchp(door: Door): Sliced<Buffer[]> {
   const rows: Lines[] = [];
   for (const [path, watchers] of yield* door.watches.byPath()) {
@@ -226,7 +225,7 @@ function* dump(door: Door): Sliced<Buffer[]> {
   ]);
 }
 
-/** How long a connection may stay silent, or take for its handshake. */
+/** Time until an idle connection's session expires, or until its handshake times out. */
 function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Session): number {
   const { clock, handshakeTimeoutMs } = door.settings;
   return isOpen
@@ -234,7 +233,7 @@ function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Se
     : openedMs + handshakeTimeoutMs - clock.wallMs();
 }
 
-/** What ends by itself, by the second in which it does; `of` gives the time left and a line. */
+/** Groups items by the second in which they expire. `of` returns an item's time left and line. */
 function* expiries<T>(
   what: string,
   { settings }: Door,
@@ -283,7 +282,7 @@ const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ['dump', dump],
   ['dirs', dirs],
   ['hash', (door) => lines([`${door.zxid.toString(16)}: ${digestOf(door)}`])],
-  // Kept for scripts that set it and look whether it was set: nothing here is traced by a mask.
+  // The mask is stored for scripts that set it and read it back. Nothing is traced.
   ['gtmk', (door) => String(door.traceMask)],
   [
     'stmk',
@@ -308,5 +307,4 @@ const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ],
 ]);
 
-/** All that are answered where they are allowed. */
 export const FOUR_LETTER_WORDS: readonly string[] = [...WORDS.keys()];

@@ -7,7 +7,7 @@ import { EventType } from '../wire/opcodes.ts';
 import type { MetricFamily } from './prometheus.ts';
 import { peerState, serverMode } from './server-mode.ts';
 
-/** One thing that is measured, under ZooKeeper's own name; `mntr` puts `zk_` before it. */
+/** A metric under ZooKeeper's name. `mntr` adds the prefix `zk_`. */
 export type Measure =
   | { readonly name: string; readonly kind: 'text'; readonly value: string }
   | { readonly name: string; readonly kind: 'gauge' | 'counter'; readonly value: number }
@@ -15,11 +15,11 @@ export type Measure =
       readonly name: string;
       readonly kind: 'summary';
       readonly values: Distribution;
-      /** With quantiles beyond the median. */
+      /** Latencies also report quantiles above the median. */
       readonly isLatency: boolean;
     };
 
-/** Whatever ZooKeeper measures and this door has too. */
+/** The ZooKeeper metrics that have an equivalent here. */
 function measuresOf(door: Door): Measure[] {
   const text = { kind: 'text' } as const;
   const mode = serverMode(door);
@@ -70,13 +70,13 @@ function gauges(door: Door): Record<string, number> {
   };
 }
 
-/** The state of all doors in one number, which fits a long of Java's without its sign. */
+/** The state hash, which covers all protocols, cut to a non-negative Java long. */
 export const digestOf = ({ state }: Door): bigint =>
   BigInt.asUintN(63, BigInt(`0x${state.stateHash()}`));
 
 export const fourPlaces = (value: number): number => Math.round(value * 10_000) / 10_000;
 
-/** Where the operating system tells: open files of this process, and how many it may open. */
+/** Empty if the operating system does not report open files. */
 function fileDescriptors(): Record<string, number> {
   const open = openFiles();
   if (open === undefined) return {};
@@ -95,7 +95,7 @@ function leaderGauges(door: Door): Record<string, number> {
   const followers = peers.filter(({ id }) => voters.includes(id)).length;
   return {
     learners: peers.length,
-    // The name of 3.4 and 3.5, which many scripts still look for.
+    // ZooKeeper 3.4 and 3.5 use this name, and many scripts still read it.
     followers,
     synced_followers: votes,
     synced_non_voting_followers: 0,
@@ -132,7 +132,7 @@ function counters({ statistics, settings, availability }: Door): Record<string, 
     proposal_count: statistics.proposalSizes.count,
     commit_count: commitIndex,
     revalidate_count: statistics.revalidationsLed,
-    // Their watches go at once.
+    // Equal, because a closed connection's watches are removed at once.
     dead_watchers_queued: statistics.deadWatchers,
     dead_watchers_cleared: statistics.deadWatchers,
     request_throttle_wait_count: statistics.throttleWaits,
@@ -169,9 +169,7 @@ function summaries({ statistics, availability, settings }: Door): Measure[] {
   ];
 }
 
-// ---- how they are written ------------------------------------------------------------------
-
-/** Names and values as `mntr` and the command `monitor` list them, summaries in their parts. */
+/** Names and values for `mntr` and the `monitor` command. A summary becomes several rows. */
 export function flatMeasures(door: Door): [string, string | number][] {
   return measuresOf(door).flatMap((measure): [string, string | number][] => {
     const { name } = measure;
@@ -197,7 +195,7 @@ export function flatMeasures(door: Door): [string, string | number][] {
 const quantileName = (share: number, name: string): string =>
   `p${String(share * 100).replace('.', '')}_${name}`;
 
-/** What Prometheus scrapes, under the names of ZooKeeper's own exporter. */
+/** The metrics for Prometheus, named as in ZooKeeper's own exporter. */
 export function metricFamilies(door: Door): MetricFamily[] {
   return measuresOf(door).flatMap((measure): MetricFamily[] => {
     if (measure.kind === 'text') return [];

@@ -2,10 +2,10 @@ import { existsSync, readdirSync } from 'node:fs';
 import type { MetricFamily, Sample } from './prometheus.ts';
 
 const THREADS = '/proc/self/task';
-/** A sample of Node.js with at most one label: name, label value, value. */
+/** Matches a Node.js sample with at most one label. Groups: name, label value, value. */
 const NODE_SAMPLE = /^(nodejs_\w+)(?:\{\w+="([^"]*)"\})? (\S+)$/gm;
 
-/** Heap, collections and threads where dashboards look for a JVM's, from the member's metrics. */
+/** Reports heap, GC and threads under the JVM metric names that ZooKeeper dashboards query. */
 export function runtimeFamilies(memberMetrics: string): MetricFamily[] {
   const lines = [...memberMetrics.matchAll(NODE_SAMPLE)];
   const renamed = (from: string, label: string, fixed?: string, suffix = ''): Sample[] =>

@@ -2,10 +2,10 @@ import type { MemberId } from '@lockstep/model';
 import type { Door } from '../session/door.ts';
 import { type Server, serversOf } from '../state/cluster-config.ts';
 
-/** What a tool for ZooKeeper calls the member's role. */
+/** The member's role in ZooKeeper's terms. */
 export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 'read-only';
 
-/** The same in the words of `mntr`; undefined where ZooKeeper has none. */
+/** `peer_state` of `mntr`; undefined for modes in which ZooKeeper reports none. */
 export function peerState(mode: ServerMode): string | undefined {
   if (mode === 'leader') return 'leading - broadcast';
   if (mode === 'follower') return 'following - broadcast';

@@ -34,7 +34,6 @@ export class Batches<T> {
     return full;
   }
 
-  /** All remaining batches. */
   takeRest(): Uint8Array[] {
     this.#closeBatch();
     return this.takeFull();

@@ -33,7 +33,7 @@ export type CopyPhase = 'copying' | 'verifying' | 'checking the source';
 
 export interface CopyOptions {
   readonly replace: boolean;
-  /** Gets the zxid at which the copy starts. Left out: every node is copied as persistent. */
+  /** Called with the zxid at which the copy starts. If omitted, all nodes become persistent. */
   readonly readTypes?: ((zxid: Revision) => Promise<NodeTypes>) | undefined;
   readonly progress?: (phase: CopyPhase, nodes: number) => void;
 }
@@ -52,7 +52,7 @@ export class CopyReport {
   /** Nodes that were written during the copy. A change of an ACL leaves no trace here. */
   readonly changed = new Finding();
   readonly ephemerals = new Finding();
-  /** These three were left out with all their descendants. */
+  /** Nodes with one of these three findings were skipped, with all their descendants. */
   readonly unreadable = new Finding();
   readonly maskedAcls = new Finding();
   readonly unsupported = new Finding();
@@ -66,7 +66,7 @@ export class CopyReport {
   }
 }
 
-/** Data that is requested at once, unless one node has more. */
+/** Limit on the data requested at once. The last node of a group may exceed it. */
 const DATA_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Copies the tree of a running ZooKeeper, then checks the cluster and the source against it. */
@@ -84,7 +84,7 @@ class LiveCopy implements Visitor {
   readonly #system = new SystemNodes();
   readonly #nodes = new Batches(writeImportedNode);
   readonly #types = new Batches(writeImportedType);
-  /** Of the nodes as they were sent, and of the stats as the source showed them. */
+  /** Checksums of the nodes sent to the cluster, and of the stats read from the source. */
   readonly #sent = new TreeChecksum();
   readonly #stats = new TreeChecksum();
   #knownTypes: NodeTypes | undefined;
@@ -164,7 +164,7 @@ class LiveCopy implements Visitor {
     for (const batch of batches) {
       await this.#writing;
       this.#writing = this.#target.addNodes(batch);
-      // The failure is thrown where the next batch waits for this one.
+      // Prevents an unhandled rejection. The next `await` of this promise throws the error.
       this.#writing.catch(() => undefined);
     }
   }

@@ -10,7 +10,7 @@ export interface Reply {
   readonly body: Buffer;
 }
 
-/** A request that was written, or a run of them. Replies arrive in the order of the requests. */
+/** One or more requests that await replies. Replies arrive in request order. */
 interface Pending {
   readonly count: number;
   readonly frames: Buffer[];
@@ -20,13 +20,13 @@ interface Pending {
 
 const SESSION_TIMEOUT_MS = 30_000;
 const SILENCE_MS_MAX = 60_000;
-/** The reply that lists ten million children. */
+/** Large enough for a reply that lists ten million children. */
 const FRAME_BYTES_MAX = 512 * 1024 * 1024;
 const CONNECT_RESPONSE_BYTES_MAX = 64;
 const REPLY_HEADER_BYTES = 16;
 const MULTI_HEADER_BYTES = 9;
 export const STAT_BYTES = 68;
-/** Of the paths in one request, far below the default `jute.maxbuffer`. */
+/** Limit on the path bytes in one request, far below the default `jute.maxbuffer`. */
 const MULTI_READ_BYTES_MAX = 256 * 1024;
 const NOT_ZOOKEEPER = "it does not answer like ZooKeeper's client port";
 
@@ -72,7 +72,7 @@ export class SourceConnection {
     throw this.#fail(new Error('it refused digest authentication'));
   }
 
-  /** Sends one request for each path at once. */
+  /** Sends one request for each path, pipelined. */
   async ask(type: OpCode, paths: readonly ByteString[]): Promise<Reply[]> {
     if (paths.length === 0) return [];
     const frames = new FrameWriter();
@@ -88,7 +88,9 @@ export class SourceConnection {
     }));
   }
 
-  /** The replies to getData. ZooKeeper's cost is mostly per request, so they may share one. */
+  /**
+   * Sends getData for each path. Prefers multiRead, since ZooKeeper's cost is mostly per request.
+   */
   async readData(paths: readonly ByteString[]): Promise<Reply[]> {
     const isShort = paths.reduce((sum, path) => sum + path.length, 0) <= MULTI_READ_BYTES_MAX;
     const replies = this.hasMultiRead && isShort ? await this.#multiRead(paths) : undefined;

@@ -14,23 +14,23 @@ export interface SourceNode {
   readonly path: ByteString;
   readonly acl: Acl;
   readonly stat: Stat;
-  /** The stat as it came. */
+  /** The stat in its wire encoding. */
   readonly statBytes: Buffer;
 }
 
 export interface Visitor {
-  /** Gets nodes whose parents it has had. Returns those whose children it wants too. */
+  /** Parents are visited before their children. Returns the nodes to descend into. */
   visit(nodes: SourceNode[]): Promise<readonly SourceNode[]> | readonly SourceNode[];
   /** The session may not read this node, or may not list its children. */
   denied(path: ByteString): void;
 }
 
-/** Requests in flight. ZooKeeper stops reading at 1,000 from all its clients. */
+/** Requests in flight. ZooKeeper stops reading at 1,000 outstanding requests of all clients. */
 const WINDOW = 500;
-/** Names that are listed in one round, unless one node has more children. */
+/** Limit on the child names listed in one round. The last parent may exceed it. */
 const NAMES_MAX = 20_000;
 
-/** The children of a node, kept as the reply's bytes until their turn. */
+/** A node's children that are not visited yet, kept as the bytes of the reply. */
 interface Listing {
   readonly parent: ByteString;
   readonly names: JuteReader;

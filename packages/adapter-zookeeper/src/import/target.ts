@@ -42,9 +42,9 @@ export class ImportRefusal extends Error {
   override name = 'ImportRefusal';
 }
 
-/** Path and data of one node: as much as the largest request, see `jute.maxbuffer`. */
+/** Limit on a node's path and data: the largest request size (see `jute.maxbuffer`). */
 export const NODE_BYTES_MAX = 4_000_000;
-/** With room for the stat and the ACL of such a node. */
+/** Leaves room for the stat and the ACL of the largest node. */
 export const BATCH_BYTES_MAX = 4_150_000;
 
 /**
@@ -102,7 +102,7 @@ export class ReplicaImportTarget implements ImportTarget {
       if (problem !== undefined) throw cannotImport(node.path, problem);
       zxid = Math.max(zxid, newestZxid(node));
     }
-    // No client may see a node from the future.
+    // Raise the revision first: no client may see a node with a zxid above the current one.
     if (zxid >= this.#replica.state.revision) await this.raiseRevision(zxid);
     const conflict = (await this.#submit(importNodesCommand(batch))) as ImportConflict | undefined;
     if (conflict !== undefined) throw cannotImport(conflict.path, CONFLICTS[conflict.reason]);

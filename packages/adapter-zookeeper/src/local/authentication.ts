@@ -4,31 +4,31 @@ import { type ByteString, toByteString } from '@lockstep/model';
 import { ANY_SASL, ANY_SASL_LEVEL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';
 
-/** How clients may say who they are; the same on all members, as ACLs are. */
+/** How clients authenticate. ACLs are replicated, so all members need the same options. */
 export interface AuthenticationOptions {
-  /** `super:<base64 of the digest>`: whoever proves it passes all permission checks. */
+  /** `super:<base64 of the digest>`. A client with these credentials passes all ACL checks. */
   readonly superDigest?: string;
-  /** Digest of `user:password` in ACLs, as Node names it; left out: sha1. */
+  /** The hash of `user:password` in digest ACLs, by its Node.js name. Default: sha1. */
   readonly digestAlgorithm?: string;
   /** Neither auth packets nor new ACLs may use the scheme `digest`. */
   readonly refusesDigest?: boolean;
-  /** Schemes that ACLs may name although no client of this member can have them. */
+  /** Schemes that ACLs may name although this member cannot authenticate them. */
   readonly otherSchemes?: readonly string[];
-  /** Passwords by user for SASL DIGEST-MD5, read for each login; left out: no SASL. */
+  /** Passwords by user for SASL DIGEST-MD5, read on each attempt. If omitted, SASL is off. */
   readonly saslUsers?: ReadonlyMap<string, string>;
-  /** SASL user, and subject of a client certificate, that pass all permission checks. */
+  /** SASL users, and a client certificate's subject, that pass all ACL checks. */
   readonly saslSuperUser?: string;
   readonly saslSuperUsers?: readonly string[];
   readonly x509SuperUser?: string;
   /** Every SASL user matches ACL entries for this name (`letAnySaslUserDoX`). */
   readonly saslSharedUser?: string;
-  /** Everybody passes all permission checks (`skipACL`). */
+  /** Every client passes all ACL checks (`skipACL`). */
   readonly everybodyIsSuper?: boolean;
   /** Only connections that have an identity of one of these schemes are served. */
   readonly requiredSchemes?: readonly string[];
-  /** A connection whose SASL exchange fails goes on without that identity. */
+  /** A connection whose SASL exchange fails stays open, without a SASL identity. */
   readonly allowsFailedSasl?: boolean;
-  /** Receives why a client was not authenticated, as often as clients try. Never a password. */
+  /** Called with the reason for every failed authentication. The text never has a password. */
   readonly onFailure?: (text: string) => void;
 }
 
@@ -38,7 +38,7 @@ export function digestIdentity(credentials: Uint8Array, algorithm = 'sha1'): Byt
   return `${user}:${createHash(algorithm).update(credentials).digest('base64')}`;
 }
 
-/** Whoever has it passes all permission checks. */
+/** Passes all ACL checks. */
 const SUPER: Identity = { scheme: 'super', id: '' };
 
 const idOf = (text: string): ByteString => toByteString(Buffer.from(text));
@@ -51,7 +51,7 @@ function spelled(scheme: string, ids: readonly ByteString[]): Identity[] {
 export const isSuperDigest = (id: ByteString, { superDigest }: AuthenticationOptions): boolean =>
   superDigest !== undefined && id === idOf(superDigest);
 
-/** ZooKeeper reads credentials in its JVM's charset, so an ACL may hash a misreading. */
+/** ZooKeeper decodes credentials in its JVM's charset, so an ACL may hash misdecoded text. */
 function readingsOf(credentials: Uint8Array): Uint8Array[] {
   if (isAscii(credentials)) return [credentials];
   const latin1 = toByteString(credentials);
@@ -61,8 +61,8 @@ function readingsOf(credentials: Uint8Array): Uint8Array[] {
 }
 
 /**
- * Identities that an auth packet adds to a connection; undefined: refused (AuthFailed). Digest
- * never fails, since the ACL decides later; `ip` is known already.
+ * The identities that an auth packet adds to a connection, or undefined for AuthFailed. A wrong
+ * digest password is accepted here and fails at the ACL check. Every connection already has `ip`.
  */
 export function authenticate(
   scheme: ByteString,
@@ -76,7 +76,7 @@ export function authenticate(
   return isSuperDigest(ids[0]!, options) ? [SUPER, ...identities] : identities;
 }
 
-/** What a connection is before it has said anything: its address, and its certificate's subject. */
+/** The identities of a new connection: its address and its certificate's subject. */
 export function identitiesOfWire(
   { address, certificateName, certificateAliases = [] }: WireNames,
   { x509SuperUser, everybodyIsSuper }: AuthenticationOptions,
@@ -89,7 +89,6 @@ export function identitiesOfWire(
 
 export type WireNames = Pick<Wire, 'address' | 'certificateName' | 'certificateAliases'>;
 
-/** What a completed SASL exchange proves. */
 export function identitiesOfSasl(
   user: string,
   { saslSuperUser, saslSuperUsers = [], saslSharedUser = user }: AuthenticationOptions,
@@ -101,7 +100,7 @@ export function identitiesOfSasl(
   return identities;
 }
 
-/** Identities as whoAmI shows them: of a digest only the user. */
+/** Identities as whoAmI shows them. A digest identity shows only its user. */
 export function visibleIdentities(identities: readonly Identity[]): readonly Identity[] {
   return identities
     .filter(({ isHidden }) => !isHidden)

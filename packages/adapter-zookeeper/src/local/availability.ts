@@ -1,23 +1,23 @@
 import { Distribution } from './distribution.ts';
 
-/** What a member knows of its place among the others at one moment. */
+/** A member's view of the cluster at one moment. */
 export interface Standing {
   readonly hasLeader: boolean;
   readonly leads: boolean;
-  /** A majority answers through this member. */
+  /** The member is in contact with a majority and can serve requests. */
   readonly inService: boolean;
 }
 
-/** How often and how long this member was without a leader, or out of service, since it opened. */
+/** How often and for how long this member had no leader, or was out of service, since its start. */
 export class Availability {
-  /** Times that it began to look for a leader. */
+  /** How often the member began to look for a leader. */
   lookingCount = 0;
-  /** Milliseconds until one was found, and until it was in service again. */
+  /** Milliseconds until a leader was found, and until the member was in service again. */
   readonly elections = new Distribution();
   readonly outages = new Distribution();
-  /** Those of the outages behind which it led itself. */
+  /** The outages that ended with this member as leader. */
   readonly leaderOutages = new Distribution();
-  /** Monotonic time since which it leads. */
+  /** Monotonic time at which this member became leader. */
   leadsSinceMs: number | undefined;
   #leaderlessSinceMs: number | undefined;
   #outSinceMs: number | undefined;

@@ -1,8 +1,8 @@
 import type { Clock } from '@lockstep/model';
 
-/** How many connections may come at once, and how many more with time. */
+/** A limit on new connections: the burst size and the refill rate. */
 export interface ConnectionThrottle {
-  /** 0: as many as like. */
+  /** 0 means no limit. */
   readonly tokens: number;
   readonly refillMs: number;
   readonly refillTokens: number;
@@ -22,7 +22,6 @@ export class ConnectionTokens {
     this.#filledMs = clock.monotonicMs();
   }
 
-  /** Whether a connection that came now would find none. */
   isEmpty(): boolean {
     const { tokens, refillMs, refillTokens } = this.#throttle;
     if (tokens === 0) return false;
@@ -32,7 +31,6 @@ export class ConnectionTokens {
     return this.#left === 0;
   }
 
-  /** False when there is none for this connection. */
   take(): boolean {
     if (this.isEmpty()) return false;
     if (this.#left > 0) this.#left--;

@@ -1,6 +1,6 @@
 const RECENT = 1024;
 
-/** What was measured again and again: count, sum, extremes, and quantiles of the newest 1,024. */
+/** Count, sum, minimum and maximum of all samples, and quantiles of the newest 1,024. */
 export class Distribution {
   count = 0;
   sum = 0;
@@ -20,7 +20,7 @@ export class Distribution {
     return this.count === 0 ? 0 : this.sum / this.count;
   }
 
-  /** The value that a share of the newest measurements does not exceed; 0 before the first. */
+  /** Nearest-rank quantile of the recent samples; 0 if there are none. */
   quantile(share: number): number {
     const sorted = [...this.#recent].sort((a, b) => a - b);
     const at = Math.ceil(sorted.length * share) - 1;

@@ -37,7 +37,7 @@ const sessionHex = (id: bigint): string => `0x${BigInt.asUintN(64, id).toString(
 
 export const nameSession = ({ id }: Lease): LeaseName => ({ id: sessionHex(id), kind: 'session' });
 
-/** As zkCli takes it. */
+/** Formats an ACL in zkCli's syntax. */
 function aclText(acl: Acl): string {
   const entries = maskDigests(acl).map(({ scheme, id, perms }) => {
     const letters = PERMISSION_LETTERS.map(([bit, letter]) => (perms & bit ? letter : ''));

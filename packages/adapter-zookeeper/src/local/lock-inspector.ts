@@ -26,7 +26,7 @@ import { baseName, parentPath } from '../wire/paths.ts';
 
 type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
 
-/** A lock under its oldest holder, with the other holders and the waiters in order. */
+/** A lock's row names its oldest holder, and lists the other holders and the waiters in order. */
 export interface RecipeRow extends LockRow {
   readonly sharers: readonly Party[];
   readonly queue: readonly Party[];
@@ -39,7 +39,7 @@ const partyOf = ({ owner, token, leaseMsLeft }: LockParty): Party => ({
 });
 
 interface RecipeNode extends Contender {
-  /** `gate`: it queues at the mutex that guards a semaphore's permits. */
+  /** `gate`: the node queues at the mutex that guards a semaphore's permits. */
   readonly wants: Claim['wants'] | 'gate';
 }
 
@@ -57,12 +57,14 @@ const RULES: QueueRules<RecipeNode> = {
     holders[0]?.wants === 'permit'
       ? nodes.filter(({ wants }) => wants === 'permit')[holders.length]
       : undefined,
-  // Nodes of one multi have one revision: their sequence numbers decide.
+  // Nodes created by one multi share a revision, so their sequence numbers break the tie.
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
 };
 
-/** With Curator the first client at the gate creates its permit before it may use it. */
+/**
+ * In Curator, the client that holds the semaphore's mutex creates its permit before it may use it.
+ */
 function permitsOf(nodes: readonly RecipeNode[]): readonly RecipeNode[] {
   const permits = nodes.filter(({ wants }) => wants === 'permit');
   const next = nodes.find(({ wants }) => wants !== 'permit');
@@ -144,7 +146,7 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     }
   }
 
-  /** Later nodes join through `applied`. */
+  /** Nodes created after this revision are added by `applied`. */
   const loadedAt = state.revision;
 
   return {

@@ -3,12 +3,11 @@ import type { Replica } from '@lockstep/replica';
 import { reapCommand } from '../procedures/changes.ts';
 import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
 
-/** Nodes removed in one round at most. */
 const ROUND_MAX = 10_000;
 
 /**
- * Looks for containers without children and TTL nodes past their time, on the leader only. It
- * proposes; whether a node goes is decided again at its place in the log.
+ * Finds empty containers and expired TTL nodes, on the leader only. It only proposes their removal:
+ * the procedure checks the condition again at apply.
  */
 export class Reaper {
   readonly #replica: Replica;
@@ -31,7 +30,7 @@ export class Reaper {
     return this.#clock.setTimer(this.#intervalMs, () => {
       this.#timer = this.#arm();
       if (this.#replica.status().role !== 'leader') return;
-      // The state knows only the time of its last entry, which may be long ago.
+      // The state's time may be old, so get the current cluster time from a read index.
       const reached = ({ clusterMs }: { clusterMs: ClusterTimeMs }) => this.#round(clusterMs);
       this.#replica.barrier({ reached, failed: () => undefined });
     });

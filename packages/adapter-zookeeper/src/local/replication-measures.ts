@@ -5,8 +5,8 @@ import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { Distribution } from './distribution.ts';
 
 /**
- * What the replica tells of its work, under ZooKeeper's names. Where that counts transactions this
- * counts entries of the log, each with the commands of one turn, of all doors.
+ * The replica's measurements under ZooKeeper's metric names. Where ZooKeeper counts transactions,
+ * this counts log entries. An entry holds the commands of one iteration, from all protocols.
  */
 export class ReplicationMeasures implements ReplicaObserver {
   readonly counters = {
@@ -19,7 +19,7 @@ export class ReplicationMeasures implements ReplicaObserver {
     learner_proposal_received_count: 0,
     learner_commit_received_count: 0,
   };
-  /** Shown with quantiles beyond the median. */
+  /** These also report quantiles above the median. */
   readonly latencies = {
     proposal_latency: new Distribution(),
     quorum_ack_latency: new Distribution(),
@@ -34,7 +34,7 @@ export class ReplicationMeasures implements ReplicaObserver {
     follower_sync_time: new Distribution(),
     observer_sync_time: new Distribution(),
   };
-  /** What the image holds durably, and since which second; undefined before its first sync. */
+  /** The last durable checkpoint's zxid and time in seconds; undefined before the first one. */
   lastSnapshot: { readonly zxid: number; readonly timestamp: number } | undefined;
   #cutZxid = 0;
 

@@ -2,18 +2,18 @@ import { createHash } from 'node:crypto';
 import type { Random } from '@lockstep/model';
 
 /**
- * DIGEST-MD5 (RFC 2831) as the Java client speaks it: an empty token asks for the challenge, one
- * response answers it, and our proof of knowing the password ends the exchange.
+ * DIGEST-MD5 (RFC 2831) as the Java client uses it. The client sends an empty token and gets the
+ * challenge. It then sends one response, and the server proves that it knows the password too.
  */
 const REALM = 'zk-sasl-md5';
-/** As long as an answer may be (2.1.2); taking apart a longer one could take minutes. */
+/** The limit of RFC 2831, 2.1.2. Parsing a longer response could take minutes. */
 const ANSWER_BYTES_MAX = 4096;
 
 /** The first byte of a GSSAPI token. */
 const KERBEROS_TAG = 0x60;
 const NAME_SHOWN_MAX = 100;
 
-/** What a token came to. `user` is set once the client has proven who it is. */
+/** The result of one token. `user` is set once the client is authenticated. */
 export type SaslStep =
   | { readonly reply: Uint8Array; readonly user?: string }
   | { readonly failure: string };
@@ -59,7 +59,7 @@ export class DigestMd5Exchange {
       return { failure: "the client's service name is not zookeeper" };
     const name = JSON.stringify(user.slice(0, NAME_SHOWN_MAX));
     if (password === undefined) return { failure: `the JAAS file has no user ${name}` };
-    // It is part of the hash. As in ZooKeeper, the client acts under its own name regardless.
+    // `authzid` is only hashed. As in ZooKeeper, the client always acts under its own name.
     const authorized = given.get('authzid');
     const secret = md5(Buffer.concat([encode(user), encode(`:${REALM}:`), encode(password)]));
     const session = [
@@ -82,7 +82,7 @@ export class DigestMd5Exchange {
 const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
 const hex = (text: string): string => md5(Buffer.from(text)).toString('hex');
 
-/** Names and passwords count in Latin-1 as long as that can write them (RFC 2831, 2.1.2.1). */
+/** Names and passwords are hashed as Latin-1 if they fit in it (RFC 2831, 2.1.2.1). */
 function encode(text: string): Buffer {
   const isLatin = [...text].every((char) => (char.codePointAt(0) ?? 0) < 256);
   return Buffer.from(text, isLatin ? 'latin1' : 'utf8');

@@ -14,21 +14,21 @@ export type { HostPort };
 /** `ssl.clientAuth`: a client certificate is required, checked if presented, or ignored. */
 export type ClientAuth = 'need' | 'want' | 'none';
 
-/** What the door is given; times in milliseconds. */
+/** Options of the ZooKeeper adapter. Times are in milliseconds. */
 export interface ZooKeeperDoorOptions {
   readonly replica: Replica;
-  /** `host:port`; port 0 takes a free one. Left out: over TLS only. */
+  /** `host:port`; port 0 picks a free one. If omitted, only the TLS port opens. */
   readonly address?: string | undefined;
   readonly secure?: SecureAddress | undefined;
-  /** Applies when the credentials name a CA. Left out: `need`. */
+  /** Applies when the credentials name a CA. Default: `need`. */
   readonly clientAuth?: ClientAuth;
-  /** Where HTTP answers AdminServer's commands and Prometheus; left out: nowhere. */
+  /** HTTP addresses for AdminServer's commands and Prometheus. Default: none. */
   readonly adminAddresses?: readonly HostPort[];
   readonly clock: Clock;
   readonly random: Random;
-  /** Runs call-backs at the end of the present turn; left out: Node's own. */
+  /** Runs callbacks after the current one. Default: `process.nextTick`. */
   readonly scheduler?: Scheduler;
-  /** Unit of ZooKeeper's session timeouts: the least is 2 ticks, the greatest 20. */
+  /** The unit of session timeouts, which by default range from 2 to 20 ticks. */
   readonly tickMs?: number;
   readonly sessionTimeoutMinMs?: number;
   readonly sessionTimeoutMaxMs?: number;
@@ -36,58 +36,59 @@ export interface ZooKeeperDoorOptions {
   readonly frameBytesMax?: number;
   /** A connection that has not finished its handshake by then is closed. */
   readonly handshakeTimeoutMs?: number;
-  /** How long a client that has seen a newer state than ours is kept waiting for it. */
+  /** How long a connecting client waits for this member to catch up with its last zxid. */
   readonly electionTimeoutMs?: number;
   /** Connections from one address (`maxClientCnxns`); 0 for no limit. */
   readonly connectionsPerAddressMax?: number;
-  /** Connections from everywhere (`maxCnxns`); 0 for no limit. */
+  /** Connections in total (`maxCnxns`); 0 for no limit. */
   readonly connectionsMax?: number;
-  /** New connections beyond it are closed (`connection_throttle_tokens`). */
+  /** New connections above this rate are closed (`connection_throttle_tokens`). */
   readonly connectionThrottle?: ConnectionThrottle;
-  /** Requests unanswered at this member (`globalOutstandingLimit`): beyond, connections that wait
-   * for an answer are not read. */
+  /**
+   * Limit on unanswered requests at this member (`globalOutstandingLimit`). At the limit,
+   * connections that await a reply are not read.
+   */
   readonly outstandingMax?: number;
-  /** Reads that waited longer than this are not evaluated any more (`throttled_op_wait_time`); 0
-   * for no limit. */
+  /** Reads that waited longer fail with Throttled (`throttled_op_wait_time`); 0 for no limit. */
   readonly throttledWaitMs?: number;
-  /** Memory of one connection's watches, roughly; beyond, it is closed. */
+  /** Approximate memory limit for one connection's watches. Above it, the connection is closed. */
   readonly watchBytesMax?: number;
-  /** How often containers and TTL nodes are looked through. */
+  /** The interval between searches for empty containers and expired TTL nodes. */
   readonly reapIntervalMs?: number;
   readonly authentication?: AuthenticationOptions;
-  /** Every read shows what was committed when it came, at the cost of a word with the majority. */
+  /** Every read waits for a read index, so it sees all writes committed before it arrived. */
   readonly linearizableReads?: boolean;
-  /** Without a majority, clients that ask for it may go on reading what this member has. */
+  /** Without a majority, clients that allow read-only mode may still read this member's state. */
   readonly readOnlyMode?: boolean;
   /** `reconfig` may change the cluster's members. */
   readonly reconfigEnabled?: boolean;
   /** The servers in this member's zoo.cfg. */
   readonly ensemble?: Ensemble;
-  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
-  /** Four-letter words that are answered; left out: all that are cheap. */
+  /** The four-letter words that are answered. Default: all cheap ones. */
   readonly words?: ReadonlySet<string>;
   /** Software version shown by the four-letter words. */
   readonly version?: string;
   /** Where the member keeps its data, for `conf`. */
   readonly dataDirectory?: string;
-  /** Milliseconds that the log took to be durable, each time. */
+  /** Milliseconds that each log write took to become durable. */
   readonly logSyncs?: Distribution;
-  /** Milliseconds that a batch took into the state image, and the state out of it at the start. */
+  /** Milliseconds to write each checkpoint batch, and to load the checkpoint at startup. */
   readonly imageWrites?: Distribution;
   readonly loads?: Distribution;
   /** The observer that the replica was opened with. */
   readonly replication?: ReplicationMeasures;
   readonly framesOf?: (peer: number) => PeerFrames;
-  /** Text of the `zoo.cfg` that the member was started with; anybody may ask for it. */
+  /** Text of the `zoo.cfg` that the member started with. Any client can request it. */
   readonly initialConfiguration?: string;
-  /** What Prometheus is told of the whole member, behind what the door measures. */
+  /** The member's Prometheus text, which is appended to the adapter's metrics. */
   readonly memberMetrics?: () => Promise<string>;
 }
 
-/** The same with every default filled in, and without what only the listener needs. */
+/** The options with defaults filled in, without those that only the listener needs. */
 export interface DoorSettings {
   readonly replica: Replica;
   readonly clock: Clock;
@@ -137,7 +138,7 @@ const CHEAP_WORDS: ReadonlySet<string> = new Set([
 ]);
 
 const NO_THROTTLE: ConnectionThrottle = { tokens: 0, refillMs: 1, refillTokens: 1 };
-/** Well before the log takes no more from this member, which would end connections. */
+/** Well below the member's limit on pending commands, at which connections would be closed. */
 const OUTSTANDING_MAX = LIMITS.memberCommandsPendingMax / 4;
 
 /** `zkServer.sh status` needs `srvr`, and read-only clients need `isro`. */
@@ -154,7 +155,7 @@ function aclSchemes({ authentication, secure }: ZooKeeperDoorOptions): ReadonlyS
   return new Set(schemes);
 }
 
-/** `scheduler` is what the platform offers when the options name none. */
+/** `scheduler` is the default, used when the options have none. */
 export function resolveSettings(
   options: ZooKeeperDoorOptions,
   scheduler: Scheduler,

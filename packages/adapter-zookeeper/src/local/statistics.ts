@@ -1,9 +1,9 @@
 import { EventType } from '../wire/opcodes.ts';
 import { Distribution } from './distribution.ts';
 
-/** Last, least and greatest size of something; -1 before the first, as ZooKeeper shows it. */
+/** Last, minimum and maximum size. As in ZooKeeper, each is -1 before the first sample. */
 export class Sizes {
-  /** How many there were; goes on over a reset. */
+  /** The number of samples. `reset` keeps it. */
   count = 0;
   last = -1;
   min = -1;
@@ -29,37 +29,36 @@ export interface PeerFrames {
   readonly received: number;
 }
 
-/** What a member's connections did since it started, or since `srst`. Latencies in ms. */
+/** Counters for all connections of a member. Latencies are in milliseconds. */
 export class Statistics {
   received = 0;
   sent = 0;
   outstanding = 0;
   authFailures = 0;
-  /** Sessions opened, and those attached again. */
+  /** Requests to open a session, and to reattach one. */
   connectionRequests = 0;
   revalidations = 0;
-  /** Sessions attached again at any member while this one led. */
+  /** Sessions reattached at any member while this one was leader. */
   revalidationsLed = 0;
   /** Connections that ended with watches set. */
   deadWatchers = 0;
-  /** Times that a connection was not read on while too many requests waited at this member. */
+  /** How often a connection was paused while this member had too many outstanding requests. */
   throttleWaits = 0;
-  /** Where the frames of each observer stood when their count was reset. */
+  /** Each observer's frame counts at the last reset. */
   readonly observerResets = new Map<number, PeerFrames>();
-  /** Connections turned away, and those that never finished their handshake. */
+  /** Connections refused by a connection limit or the throttle. */
   connectionsRejected = 0;
-  /** Connections that are over, whoever ended them. */
+  /** Connections closed by either side. */
   connectionsDropped = 0;
   handshakesExpired = 0;
   sessionsExpired = 0;
   bytesReceived = 0;
   responseBytes = 0;
   watchBytes = 0;
-  /** Frames over the limit. */
   requestsTooLarge = 0;
-  /** Requests answered with nothing but that they waited for too long. */
+  /** Reads that failed with Throttled because they waited too long. */
   requestsThrottled = 0;
-  /** Requests whose connection ended before their answer, and those of them already handed on. */
+  /** Requests whose connection closed before the reply, and those of them that had started. */
   requestsOrphaned = 0;
   repliesOrphaned = 0;
   /** Connections without TLS, from this machine and from others. */
@@ -71,7 +70,7 @@ export class Statistics {
   readonly updateLatency = new Distribution();
   readonly responseSizes = new Sizes();
   readonly proposalSizes = new Sizes();
-  /** Connections told of each event, by its type. */
+  /** The number of connections notified of each event, by event type. */
   readonly watchCounts: Readonly<Record<EventType, Distribution>> = {
     [EventType.Created]: new Distribution(),
     [EventType.Deleted]: new Distribution(),
@@ -93,7 +92,7 @@ export class Statistics {
     this.responseBytes += bytes;
   }
 
-  /** What `srst` does: counts of packets, latencies and sizes begin anew. */
+  /** For `srst`: resets only the packet counts, the overall latency and the sizes. */
   reset(): void {
     this.received = 0;
     this.sent = 0;
@@ -107,7 +106,7 @@ export class Statistics {
 export class ConnectionStatistics {
   received = 0;
   sent = 0;
-  /** `NA` until something was answered, as in ZooKeeper; type of the request otherwise. */
+  /** The type of the last answered request; undefined before the first. */
   lastType: number | undefined;
   lastXid = -1;
   lastZxid = -1;
@@ -135,7 +134,6 @@ export class ConnectionStatistics {
     return this.#answers === 0 ? 0 : Math.floor(this.#totalMs / this.#answers);
   }
 
-  /** What `crst` does. */
   reset(): void {
     this.received = 0;
     this.sent = 0;

@@ -11,26 +11,24 @@ import type { NodeChanged } from '../state/events.ts';
 import { EventType, WatcherType } from '../wire/opcodes.ts';
 import { parentPath } from '../wire/paths.ts';
 
-/** A connection as the watch tables see it. */
 export interface Watcher {
-  /** Queues an event for the client unless it may not read a node with that ACL. */
+  /** Queues an event, unless `acl` denies the client READ. */
   notify(type: EventType, path: ByteString, zxid: number, acl: Acl): void;
 }
 
-/** Kinds of watch; each has a table of its own, so that one never replaces another. */
+/** Each kind has its own table, so that a watch never replaces one of another kind. */
 export type WatchKind = 'data' | 'child' | 'persistent' | 'recursive';
 
-/** What a watch costs beside its path, roughly. */
+/** Approximate memory of a watch, without its path. */
 const WATCH_BYTES = 100;
 
-/** Paths to watchers and back. */
 class WatchTable {
   readonly #byPath = new Map<ByteString, Set<Watcher>>();
   readonly #byWatcher = new Map<Watcher, Set<ByteString>>();
   readonly #weigh: (watcher: Watcher, bytes: number) => void;
   #size = 0;
 
-  /** `weigh` is told how many bytes of paths a watcher gains or loses. */
+  /** `weigh` is called with the bytes that a watcher's watches gain or lose. */
   constructor(weigh: (watcher: Watcher, bytes: number) => void) {
     this.#weigh = weigh;
   }
@@ -75,7 +73,7 @@ class WatchTable {
     this.#weigh(watcher, -path.length - WATCH_BYTES);
   }
 
-  /** Takes all watchers of a path out: one-shot watches vanish when they fire. */
+  /** Removes and returns all watchers of a path, because one-shot watches end when they fire. */
   takeAll(path: ByteString): ReadonlySet<Watcher> | undefined {
     const watchers = this.#byPath.get(path);
     if (watchers === undefined) return undefined;
@@ -115,9 +113,8 @@ const KINDS_OF_TYPE: ReadonlyMap<number, readonly WatchKind[]> = new Map([
   [WatcherType.PersistentRecursive, ['recursive']],
 ]);
 
-/** Watches of all connections of one member. */
 export class Watches {
-  /** Is told how many connections an event reached, unless it was none. */
+  /** Called with the number of connections that an event reached, if there were any. */
   readonly #measure: (type: EventType, watchers: number) => void;
   readonly #bytes = new Map<Watcher, number>();
   readonly #tables: Readonly<Record<WatchKind, WatchTable>> = {
@@ -141,7 +138,6 @@ export class Watches {
     });
   }
 
-  /** Memory that a connection's watches take, roughly. */
   bytesOf(watcher: Watcher): number {
     return this.#bytes.get(watcher) ?? 0;
   }
@@ -150,7 +146,7 @@ export class Watches {
     this.#tables[kind].add(path, watcher);
   }
 
-  /** Whether a watch of that client-visible type is there; undefined for an unknown type. */
+  /** Whether a watch of this `WatcherType` exists; undefined for an unknown type. */
   has(type: number, path: ByteString, watcher: Watcher): boolean | undefined {
     const kinds = KINDS_OF_TYPE.get(type);
     return kinds?.some((kind) => this.#tables[kind].has(path, watcher));
@@ -171,9 +167,9 @@ export class Watches {
   }
 
   /**
-   * Tells everyone concerned by a change. First those who watch the node or, recursively, one
-   * above it; then those who watch its children; then those who watch its parent's children. A
-   * connection gets one event from each group, and a deletion only once.
+   * Notifies three groups in order: watchers of the node (including recursive ones above it),
+   * watchers of its children, and watchers of its parent's children. A connection gets one event
+   * for each group, but a deletion only once.
    */
   fire(change: NodeChanged): void {
     const { type, path, zxid, acl, parentAcl } = change;
@@ -209,13 +205,12 @@ export class Watches {
     return union(this.#tables.child.takeAll(path), this.#tables.persistent.at(path));
   }
 
-  /** Read in every turn, so it allocates nothing. */
+  /** Read in every iteration, so it must not allocate. */
   get isEmpty(): boolean {
     const { data, child, persistent, recursive } = this.#tables;
     return data.size + child.size + persistent.size + recursive.size === 0;
   }
 
-  /** Number of watches of all kinds. */
   get size(): number {
     return Object.values(this.#tables).reduce((sum, table) => sum + table.size, 0);
   }
@@ -248,7 +243,7 @@ export class Watches {
     return found;
   }
 
-  /** The same by path. */
+  /** Watched paths, each with its connections. */
   *byPath(): Sliced<[ByteString, Watcher[]][]> {
     const watches: { path: ByteString; watcher: Watcher }[] = [];
     for (const [watcher, paths] of yield* this.byWatcher()) {
@@ -261,7 +256,6 @@ export class Watches {
     return yield* mapSliced(groups, ([path, same]) => [path, same.map(({ watcher }) => watcher)]);
   }
 
-  /** The same in numbers. */
   *summary(): Sliced<{ connections: number; paths: number; watches: number }> {
     const tables = this.#reported;
     const watches = tables.reduce((sum, table) => sum + table.size, 0);

@@ -11,7 +11,7 @@ export interface AdminWrite {
   readonly path: ByteString;
   /** Undefined deletes the node. */
   readonly data: Uint8Array | undefined;
-  /** The node's mzxid, 0 if it must be absent. Undefined: any. */
+  /** The required mzxid, or 0 if the node must not exist. Undefined: no condition. */
   readonly ifZxid: number | undefined;
 }
 

@@ -49,7 +49,7 @@ function requesterOf(tx: Transaction, encoded: Uint8Array): Requester {
   };
 }
 
-/** What a used-up quota refuses. */
+/** Whether the operation is refused when the store is out of space. */
 function adds({ kind }: TreeOperation): boolean {
   return kind === 'create' || kind === 'setData';
 }
@@ -83,7 +83,7 @@ const PROCEDURES = {
   setAcl: changeProcedure(6, 'setAcl'),
 } as const;
 
-/** All or nothing; the first failure decides. Its result is one OperationResult for each. */
+/** Applies all operations or none, and stops at the first failure. Returns a result for each. */
 export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
   id: ProcedureFamily.ZooKeeper + 7,
   version: 1,
@@ -115,7 +115,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
   },
 };
 
-/** Removes a container or TTL node if, at its place in the log, its time has come. */
+/** Removes a container or TTL node if it is still empty or expired at apply. */
 const reap: Procedure<ByteString, boolean> = {
   id: ProcedureFamily.ZooKeeper + 8,
   version: 1,
@@ -137,11 +137,9 @@ const reap: Procedure<ByteString, boolean> = {
 
 export const CHANGE_PROCEDURES = [...Object.values(PROCEDURES), multi, reap];
 
-// ---- commands -----------------------------------------------------------------------------
-
 const scratch = new BinaryWriter(16_384);
 
-/** `identities` as `encodeIdentities` made them. The caller owns the result. */
+/** `identities` comes from `encodeIdentities`. The caller owns the result. */
 export function changeCommand(
   session: CommandSession,
   identities: Uint8Array,

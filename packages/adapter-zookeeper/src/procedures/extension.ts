@@ -6,7 +6,6 @@ import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { ZOOKEEPER_PROCEDURES } from './procedures.ts';
 import { endSession } from './sessions.ts';
 
-/** What the ZooKeeper door adds to the state machine: its tree, its procedures, session end. */
 export const zookeeperExtension: Extension = {
   name: 'zookeeper',
   keyspaces: [ZOOKEEPER_KEYSPACE],

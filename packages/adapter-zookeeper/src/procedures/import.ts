@@ -40,9 +40,9 @@ export interface ImportConflict {
 }
 
 /**
- * Adds nodes with the stats that they had elsewhere, parents first. ACLs and quotas do not apply,
- * and a parent's sequence counter and pzxid do not move. A node that is there with the same czxid
- * is skipped, so a batch with an unknown outcome can be sent again. System nodes are overwritten.
+ * Adds nodes with their original stats, parents first. ACLs and quotas do not apply, and a parent's
+ * sequence counter and pzxid do not change. An existing node with the same czxid is skipped, so a
+ * batch with an unknown outcome can be sent again. System nodes are overwritten.
  */
 const importNodes: Procedure<readonly ImportedNode[], ImportConflict | undefined> = {
   id: ProcedureFamily.ZooKeeper + 16,
@@ -174,8 +174,6 @@ const clearTree: Procedure<undefined, number> = {
 };
 
 export const IMPORT_PROCEDURES = [importNodes, importTypes, clearTree];
-
-// ---- commands -----------------------------------------------------------------------------
 
 const commandOf = (procedure: { id: number; version: number }, batch: Uint8Array): Uint8Array =>
   writeCommandHead(new BinaryWriter(16 + batch.length), procedure.id, procedure.version)

@@ -5,7 +5,6 @@ import { forcedRelease } from './forced-release.ts';
 import { IMPORT_PROCEDURES } from './import.ts';
 import { attachSession, closeSession, openSession } from './sessions.ts';
 
-/** Everything this door may put into the log. */
 export const ZOOKEEPER_PROCEDURES: readonly AnyProcedure[] = [
   openSession,
   attachSession,

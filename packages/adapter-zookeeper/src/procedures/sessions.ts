@@ -15,14 +15,14 @@ import { DOOR, type SessionAttached } from '../state/events.ts';
 import { pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { type Requester, TreeChange } from '../state/tree-change.ts';
 
-/** A session as its client names it; the timeout is already clamped by the door. */
+/** The adapter clamps the timeout before it submits the command. */
 export interface SessionArguments {
   readonly id: bigint;
   readonly timeoutMs: number;
   readonly password: Uint8Array;
 }
 
-/** The lease of the session as attached to this connection; undefined: refused. */
+/** The session's lease, now attached to this connection; undefined if refused. */
 export type SessionResult = Lease | undefined;
 
 function encodeSession(writer: BinaryWriter, session: SessionArguments): Uint8Array {
@@ -36,7 +36,7 @@ const decodeSession = (reader: BinaryReader): SessionArguments => ({
   password: reader.bytes(),
 });
 
-/** Opens a session; refused when the id is taken, then the door draws another. */
+/** Opens a session. If the id is taken it refuses, and the handshake retries with another id. */
 export const openSession: Procedure<SessionArguments, SessionResult> = {
   id: ProcedureFamily.ZooKeeper + 0,
   version: 1,
@@ -50,7 +50,7 @@ export const openSession: Procedure<SessionArguments, SessionResult> = {
   },
 };
 
-/** Attaches a living session to a new connection; refused when unknown or for a wrong password. */
+/** Attaches a live session to a new connection. Refuses an unknown id or a wrong password. */
 export const attachSession: Procedure<SessionArguments, SessionResult> = {
   id: ProcedureFamily.ZooKeeper + 1,
   version: 1,
@@ -88,8 +88,8 @@ export const closeSession: Procedure<undefined, undefined> = {
 const NOBODY: Requester = { identities: () => [], lease: 0, sessionId: () => 0n };
 
 /**
- * What hangs on a session goes with it, in the same transaction: each ephemeral node with its
- * parent's bookkeeping and its events. Takes a revision even when there is none.
+ * Deletes a session's ephemeral nodes in the transaction that ends it, updating their parents and
+ * firing watches. Takes a revision even if the session has no nodes.
  */
 export function endSession(tx: Transaction, lease: Lease): void {
   const change = new TreeChange(tx, NOBODY);
@@ -104,15 +104,13 @@ export function endSession(tx: Transaction, lease: Lease): void {
   change.commit();
 }
 
-// ---- commands -----------------------------------------------------------------------------
-
 const scratch = new BinaryWriter(128);
 
 export function openSessionCommand(session: SessionArguments): Uint8Array {
   return encodeSession(writeCommandHead(scratch, openSession.id, openSession.version), session);
 }
 
-/** Void when the session was attached elsewhere since it stood as `seen`. */
+/** The command is void if the session was attached elsewhere after the epoch in `seen`. */
 export function attachSessionCommand(session: SessionArguments, seen?: CommandSession): Uint8Array {
   const { id, version } = attachSession;
   return encodeSession(writeCommandHead(scratch, id, version, ANONYMOUS, seen), session);

@@ -14,7 +14,7 @@ import { OpCode } from '../wire/opcodes.ts';
 import { isValidPath } from '../wire/paths.ts';
 import { readAclVector, readMultiHeader, readPath } from './records.ts';
 
-/** A change with the type that says which shape its reply has. */
+/** A write. Its request `type` determines the shape of the reply. */
 export interface ChangeRequest {
   readonly kind: 'change';
   readonly type: number;
@@ -24,11 +24,11 @@ export interface ChangeRequest {
 export interface MultiRequest {
   readonly kind: 'multi';
   readonly operations: readonly TreeOperation[];
-  /** Their request types, which say what shape each result has. */
+  /** The request type of each operation, which determines the shape of its result. */
   readonly types: readonly number[];
 }
 
-/** Reads of one path. `watch` where the operation has it. */
+/** A read of one path. `watch` is false for operations that have no such flag. */
 export interface ReadRequest {
   readonly kind: 'read';
   readonly type: number;
@@ -50,7 +50,7 @@ export interface CloseRequest {
   readonly kind: 'closeSession';
 }
 
-/** Members that come and go, or all that there shall be; `version` -1: whatever it is now. */
+/** Either servers that join and leave, or the whole new list. `version` -1 matches any version. */
 export interface ReconfigRequest {
   readonly kind: 'reconfig';
   readonly joining: string;
@@ -60,8 +60,8 @@ export interface ReconfigRequest {
 }
 
 /**
- * What a request waits for itself: the log, or a barrier, so that it shows what was committed when
- * it came. Undefined: it is evaluated here as soon as its turn has come.
+ * What a request must wait for: its log entry, or a read index. Undefined means that it is
+ * evaluated locally as soon as the connection's earlier requests are answered.
  */
 export function needsOf(
   { kind }: Request,
@@ -91,14 +91,14 @@ export type Request =
   | ReconfigRequest
   | { readonly kind: 'sasl'; readonly token: Uint8Array }
   | { readonly kind: 'ping' | 'whoAmI' }
-  /** Answered with an error at its place in the order. */
+  /** Answered with an error, in request order. */
   | { readonly kind: 'refused'; readonly error: number }
-  /** Not an operation at all: -6 with zxid -1, then the connection is closed. */
+  /** An unknown type: answered with -6 and zxid -1, then the connection is closed. */
   | { readonly kind: 'unknown' };
 
 /**
- * Decodes the body of a request, the head already read. The author's identities stand in for the
- * scheme `auth` of new ACLs. Data is a view on the frame. Throws JuteError: the answer is -5.
+ * Decodes a request's body, after its header. The author's identities replace the scheme `auth` in
+ * new ACLs. Data is a view on the frame. Throws JuteError, which is answered with -5.
  */
 export function readRequest(type: number, reader: JuteReader, author: AclAuthor): Request {
   switch (type) {
@@ -181,7 +181,7 @@ function readChange(
   return { kind: 'change', type, operation };
 }
 
-/** An operation on the tree; undefined when the type names none. */
+/** Undefined if `type` is not an operation on the tree. */
 function readOperation(
   type: number,
   reader: JuteReader,
@@ -257,14 +257,14 @@ function readCreate(
   };
 }
 
-/** The operation, not the flag, makes containers and TTL nodes. */
+/** Outside a multi, the request type selects containers and TTL nodes, not the flags. */
 function modeOf(type: number, flags: number): NodeMode {
   if (type === OpCode.CreateContainer) return NodeMode.Container;
   if (type === OpCode.CreateTtl) return NodeMode.Ttl;
   return flags === 1 || flags === 3 ? NodeMode.Ephemeral : NodeMode.Persistent;
 }
 
-/** Inside a multi a container is made by the flag, as ZooKeeper has it. */
+/** As in ZooKeeper, the flags select a container inside a multi. */
 function modeInMulti(type: number, flags: number): NodeMode {
   if (type === OpCode.CreateTtl) return NodeMode.Ttl;
   return flags === FLAG_CONTAINER ? NodeMode.Container : modeOf(OpCode.Create, flags);
@@ -284,7 +284,7 @@ function createRefusal(
   return acl === undefined ? ErrorCode.InvalidAcl : ErrorCode.Ok;
 }
 
-/** By how much `auth` in its ACLs may make a multi longer than it came. */
+/** How many bytes the expansion of `auth` in ACLs may add to a multi. */
 const MULTI_GROWTH_BYTES_MAX = 4 * 1024 * 1024;
 
 function readMulti(reader: JuteReader, author: AclAuthor): MultiRequest {

@@ -3,7 +3,7 @@ import { changeCommand, multiCommand } from '../procedures/changes.ts';
 import { closeSessionCommand } from '../procedures/sessions.ts';
 import type { Request } from './codec.ts';
 
-/** The command of a request that goes through the log, owned by the caller; others have none. */
+/** Undefined for a request that does not go through the log. The caller owns the result. */
 export function commandOf(
   request: Request,
   session: CommandSession,

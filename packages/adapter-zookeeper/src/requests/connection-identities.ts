@@ -22,7 +22,7 @@ const NO_USERS =
 
 type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
 
-/** Who a connection is: its address first, then its certificate; identities are only ever added. */
+/** A connection's identities, starting with its address and certificate. None is ever removed. */
 export class ConnectionIdentities {
   readonly #options: AuthenticationOptions;
   readonly #settings: DoorSettings;
@@ -43,12 +43,11 @@ export class ConnectionIdentities {
     return this.#list;
   }
 
-  /** As commands carry them. */
   get encoded(): Uint8Array {
     return this.#encoded;
   }
 
-  /** Whether a request of that type is served to who the connection is by now. */
+  /** Whether the current identities allow a request of this type; see `requiredSchemes`. */
   allows(type: number): boolean {
     const { requiredSchemes } = this.#options;
     if (requiredSchemes === undefined || type === OpCode.Auth || type === OpCode.Sasl) return true;
@@ -58,8 +57,8 @@ export class ConnectionIdentities {
   }
 
   /**
-   * Adds what a request proves and writes its reply; on an error the connection is closed behind
-   * it. The reply may overtake those of earlier writes.
+   * Handles an auth or SASL request and writes its reply, which may overtake the replies to earlier
+   * writes. If it returns an error code, the caller closes the connection after the reply.
    */
   answer(frames: FrameWriter, xid: number, request: Proof): number {
     frames.begin().int(xid).long(0);
@@ -86,7 +85,7 @@ export class ConnectionIdentities {
     return true;
   }
 
-  /** The next token of the SASL exchange. Without SASL here it changes nothing and is welcome. */
+  /** Handles the next SASL token. If SASL is not configured, it succeeds and adds no identity. */
   #exchange(token: Uint8Array): { error: number; token: Uint8Array | null } {
     const { saslUsers } = this.#options;
     if (saslUsers === undefined) {

@@ -4,10 +4,10 @@ import { findNode, NodeMode } from '../state/tree.ts';
 import { parentPath } from '../wire/paths.ts';
 import type { Request } from './codec.ts';
 
-/** How the exclusive locks of Curator, go-zookeeper and kazoo end a name, before its number. */
+/** The node names of Curator's, go-zookeeper's and kazoo's exclusive locks, without the number. */
 const CONTENDER = /(lock-|__lock__)$/;
 
-/** Whether this is how a lock recipe joins a lock, and many contenders are ahead of it. */
+/** Whether the request creates a lock recipe's node in a queue that is already long. */
 export function joinsLongQueue(state: StateReader, request: Request): boolean {
   if (request.kind !== 'change' || request.operation.kind !== 'create') return false;
   const { mode, sequential, nameable, path } = request.operation;

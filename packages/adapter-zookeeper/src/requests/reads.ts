@@ -18,14 +18,13 @@ import { OpCode, Permission } from '../wire/opcodes.ts';
 import type { ReadRequest } from './codec.ts';
 import { writeAclVector, writeMultiHeader, writeStat } from './records.ts';
 
-/** Who reads. */
 export interface Reader {
   readonly identities: readonly Identity[];
   readonly lease: LeaseHandle;
   readonly ensemble?: Ensemble | undefined;
 }
 
-/** What a read came to; `writeBody` appends the reply's body when there is no error. */
+/** `writeBody` appends the reply's body. It is set only when there is no error. */
 export interface ReadResult {
   readonly error: number;
   /** The watch to register if the client asked for one. */
@@ -33,7 +32,6 @@ export interface ReadResult {
   readonly writeBody?: (frames: FrameWriter) => void;
 }
 
-/** Evaluates a read on the applied state. */
 export function evaluateRead(state: StateView, request: ReadRequest, reader: Reader): ReadResult {
   const path = request.path === '' ? '/' : request.path;
   if (request.type === OpCode.GetEphemerals) return readEphemerals(state, request.path, reader);
@@ -52,7 +50,7 @@ export function evaluateRead(state: StateView, request: ReadRequest, reader: Rea
   return readNode(state, request.type, path, node);
 }
 
-/** What clients find in it follows from the members on record, not from what was written to it. */
+/** The config node's data is derived from the member records. Its stored data is ignored. */
 function configNode(state: StateView, { ensemble }: Reader): NodeValue | undefined {
   const node = findNode(state, CONFIG_PATH);
   const data = Buffer.from(configText(state, ensemble)).toString('latin1');
@@ -66,7 +64,7 @@ function readNode(state: StateView, type: number, path: ByteString, node: NodeVa
       return { error, watch: 'data', writeBody: (frames) => writeStat(frames, statOf(node)) };
     case OpCode.GetData: {
       const writeBody = (frames: FrameWriter) => {
-        // A byte string is written as the same bytes would be.
+        // `string` and `buffer` have the same wire encoding.
         if (node.data !== undefined) frames.string(node.data);
         else frames.buffer(readData(state, path, node));
         writeStat(frames, statOf(node));
@@ -110,12 +108,12 @@ function readEphemerals(state: StateView, prefix: ByteString, { lease }: Reader)
   return { error: ErrorCode.Ok, writeBody: (frames) => frames.strings(paths) };
 }
 
-/** No client takes a frame of this size: the default limit of clients is one MiB. */
+/** Far above what clients accept: their default frame limit is 1 MiB. */
 const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Appends the body of a multiRead reply: each entry succeeds or fails by itself. False when it
- * was left unfinished, since a small request may ask for the same large node again and again.
+ * Appends the body of a multiRead reply, in which each entry succeeds or fails independently.
+ * Returns false at the size limit: a small request can name one large node many times.
  */
 export function writeMultiRead(
   frames: FrameWriter,

@@ -86,7 +86,7 @@ function isSound(
   return voters(wanted) >= least;
 }
 
-/** Nothing for a server that is already as the line says. */
+/** Returns no changes for a server that already matches the line. */
 function changesTo(
   line: ServerLine,
   present: readonly Server[],

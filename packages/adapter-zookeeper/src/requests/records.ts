@@ -10,7 +10,7 @@ export interface ConnectRequest {
   readonly timeoutMs: number;
   readonly sessionId: bigint;
   readonly password: Uint8Array;
-  /** Undefined from clients that predate the field; the answer then leaves it out too. */
+  /** Undefined if the client predates this field. The response then omits it too. */
   readonly readOnly: boolean | undefined;
 }
 
@@ -24,8 +24,7 @@ export function readConnectRequest(reader: JuteReader): ConnectRequest {
   return { lastZxidSeen, timeoutMs, sessionId, password, readOnly };
 }
 
-/** A timeout of 0 tells the client that its session has expired. `readOnly` as in the request:
- * left out for clients that do not know it. */
+/** A timeout of 0 means that the session has expired. `readOnly` is undefined for old clients. */
 export function writeConnectResponse(
   frames: FrameWriter,
   timeoutMs: number,
@@ -65,7 +64,7 @@ export function writeClientInfo(frames: FrameWriter, identities: readonly Identi
   for (const { scheme, id } of identities) frames.string(scheme).string(id);
 }
 
-/** A complete notification frame; zxid -1 when the event stands for changes long past. */
+/** Writes a whole notification frame. The zxid is -1 for an event without a transaction. */
 export function writeWatchEvent(
   frames: FrameWriter,
   type: number,
@@ -98,7 +97,6 @@ export function writeMultiHeader(
   frames.int(type).bool(done).int(error);
 }
 
-/** A path that must be there. */
 export function readPath(reader: JuteReader): ByteString {
   const path = reader.string();
   if (path === null) throw new JuteError('path is null');

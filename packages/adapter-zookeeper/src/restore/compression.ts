@@ -5,9 +5,9 @@ import snappy from 'snappyjs';
 import { DamageError, RecordStream } from './record-stream.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** snappy-java's own framing: this magic and two versions, then blocks after their lengths. */
+/** snappy-java's framing: this magic number, two versions, then length-prefixed blocks. */
 const SNAPPY_MAGIC = 0x82534e4150505900n;
-/** It writes blocks of 32 KiB. */
+/** Far above the 32 KiB blocks that snappy-java writes. */
 const SNAPPY_BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 
 export const readPlain = (path: string): AsyncIterable<Uint8Array> =>

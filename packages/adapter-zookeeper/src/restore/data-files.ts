@@ -10,7 +10,7 @@ import type { DataSink, TreeDigest } from './stored-node.ts';
 /** ZooKeeper's `dataDir` and `dataLogDir`, or the `version-2` directories in them. */
 export interface DataDirectories {
   readonly data: string;
-  /** Left out: the logs are in `data`. */
+  /** If omitted, the logs are in `data`. */
   readonly log?: string | undefined;
 }
 
@@ -27,7 +27,9 @@ export interface Replayed<Sink> {
 
 interface DataFile {
   readonly path: string;
-  /** Of a log: its first zxid. Of a snapshot: the last zxid before ZooKeeper began to write it. */
+  /**
+   * For a log, its first zxid. For a snapshot, the last zxid before ZooKeeper began to write it.
+   */
   readonly zxid: Revision;
 }
 
@@ -121,7 +123,7 @@ async function replayLogs<Sink extends DataSink>(
   let lastZxid = snapshot?.zxid ?? 0;
   let { digest } = start;
   let transactions = 0;
-  // A server that got a snapshot from its leader has no log of what led there.
+  // A server that got a snapshot from its leader has no log of the transactions before it.
   const checkCovers = (next: Revision): void => {
     const lost = damaged.find(({ zxid }) => zxid > lastZxid && zxid < next && !startsEpoch(zxid));
     if (lost === undefined) return;

@@ -8,7 +8,7 @@ import { readTransaction } from './transactions.ts';
 /** `ZKLG`. */
 const MAGIC = 0x5a4b4c47;
 const HEADER_BYTES = 16;
-/** A record is its checksum as a long, its length, its bytes, and this mark. */
+/** A record is its checksum as a long, its length, its bytes, and this byte. */
 const END_MARK = 0x42;
 const RECORD_HEAD_BYTES = 12;
 
@@ -40,7 +40,7 @@ export async function readLog(
   }
 }
 
-/** The bytes at this place are no record, however much input follows. */
+/** The bytes at this offset are not a record, and more input cannot change that. */
 class NoRecord extends Error {}
 
 function noRecord(error: unknown): undefined {

@@ -12,7 +12,7 @@ const CHARSETS = [
   ...['gbk', 'gb18030', 'shift_jis', 'euc-jp', 'euc-kr', 'big5'],
 ];
 
-/** Begins the characters of three bytes. */
+/** The first byte of a three-byte character. */
 const EUC_JP_SHIFT = 0x8f;
 
 /** Java writes a question mark for a character that the charset lacks. */
@@ -21,7 +21,7 @@ const encoderOf =
   (path) =>
     utf8Text(fromByteString(path)).replace(/[^\0-\x7f]/gu, (char) => bytesOf(char) ?? '?');
 
-/** Every charset but UTF-8, the most common first. Each table is built when its turn comes. */
+/** Every charset but UTF-8, the most common first. Tables are built on demand. */
 export function* legacyPathEncoders(): Generator<PathEncoder> {
   yield encoderOf(() => undefined);
   yield encoderOf((char) => (char <= '\xff' ? char : undefined));

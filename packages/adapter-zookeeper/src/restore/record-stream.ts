@@ -6,7 +6,7 @@ export class DamageError extends Error {
   override name = 'DamageError';
 }
 
-/** Continues an Adler-32, ZooKeeper's checksum; 1 is that of no bytes. */
+/** Continues an Adler-32, ZooKeeper's checksum. The initial value is 1. */
 export const adler = (bytes: Uint8Array, sum = 1): number => adler32.buf(bytes, sum) >>> 0;
 
 /** No record is this long, so more input will not repair a damaged length. */
@@ -51,14 +51,13 @@ export class RecordStream {
     return undefined;
   }
 
-  /** The same for a record that must be there. */
+  /** Like `next`, but throws DamageError if the input ends. */
   async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
     const record = await this.next(parse);
     if (record === undefined) throw new DamageError(`it ends in the record at byte ${this.offset}`);
     return record;
   }
 
-  /** The input that was not read. */
   async *rest(): AsyncGenerator<Uint8Array> {
     yield this.#buffer.subarray(this.#at);
     for (let chunk = await this.#chunks.next(); !chunk.done; chunk = await this.#chunks.next()) {

@@ -62,13 +62,13 @@ export interface DataSink {
 
 export const CONTAINER_OWNER = -(2n ** 63n);
 const TTL_BITS = 40n;
-/** The bits above the TTL: of all releases but one, and of 3.5.3. */
+/** The bits above the TTL in an owner. Only release 3.5.3 uses the old value. */
 const TTL_MARK = BigInt.asIntN(24, 0xff0000n);
 const OLD_TTL_MARK = BigInt.asIntN(24, 0x800000n);
 
 export const ownerOfTtl = (ttlMs: bigint): bigint => (TTL_MARK << TTL_BITS) | ttlMs;
 
-/** The TTL that an owner stands for: 0 for a container, undefined for a session or no owner. */
+/** The TTL encoded in an owner: 0 for a container, undefined for a session or no owner. */
 export function ttlOfOwner(owner: bigint): number | undefined {
   if (owner >= 0n) return undefined;
   const mark = owner >> TTL_BITS;

@@ -112,7 +112,7 @@ class TreeEncoder {
   nodes = 0;
   ephemerals = 0;
   orphans = 0;
-  /** The highest in any stat. */
+  /** The highest zxid in any stat. */
   zxid: Revision = 0;
   readonly #tree: ReplayedTree;
   readonly #batches = new Batches(writeImportedNode);

@@ -31,17 +31,17 @@ interface CatchingUp {
   readonly reached: () => void;
 }
 
-/** Connections are written for so long in a row; the clock is asked once per so many. */
+/** A flush yields after `FLUSH_MS`, and reads the clock every `FLUSHES_PER_LOOK` connections. */
 const FLUSH_MS = 10;
 const FLUSHES_PER_LOOK = 32;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
 export type AnswerWord = (word: string, door: Door, argument: Buffer) => WordAnswer | undefined;
 
-/** Text, or the work that makes an answer whose length depends on the store. */
+/** Text, or sliced work for an answer that grows with the store. */
 export type WordAnswer = string | Sliced<Buffer[]>;
 
-/** All connections of one member: who is attached, who watches what, whose frames to write. */
+/** What a member's ZooKeeper connections share: attached sessions, watches and pending output. */
 export class Door implements EventSink {
   readonly settings: DoorSettings;
   readonly statistics = new Statistics();
@@ -53,7 +53,7 @@ export class Door implements EventSink {
   readonly availability = new Availability();
   readonly outage = new Outage(this);
   readonly startedMs: number;
-  /** What `stmk` set; 306 is what ZooKeeper begins with. */
+  /** Set by `stmk`. 306 is ZooKeeper's default. */
   traceMask = 306n;
 
   readonly #connections = new Set<Session>();
@@ -90,17 +90,16 @@ export class Door implements EventSink {
     return this.settings.replica.state;
   }
 
-  /** What replies carry: the last revision that changed the tree or a session. */
+  /** The zxid in replies: the last revision that changed the tree or a session. */
   get zxid(): Revision {
     return this.state.lastRevision(ZOOKEEPER_KEYSPACE, LeaseKind.ZooKeeper);
   }
 
-  /** So many requests wait that only connections without one are read. */
+  /** At the limit on outstanding requests, only connections that have none are read. */
   get isCrowded(): boolean {
     return this.statistics.outstanding >= this.settings.outstandingMax;
   }
 
-  /** The throttle would turn away a connection that came now. */
   get isThrottling(): boolean {
     return this.#tokens.isEmpty();
   }
@@ -113,7 +112,9 @@ export class Door implements EventSink {
     return this.#connections;
   }
 
-  /** A new connection; undefined: one too many, close it without a byte. */
+  /**
+   * Returns undefined above a connection limit. The caller then closes the socket without a reply.
+   */
   accept(wire: Wire): Session | undefined {
     const { connectionsPerAddressMax, connectionsMax } = this.settings;
     const present = this.#perAddress.get(wire.address) ?? 0;
@@ -131,12 +132,11 @@ export class Door implements EventSink {
     return session;
   }
 
-  /** The session is attached; an older connection of it was closed by the event before. */
+  /** The attach event has already closed any older connection of this session. */
   register(session: Session): void {
     this.#byLease.set(session.lease, session);
   }
 
-  /** The connection is over. */
   forget(session: Session): void {
     if (!this.#connections.delete(session)) return;
     this.statistics.connectionsDropped++;
@@ -156,8 +156,8 @@ export class Door implements EventSink {
   }
 
   /**
-   * Ends a connection that is neither read nor written any more. When the majority is lost all of
-   * them go at once, which takes a second for some ten thousand.
+   * Destroys sockets in slices. A long loss of the majority closes all connections, and ten
+   * thousand of them take about a second.
    */
   hangUp(wire: Wire): void {
     this.#hangUps.run(() => wire.destroy());
@@ -179,12 +179,12 @@ export class Door implements EventSink {
     for (const session of this.#connections) session.close();
   }
 
-  /** Closes a connection once the present call-back is done. */
+  /** Closes a connection after the current callback. */
   closeSoon(session: Session): void {
     this.settings.scheduler.post(() => session.close());
   }
 
-  /** Has the connection's frames written at the end of this turn. */
+  /** Schedules a write of the connection's frames. */
   markDirty(session: Session): void {
     if (session.dirty) return;
     session.dirty = true;
@@ -192,7 +192,7 @@ export class Door implements EventSink {
     if (this.#dirty.length === 1) this.settings.scheduler.post(() => this.#flush());
   }
 
-  /** Thousands are answered at once after an outage: heartbeats must pass in between. */
+  /** Yields between slices: thousands of replies after an outage must not delay heartbeats. */
   #flush(): void {
     const { clock, scheduler } = this.settings;
     const dirty = this.#dirty;
@@ -211,9 +211,8 @@ export class Door implements EventSink {
   }
 
   /**
-   * Calls back once this member is in contact with the majority and has applied what the client
-   * has seen elsewhere; at once as a rule. After an election timeout the connection is closed, and
-   * the client tries another member.
+   * Calls back once this member is in service and has applied the client's last zxid. After an
+   * election timeout it closes the connection instead, and the client tries another member.
    */
   whenCaughtUp(zxid: Revision, session: Session, reached: () => void): void {
     if (this.inService && zxid <= this.zxid) {
@@ -226,19 +225,19 @@ export class Door implements EventSink {
     this.#catchingUp.set(session, { zxid, timer, reached });
   }
 
-  /** In contact with the majority, and with a state that may be shown. */
+  /** The member has joined the cluster and is in contact with a majority. */
   get inService(): boolean {
     const { replica } = this.settings;
     return replica.inContact && hasJoined(replica);
   }
 
-  /** Out of contact, but open to clients that are content with reading what is here. */
+  /** The member has lost the majority, but serves clients that allow read-only mode. */
   get isReadOnly(): boolean {
     const { readOnlyMode, replica } = this.settings;
     return readOnlyMode && hasJoined(replica) && !replica.inContact;
   }
 
-  /** The whole answer at once. */
+  /** Like `beginWord`, but runs sliced work to completion. */
   answerWord(word: string, argument: Buffer = Buffer.alloc(0)): string | undefined {
     const answer = this.beginWord(word, argument);
     return typeof answer === 'object' ? Buffer.concat(runWhole(answer)).toString('latin1') : answer;
@@ -247,8 +246,6 @@ export class Door implements EventSink {
   beginWord(word: string, argument: Buffer): WordAnswer | undefined {
     return this.#answerWord(word, this, argument);
   }
-
-  // ---- what the replica tells ----------------------------------------------------------------
 
   transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
@@ -286,7 +283,7 @@ export class Door implements EventSink {
     this.#closeAll();
   }
 
-  /** Back in contact, who was only let read comes again for a real session. */
+  /** Once the majority is back, closes read-only connections so that they get real sessions. */
   changed(): void {
     this.#lookAround();
     if (this.outage.isOn) return;
@@ -304,13 +301,13 @@ export class Door implements EventSink {
     this.availability.look({ ...standing, inService: this.inService }, clock.monotonicMs());
   }
 
-  /** Whoever watches the configuration learns that the members have changed. */
+  /** Fires the watches on `/zookeeper/config` if the membership has changed. */
   #tellOfMembers(): void {
     const version = configVersion(this.state);
     if (version === this.#configVersion) return;
     this.#configVersion = version;
     const [type, acl] = [EventType.DataChanged, READ_ACL];
-    // Of no transaction, so it has no place among the zxids that clients have seen.
+    // The event belongs to no ZooKeeper transaction, so it has no zxid.
     const event = { kind: 'node', type, path: CONFIG_PATH, zxid: -1, acl, parentAcl: acl } as const;
     this.watches.fire(event);
   }

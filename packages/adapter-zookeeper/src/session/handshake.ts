@@ -31,15 +31,15 @@ const clampTimeout = (askedMs: number, settings: DoorSettings): number =>
   Math.min(Math.max(askedMs, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs);
 
 /**
- * From the first frame to the session: waits for the state the client has seen, opens or attaches
- * the session through the log, and answers.
+ * Handles the connect request: waits until this member has the client's last zxid, opens or
+ * attaches the session through the log, and replies.
  */
 export class Handshake implements CommandWaiter {
   readonly #session: Session;
   readonly #timeout: Timer;
   #request: ConnectRequest | undefined;
   #arguments: SessionArguments | undefined;
-  /** Monotonic time of the command: the session's time counts from no earlier than that. */
+  /** Monotonic time of the submission. The session's timeout cannot start before it. */
   #submittedMs = 0;
   #cancelled = false;
 
@@ -52,7 +52,6 @@ export class Handshake implements CommandWaiter {
     });
   }
 
-  /** The handshake is over, one way or the other. */
   cancel(): void {
     this.#cancelled = true;
     this.#timeout.cancel();
@@ -75,8 +74,9 @@ export class Handshake implements CommandWaiter {
   }
 
   /**
-   * Without a majority nothing is opened or attached: a new client gets an id that holds as long as
-   * its connection, and who has a session may read under it. Others try another member.
+   * Without a majority, no session can be opened or attached. A new client gets an id that lasts as
+   * long as its connection, and a client with a session may read under it. A client that does not
+   * allow read-only mode is disconnected and tries another member.
    */
   #openReadOnly({ readOnly, lastZxidSeen, sessionId, password, timeoutMs }: ConnectRequest): void {
     const session = this.#session;
@@ -115,13 +115,12 @@ export class Handshake implements CommandWaiter {
     }
   }
 
-  /** The session as this member knows it, if it does. */
   #seen(id: bigint): CommandSession | undefined {
     const lease = this.#session.door.state.leaseById(LeaseKind.ZooKeeper, id);
     return lease && { lease: lease.handle, epoch: lease.epoch };
   }
 
-  /** Positive, with the member in the top byte as in ZooKeeper; the log refuses a taken one. */
+  /** A positive id with the member in its top byte, as in ZooKeeper. Apply refuses a duplicate. */
   #drawId(): bigint {
     const { replica, random } = this.#session.door.settings;
     const member = BigInt(replica.member & 0x7f);
@@ -147,7 +146,7 @@ export class Handshake implements CommandWaiter {
     const session = this.#session;
     if (reason === 'session-expired') this.#refuse();
     else if (reason === 'session-moved') {
-      // Often its client has given up here and found another member: then we hear of it first.
+      // The client has often moved to another member. Retry later, so its disconnect is seen first.
       session.door.settings.scheduler.post(() => this.#submit());
     } else session.close();
   }
@@ -156,7 +155,7 @@ export class Handshake implements CommandWaiter {
     this.#session.close();
   }
 
-  /** A member far behind learns so late of the session that it may be over already. */
+  /** On a lagging member, the session may have expired by the time its command is applied. */
   #isLate(lease: Lease): boolean {
     return this.#session.door.renewals.isUncertain(this.#submittedMs, lease.ttlMs);
   }
@@ -175,7 +174,7 @@ export class Handshake implements CommandWaiter {
     session.opened(lease, this.#submittedMs);
   }
 
-  /** A timeout of zero says that the session has expired. Never a fresh one in its place. */
+  /** A timeout of zero means that the session has expired. It is never replaced by a new one. */
   #refuse(): void {
     this.cancel();
     const session = this.#session;
@@ -191,7 +190,7 @@ export class Handshake implements CommandWaiter {
     this.#session.countSent();
   }
 
-  /** The client left before it learned of its new session: nobody can ever use it. */
+  /** Closes a new session whose id the client never received, since no client can use it. */
   #abandon(lease: Lease | undefined): void {
     if (lease === undefined || this.#request?.sessionId !== 0n) return;
     const { replica } = this.#session.door.settings;

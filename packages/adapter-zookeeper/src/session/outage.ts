@@ -2,16 +2,15 @@ import type { Timer } from '@lockstep/model';
 import type { Door } from './door.ts';
 import type { Session } from './session.ts';
 
-/** Part of its timeout for which a session's connection waits for the majority to be back. */
+/** The fraction of its session timeout for which a connection waits for the majority to return. */
 const PATIENCE = 1 / 6;
 const LOOK_MS = 100;
 const SESSIONS_PER_ROUND = 250;
 
 /**
- * Out of contact with the majority nobody is read or answered: no client may go on believing to
- * hold what it held. Most often that passes, since a member that stood still for a second has only
- * been out of contact with itself. Were all connections closed at once, thousands of clients would
- * fall upon the other members, which would stand still in their turn.
+ * Pauses connections while the member has no majority, so that no client is led to believe that it
+ * still holds a lock. Most outages are short: often the member itself stalled for a second. Closing
+ * all connections at once would send thousands of clients to the other members and stall those too.
  */
 export class Outage {
   readonly #door: Door;
@@ -22,7 +21,7 @@ export class Outage {
     this.#door = door;
   }
 
-  /** Looks whether there is one. */
+  /** Reading this also starts or ends the outage, if the member's state has changed. */
   get isOn(): boolean {
     if (this.#door.inService) {
       if (this.#sinceMs !== undefined) this.#end();
@@ -59,11 +58,11 @@ export class Outage {
     this.#goOn([...this.#door.connections].filter(isHeld));
   }
 
-  /** Some in each round of the event loop, or all that they asked would be answered in one. */
+  /** Resumes sessions in batches, so that their queued requests do not all run in one iteration. */
   #goOn(sessions: Session[]): void {
     const { renewals, settings } = this.#door;
     for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
-      // The member itself may have stood still for longer than the session lives.
+      // The member itself may have stalled for longer than the session's timeout.
       if (renewals.isUncertain(session.confirmedAtMs, session.timeoutMs)) session.close();
       else session.resume();
     }

@@ -33,8 +33,8 @@ const NOT_YET: ReadonlySet<ChangeRefusal> = new Set(['too-few-started', 'unhealt
 const RETRY_MS = 250;
 
 /**
- * ZooKeeper's `reconfig` as changes of the cluster's members, one after the other. A participant
- * that joins votes once it has started and caught up.
+ * Runs ZooKeeper's `reconfig` as a sequence of membership changes. A new participant votes once it
+ * has started and caught up.
  */
 export function reconfigure(session: Session, request: ReconfigRequest, pending: Pending): void {
   const { replica, reconfigEnabled } = session.door.settings;
@@ -53,7 +53,7 @@ export function reconfigure(session: Session, request: ReconfigRequest, pending:
   });
 }
 
-/** What has to be done, or the error that forbids it. The checks are in ZooKeeper's order. */
+/** The changes to make, or an error code. The checks run in ZooKeeper's order. */
 function changesOf(session: Session, request: ReconfigRequest): MembershipChange[] | number {
   const { state, settings } = session.door;
   const { ensemble = NO_ENSEMBLE, random, isProtected } = settings;
@@ -74,7 +74,7 @@ function callerOf({ identities, wire }: Session): string {
   return protocolCaller('zookeeper', user?.id, wire.address);
 }
 
-/** Any client can claim a digest identity: only one that the operator named proves something. */
+/** Any client can claim a digest identity, so only one that the operator named authenticates it. */
 function provedSecret({ identities, door }: Session, acl: Acl): boolean {
   const { authentication } = door.settings;
   const { everybodyIsSuper } = authentication;

@@ -3,12 +3,13 @@ import type { RenewalWaiter, Replica } from '@lockstep/replica';
 import type { Session } from './session.ts';
 
 /**
- * Keeps sessions alive through the log. Any frame of a client counts, reads and pings alike. A
- * session is renewed at once when its last renewal is a quarter of its timeout old; a frame that
- * comes sooner is remembered and renewed when that quarter is over. So a busy session costs at most
- * four renewals per timeout, and one that falls silent lives at least its timeout from its last
- * frame and at most a quarter (and one sweep) longer: late is allowed, early never. A session whose
- * renewals are not confirmed for two thirds of its timeout is closed here.
+ * Renews sessions through the log. Every frame from a client counts, including reads and pings. A
+ * frame renews the session at once if the last renewal is a quarter of the timeout old. Otherwise
+ * the renewal waits until that quarter is over. So a busy session costs at most four renewals per
+ * timeout. An idle session lives at least its timeout after its last frame, and at most a quarter
+ * and one sweep longer: it may expire late, but never early.
+ *
+ * A connection is closed if its renewals are unconfirmed for two thirds of the timeout.
  */
 export class Renewals {
   readonly #replica: Replica;
@@ -23,7 +24,6 @@ export class Renewals {
     this.#sweepMs = sweepMs;
   }
 
-  /** The client sent something. */
   touch(session: Session): void {
     if (!session.renewing && this.#isDue(session)) {
       this.#renew(session);
@@ -42,7 +42,7 @@ export class Renewals {
     this.#touched.clear();
   }
 
-  /** What was asked for that long ago, and did take effect, leaves too little time to rely on. */
+  /** Whether a renewal sent at `askedAtMs` is too old to rely on, even if it was applied. */
   isUncertain(askedAtMs: number, timeoutMs: number): boolean {
     return this.#clock.monotonicMs() - askedAtMs > (timeoutMs * 2) / 3;
   }
@@ -52,9 +52,10 @@ export class Renewals {
   }
 
   /**
-   * Its renewals do not get through although the leader is heard: the log stands still. Closed now,
-   * its client learns of it while the session still lives; answered on, it would believe in a
-   * session that ends as soon as the log moves again. Without a leader it may have ended already.
+   * Whether the session's renewals have been unconfirmed for too long. The log can stall while the
+   * leader is still reachable. Closing the connection then warns the client before its session
+   * expires, which would happen as soon as the log advances. Without a leader, the session may
+   * already have expired.
    */
   isInDoubt(session: Session): boolean {
     const { renewedAtMs, confirmedAtMs, timeoutMs } = session;
@@ -101,7 +102,7 @@ class Renewal implements RenewalWaiter {
     if (!alive) this.#session.ended();
   }
 
-  /** Tried again with the next sweep: whether it was applied does not matter. */
+  /** Renewing twice is harmless, so a failed renewal is simply retried. */
   failed(_error: LockstepError): void {
     this.#session.renewing = false;
     if (this.#session.isOpen) this.#renewals.touch(this.#session);

@@ -21,7 +21,7 @@ import { catchUp } from './watch-restoration.ts';
 /** What happens to the connection after the reply. */
 export type Then = 'go-on' | 'finish' | 'close';
 
-/** Evaluates what is evaluated here and writes the reply. */
+/** Writes a request's reply. Reads and watch requests are evaluated here. */
 export function writeReply(session: Session, pending: Pending): Then {
   const { request } = pending;
   const { xid } = pending.head;
@@ -71,8 +71,8 @@ export function writeReply(session: Session, pending: Pending): Then {
 }
 
 /**
- * A read that waited too long behind what came before it, where a limit is set. Writes have gone
- * to the log by then: what became of them must be said.
+ * Whether a read waited too long for earlier requests. Writes are never throttled: they are already
+ * in the log, so their outcome must be reported.
  */
 function isThrottled({ door }: Session, { head: asked, request }: Pending): boolean {
   const { throttledWaitMs, clock } = door.settings;
@@ -105,7 +105,7 @@ function writeChange(
 /** One result for each operation, or one error for the whole. */
 type MultiResult = readonly OperationResult[] | OperationResult;
 
-/** The header says 0 even when the multi failed; each entry tells for itself. */
+/** The header's error is 0 even if the multi failed. Each entry has its own error. */
 function writeMulti(
   frames: FrameWriter,
   xid: number,
@@ -131,7 +131,7 @@ function writeMulti(
 
 const isList = (result: MultiResult): result is readonly OperationResult[] => Array.isArray(result);
 
-/** Whoever asked by a newer operation than create gets the node's stat, as a create2. */
+/** Every kind of create except the original one is answered as create2, with the node's stat. */
 function writeMultiEntry(frames: FrameWriter, type: number, { path, stat }: OperationResult): void {
   const isCreation = path !== undefined;
   const shown = isCreation && type !== OpCode.Create ? OpCode.Create2 : type;
@@ -149,7 +149,7 @@ function writeRead(session: Session, xid: number, request: ReadRequest): void {
   if (request.watch && watch !== undefined) door.watches.add(watch, request.path, session);
 }
 
-/** A reconfig answers with the new configuration as a read of it does. */
+/** A reconfig's reply has the same body as a getData of the config node. */
 const CONFIG_READ = {
   kind: 'read',
   type: OpCode.GetData,

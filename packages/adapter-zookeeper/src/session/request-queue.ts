@@ -7,7 +7,7 @@ import type { Session } from './session.ts';
 
 const NO_SPACE = { error: ErrorCode.QuotaExceeded };
 
-/** A request as it came: what its reply needs of the frame. */
+/** What the reply and the statistics need from a request's frame. */
 export interface RequestHead {
   readonly xid: number;
   readonly type: number;
@@ -17,21 +17,20 @@ export interface RequestHead {
 }
 
 /**
- * A request in its connection's order. Waits while the log, or the barrier it needs, has not
- * answered; those without an own wait are evaluated when everything before them is answered.
+ * An unanswered request. It may wait for the log or a read index. A request that needs neither is
+ * evaluated once all earlier requests of its connection are answered.
  */
 export class Pending implements CommandWaiter, BarrierWaiter {
   readonly session: Session;
   readonly head: RequestHead;
   readonly request: Request;
-  /** What it waits for itself. */
   readonly needs: 'log' | 'barrier' | undefined;
-  /** Its command, until it is handed to the log. */
+  /** The encoded command, until it is submitted. */
   command: Uint8Array | undefined;
   waiting: boolean;
-  /** Waits, but was not handed on yet. */
+  /** Queued, but not started yet. */
   held = false;
-  /** Set when the log answered: its result, and the zxid at its place in the log. */
+  /** Set when the wait ends: the result, and the zxid at that point in the log. */
   result: unknown;
   zxid: Revision = 0;
   next: Pending | undefined;
@@ -61,21 +60,23 @@ export class Pending implements CommandWaiter, BarrierWaiter {
     this.session.settle(this, undefined);
   }
 
-  /** Failed or unknown: either way the client must ask again elsewhere, as after any lost
-   * connection; no error code of the protocol says as much. */
+  /**
+   * ZooKeeper has no error code for an unknown outcome. Closing the connection has that meaning,
+   * and the client reconnects.
+   */
   failed(_error: LockstepError): void {
     this.session.close();
   }
 }
 
 /**
- * Requests of one connection that are not answered yet, oldest first.
+ * The unanswered requests of one connection, oldest first.
  *
- * Writes behind an unfinished barrier are kept back: a read between the two must not see a write
- * that comes after it, and the log would not wait for the barrier.
+ * A write is held back while an earlier request waits for a read index. The log would not wait for
+ * the read index, so a read between the two could otherwise see the later write.
  */
 export class RequestQueue {
-  /** Starts a request: gives it to the log or asks for its barrier. */
+  /** Submits a request's command or asks for its read index. */
   readonly #start: (pending: Pending) => void;
   #head: Pending | undefined;
   #tail: Pending | undefined;
@@ -92,7 +93,7 @@ export class RequestQueue {
     return this.#head === undefined;
   }
 
-  /** Takes a request in, and starts it unless it must wait behind a barrier first. */
+  /** Appends a request, and starts it unless it must be held back. */
   push(pending: Pending): void {
     if (this.#tail === undefined) this.#head = pending;
     else this.#tail.next = pending;
@@ -114,7 +115,7 @@ export class RequestQueue {
     this.#start(pending);
   }
 
-  /** A barrier was answered: on with what was kept back, up to the next that must wait. */
+  /** Called after a read index arrived. Starts held requests, up to the next that must wait. */
   release(): void {
     let at = this.#head;
     while (this.#held > 0 && at !== undefined) {
@@ -128,14 +129,14 @@ export class RequestQueue {
     }
   }
 
-  /** Whether a request is still in the log or at a barrier, or has yet to go there. */
+  /** Whether any queued request needs the log or a read index. */
   get isWaiting(): boolean {
     for (let at = this.#head; at !== undefined; at = at.next)
       if (at.needs !== undefined) return true;
     return false;
   }
 
-  /** Takes out the oldest if its turn to be answered has come. */
+  /** Removes and returns the oldest request if it is ready for its reply. */
   shiftReady(): Pending | undefined {
     const first = this.#head;
     if (first === undefined || first.waiting) return undefined;
@@ -147,7 +148,7 @@ export class RequestQueue {
     return first;
   }
 
-  /** How many were handed on, and so are carried out whatever becomes of the connection. */
+  /** The number of started requests. They continue even if the connection closes. */
   startedCount(): number {
     let count = 0;
     for (let at = this.#head; at !== undefined; at = at.next) {
@@ -156,7 +157,7 @@ export class RequestQueue {
     return count;
   }
 
-  /** Forgets all; returns how many there were. */
+  /** Returns the number of requests dropped. */
   clear(): number {
     const { count } = this;
     this.#head = undefined;

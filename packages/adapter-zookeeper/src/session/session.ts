@@ -29,35 +29,35 @@ import { writeReply } from './replies.ts';
 import { Pending, type RequestHead, RequestQueue } from './request-queue.ts';
 
 /**
- * closing: closeSession is in the log, its reply still comes. finished: all is written, the client
- * is expected to close.
+ * closing: no more requests are read, but replies are still due. finished: all replies are written,
+ * and the client is expected to close.
  */
 type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed';
 
-/** A client that does not close after our end is cut off after this long. */
+/** How long a client may keep its side open after the server has closed its own. */
 const LINGER_MS = 5000;
 
 /**
- * One connection. Requests are answered strictly in order: writes go to the log at once, and what
- * stands behind an unanswered one waits and runs inside its call-back, before the next command
- * applies. Value, watch, zxid and queueing of a reply are one step.
+ * One connection. Requests are answered strictly in order. Writes are submitted at once. A read
+ * after an unanswered write runs inside that write's callback, before the next command is applied.
+ * A read gets its value and zxid, sets its watch and queues its reply in one synchronous step.
  */
 export class Session implements Watcher, AclAuthor, Consumer {
   readonly door: Door;
   readonly wire: Wire;
-  /** Replies and events of this turn. */
+  /** Replies and events that are not written yet. */
   readonly frames = new FrameWriter();
   /** Set by the handshake. */
   sessionId = 0n;
   lease: LeaseHandle = 0;
   timeoutMs = 0;
-  /** Monotonic times at which the last renewal, and the last one that was confirmed, was sent. */
+  /** Monotonic send times of the last renewal and of the last confirmed renewal. */
   renewedAtMs = 0;
   confirmedAtMs = 0;
   renewing = false;
-  /** Has frames that are written at the end of this turn. */
+  /** A flush is scheduled. */
   dirty = false;
-  /** Serves reads of this member without a majority behind it. */
+  /** Serves only local reads, because it was opened without a majority. */
   readOnly = false;
   readonly statistics = new ConnectionStatistics();
   readonly openedMs: number;
@@ -105,7 +105,6 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return this.#phase === 'open';
   }
 
-  /** Nothing more is written. */
   get #isOver(): boolean {
     return this.#phase === 'finished' || this.#phase === 'closed';
   }
@@ -114,9 +113,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return this.#command.epoch;
   }
 
-  // ---- what the wire tells ------------------------------------------------------------------
-
-  /** Bytes from the client; the session owns them. */
+  /** The session takes ownership of `chunk`. */
   receive(chunk: Buffer): void {
     if (this.#isOver || this.#phase === 'closing') return;
     this.#input.push(chunk);
@@ -127,7 +124,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
   drained(): void {
     if (this.#isOver) return;
     this.door.backlogs.progressed(this);
-    // Its pings are not read while it is behind, so its reading has to keep the session alive.
+    // A slow client's pings are not read, so its progress on replies renews the session instead.
     if (this.#isBehind && this.isOpen && !this.readOnly) this.door.renewals.touch(this);
     this.#postPump();
   }
@@ -141,7 +138,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return this.unsentBytes();
   }
 
-  /** May be called while watches fire, so the connection is closed after this turn. */
+  /** May be called while watches fire, so the connection closes after the current callback. */
   cutOff(): void {
     this.#isCutOff = true;
     this.frames.take();
@@ -156,7 +153,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.door.hangUp(this.wire);
   }
 
-  /** Reads nothing more; closes once what was asked is answered. */
+  /** Accepts no more requests, and closes after the last pending reply. */
   drain(): void {
     if (this.#phase === 'handshake') this.close();
     if (!this.isOpen) return;
@@ -164,7 +161,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     if (this.queue.isEmpty) this.finish();
   }
 
-  /** Sends what is queued, then closes. Whatever else comes is dropped. */
+  /** Sends the queued frames, then closes. Further input is discarded. */
   finish(): void {
     if (this.#isOver) return;
     this.flush();
@@ -182,14 +179,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#input.clear();
   }
 
-  /** Hands this turn's frames to the wire as one write. */
   flush(): void {
     if (this.#isOver || this.#isCutOff || this.frames.length === 0) return;
     this.wire.write(this.frames.take());
     if (this.#paused || this.#readsWait) this.#postPump();
   }
-
-  // ---- reading ------------------------------------------------------------------------------
 
   #pump(): void {
     if (this.#readsWait) this.#answerReady();
@@ -236,7 +230,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
   }
 
   #adjustReading(): void {
-    // Who waits for a session is read on, or nobody would notice that he has left.
+    // Keep reading during the handshake: a paused socket does not report a disconnect.
     const isFull = this.#input.length >= LIMITS.connectionBytesInFlightMax;
     const isReadOn = this.#phase === 'closing' || (this.#phase === 'opening' && !isFull);
     const blocked = this.#isBlocked() && !isReadOn;
@@ -247,7 +241,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     else this.wire.resume();
   }
 
-  /** Reads on in a turn of its own, so that nothing is submitted from inside apply. */
+  /** Resumes reading in a later callback, so that nothing is submitted from inside apply. */
   #postPump(): void {
     const isIdle = !this.#paused && !this.#readsWait && this.#input.length === 0;
     if (this.#pumpPosted || isIdle) return;
@@ -258,11 +252,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
     });
   }
 
-  /** True when the connection opened with a four-letter word, which ends it once it is whole. */
+  /** Answers a four-letter word and ends the connection. False if the input starts with none. */
   #answerWord(): boolean {
     const word = this.#input.peek(4)?.toString('latin1');
     if (word === undefined) return false;
-    // The mask that it sets comes behind it.
+    // `stmk` is followed by an 8-byte mask.
     const bytes = this.#input.peek(word === 'stmk' ? 12 : 4);
     if (bytes === undefined) return true;
     const answer = this.door.beginWord(word, bytes.subarray(4));
@@ -271,7 +265,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
       this.wire.write(chunks);
       this.finish();
     };
-    // Paths in it are bytes already.
+    // Paths in the answer are byte strings, so Latin-1 keeps their bytes.
     if (typeof answer === 'string') send([Buffer.from(answer, 'latin1')]);
     else {
       // Nothing more is read, and the handshake timeout no longer applies.
@@ -283,14 +277,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return true;
   }
 
-  // ---- handshake ----------------------------------------------------------------------------
-
   #beginHandshake(frame: Buffer): void {
     this.#phase = 'opening';
     this.#handshake.begin(frame);
   }
 
-  /** The handshake succeeded: the session is attached to this connection. */
   opened({ handle, epoch, id, ttlMs }: Lease, submittedMs: number): void {
     this.#phase = 'open';
     this.lease = handle;
@@ -302,7 +293,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#postPump();
   }
 
-  /** Reads are served without the log; `handle` 0: no session that the log knows. */
+  /** Opens without the log. `handle` is 0 if the client has no replicated session. */
   openedReadOnly({ handle, id, ttlMs }: Pick<Lease, 'handle' | 'id' | 'ttlMs'>): void {
     this.readOnly = true;
     this.#phase = 'open';
@@ -311,8 +302,6 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.timeoutMs = ttlMs;
     this.#postPump();
   }
-
-  // ---- requests -----------------------------------------------------------------------------
 
   #accept(frame: Buffer): void {
     if (frame.length < 8) {
@@ -365,7 +354,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#input.clear();
   }
 
-  /** Who the client is was answered, outside of the request order; a stranger has to go. */
+  /** Sends an authentication reply outside the request order, and closes on an error. */
   #identify(error: number): void {
     this.countSent();
     this.door.markDirty(this);
@@ -374,7 +363,6 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.finish();
   }
 
-  /** Its turn to be handed on has come. */
   #start(pending: Pending): void {
     const { replica } = this.door.settings;
     const { command, request } = pending;
@@ -389,7 +377,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     else replica.barrier(pending);
   }
 
-  /** The log, or a barrier, answered a request; called inside apply. */
+  /** Called inside apply, when a request's command or read index is done. */
   settle(pending: Pending, result: unknown): void {
     if (this.#isOver) return;
     pending.waiting = false;
@@ -399,7 +387,9 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#postPump();
   }
 
-  /** Reads that no write follows may wait for room. Any other read must run before that write. */
+  /**
+   * Reads may wait for a slow client only if no write follows: a read must run before that write.
+   */
   #answerReady(): void {
     this.#readsWait = false;
     if (this.#isOver) return;
@@ -437,8 +427,6 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return this.door.watches.bytesOf(this) > this.door.settings.watchBytesMax;
   }
 
-  // ---- events -------------------------------------------------------------------------------
-
   notify(type: EventType, path: ByteString, zxid: Revision, acl: Acl): void {
     if (this.#phase !== 'open' && this.#phase !== 'closing') return;
     if (this.#isCutOff || !permits(acl, Permission.Read, () => this.identities)) return;
@@ -455,7 +443,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.door.statistics.sent++;
   }
 
-  /** The session ended: by its own close, whose reply still comes, or it expired. */
+  /** The session expired or was closed. After closeSession, the connection awaits its reply. */
   ended(): void {
     if (this.#phase !== 'closing') this.close();
   }

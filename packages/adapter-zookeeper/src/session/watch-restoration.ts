@@ -4,12 +4,12 @@ import { findNode } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { Session } from './session.ts';
 
-/** Header zxid of events that stand for changes long past. */
+/** The zxid of events for changes that happened while the client was disconnected. */
 const NO_ZXID = -1;
 
 /**
- * setWatches of a reconnected client: for each path either tells at once what happened since
- * `since`, or registers the watch again. Persistent watches do not catch up, as in ZooKeeper.
+ * Handles setWatches after a reconnect. A watch fires at once if its node changed after `since`,
+ * and is registered again otherwise. As in ZooKeeper, persistent watches get no missed events.
  */
 export function catchUp(session: Session, request: SetWatchesRequest): void {
   const { door } = session;

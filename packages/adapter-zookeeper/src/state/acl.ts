@@ -2,11 +2,11 @@ import { BinaryReader, BinaryWriter, type ByteString } from '@lockstep/model';
 import { isInSubnet, parseSubnet } from '../wire/addresses.ts';
 import { Permission } from '../wire/opcodes.ts';
 
-/** Who a connection is: `ip` from the start, others by auth packets (scheme and id). */
+/** An identity of a connection. Every connection has `ip`; authentication adds others. */
 export interface Identity {
   readonly scheme: ByteString;
   readonly id: ByteString;
-  /** It matches ACLs, but `auth` does not stand for it and whoAmI does not show it. */
+  /** It matches ACLs, but `auth` does not expand to it and whoAmI does not show it. */
   readonly isHidden?: boolean;
 }
 
@@ -24,23 +24,25 @@ export interface AclEntry extends Identity {
 
 export type Acl = readonly AclEntry[];
 
-/** world:anyone with everything: what nearly every node has, so it is one shared object. */
+/** All permissions for world:anyone. Nearly every node has this ACL, so they share one object. */
 export const OPEN_ACL: Acl = [{ perms: Permission.All, scheme: 'world', id: 'anyone' }];
-/** world:anyone may read; of /zookeeper/config. */
+/** READ for world:anyone: the ACL of `/zookeeper/config`. */
 export const READ_ACL: Acl = [{ perms: Permission.Read, scheme: 'world', id: 'anyone' }];
 
-/** Who writes an ACL, and which schemes may stand in it here. */
+/** The identities of the client that writes an ACL, and the schemes that the ACL may name. */
 export interface AclAuthor {
   readonly identities: readonly Identity[];
   readonly schemes: ReadonlySet<string>;
 }
 
-/** Schemes whose identity is proven, so that `auth` may stand for it. */
+/** The schemes whose identities `auth` expands to. */
 const AUTHENTICATED: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
-/** More than anybody keeps. Unknown permissions make entries differ, and `auth` multiplies them. */
+/**
+ * Far above real use. Unknown permission bits make entries distinct, and `auth` multiplies them.
+ */
 const ENTRIES_MAX = 1000;
-/** What `auth` may stand for in one ACL: a few bytes of it bring in all identities. */
+/** Limit on the expansion of `auth` in one ACL. Each short entry expands to all identities. */
 const AUTH_BYTES_MAX = 64 * 1024;
 
 /** Bytes of the schemes and ids in an ACL or among identities. */
@@ -48,7 +50,7 @@ export function identityBytes(list: readonly Identity[]): number {
   return list.reduce((bytes, { scheme, id }) => bytes + scheme.length + id.length, 0);
 }
 
-/** The shared object when the entries are those of an open ACL, the given list otherwise. */
+/** Returns the shared `OPEN_ACL` if `acl` equals it. */
 export function internAcl(acl: Acl): Acl {
   const first = acl[0];
   const open =
@@ -83,7 +85,7 @@ export function resolveAcl(
   return internAcl(resolved);
 }
 
-/** Only what the client sent twice collapses; `auth` may well expand to an entry beside it. */
+/** Runs before `auth` is expanded, so the expansion may still duplicate another entry. */
 function withoutDuplicates(acl: readonly AclEntry[]): AclEntry[] {
   const kept: AclEntry[] = [];
   for (const { perms, scheme, id } of acl) {
@@ -104,9 +106,9 @@ function isAcceptable({ scheme, id }: AclEntry): boolean {
   return scheme === 'sasl' && /^[^@]*$|^[^/@]*(\/[^/@]*)?@[^/@]*$/.test(id);
 }
 
-/** Up to so many entries are gone through anew each time. */
+/** Checks of ACLs up to this length are not cached. */
 const SHORT_ACL_ENTRIES = 4;
-/** By permission. One multi may ask fifty thousand times; neither kind of list ever changes. */
+/** Cached results by permission, since one multi can check 50,000 times. The keys are immutable. */
 const verdicts = new WeakMap<readonly Identity[], WeakMap<Acl, boolean[]>>();
 
 /** Whether one of the identities has the permission; `super` has all. */
@@ -148,7 +150,7 @@ export function maskDigests(acl: Acl): Acl {
   );
 }
 
-/** Image form; 0 stands for the open ACL. */
+/** The stored encoding. A length of 0 means the open ACL. */
 export function writeAcl(writer: BinaryWriter, acl: Acl): void {
   if (acl === OPEN_ACL) {
     writer.varint(0);
@@ -171,7 +173,7 @@ export function readAcl(reader: BinaryReader): Acl {
   return acl.length === 0 ? OPEN_ACL : acl;
 }
 
-/** What a command carries of its connection, encoded once per change of the identities. */
+/** Encodes identities for commands. A connection does this only when its identities change. */
 export function encodeIdentities(identities: readonly Identity[]): Uint8Array {
   const writer = new BinaryWriter(64);
   writer.varint(identities.length);

@@ -10,8 +10,8 @@ const CONTAINER = 2;
 const TTL = 3;
 
 /**
- * Derived, member-local: the children of each node, and the nodes that clean-up must look at.
- * Procedures may use only the listings, which are sorted: the order of a set depends on history.
+ * A member-local index of each node's children, and of the nodes that the reaper checks.
+ * Procedures may use only the sorted listings: a set's insertion order can differ between members.
  */
 export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   readonly #families = new Map<ByteString, SortedNames>();
@@ -48,7 +48,7 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     if (value.mode === CONTAINER || value.mode === TTL) this.#reapable.add(key.slice(1));
   }
 
-  /** Keeps the record's own key: names of their own would cost a million nodes 32 MB. */
+  /** Stores the record's key: separate name strings would cost 32 MB per million nodes. */
   #add(key: ByteString): void {
     const path = key.slice(1);
     if (path === '/') {
@@ -80,9 +80,9 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     return keys.map((key) => key.slice(nameAt));
   }
 
-  /** The same as their keys, and where the name begins in each: no string is made for a child. */
+  /** The children's keys in byte order, and the name's offset in each. Allocates no strings. */
   family(path: ByteString): { keys: readonly ByteString[]; nameAt: number } {
-    // Behind the letter, the path and a slash.
+    // The name follows the key's letter, the parent's path and a slash.
     const nameAt = path === '/' ? 2 : path.length + 2;
     return { keys: this.#families.get(path)?.list() ?? NONE, nameAt };
   }
@@ -97,7 +97,7 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     return count;
   }
 
-  /** Container and TTL nodes, which end without a client's doing. */
+  /** Paths of the container and TTL nodes. */
   reapable(): Iterable<ByteString> {
     return this.#reapable;
   }
@@ -106,7 +106,6 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     return this.#nodes;
   }
 
-  /** Bytes of all nodes' data. */
   get dataBytes(): number {
     return this.#dataBytes;
   }

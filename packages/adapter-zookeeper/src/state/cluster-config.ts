@@ -53,7 +53,7 @@ export function serversOf(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE)
 const storedLine = ({ zookeeperServer }: MemberRecord): ServerLine | undefined =>
   zookeeperServer === undefined ? undefined : parseServerLine(zookeeperServer);
 
-/** The id that `reconfig` gave, or the one in the name, or else a free one from the member id. */
+/** Prefers the id from `reconfig`, then the one in the name, then a free one from the member id. */
 function serverIds(members: readonly MemberRecord[]): Map<MemberRecord, bigint> {
   const ids = new Map<MemberRecord, bigint>();
   const taken = new Set<bigint>();
@@ -90,10 +90,9 @@ export function memberLines(reader: StateReader, ensemble: Ensemble = NO_ENSEMBL
 }
 
 /**
- * Names a configuration, so that a change can be made on condition that it is still that one. The
- * upper half counts the members added and removed, because clients ignore a version that is not
- * higher than their last. The lower half is a hash (FNV-1a) of the replicated facts only, so
- * members whose files differ agree on it.
+ * The version that a conditional `reconfig` must match. The upper half counts the members added and
+ * removed, because clients ignore a version that is not higher than their last. The lower half is
+ * an FNV-1a hash of replicated data only, so members with different zoo.cfg files agree on it.
  */
 export function configVersion(reader: StateReader): number {
   const members = reader.members();

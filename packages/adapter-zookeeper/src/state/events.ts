@@ -2,7 +2,7 @@ import type { ByteString, LeaseHandle, Revision } from '@lockstep/model';
 import type { EventType } from '../wire/opcodes.ts';
 import type { Acl } from './acl.ts';
 
-/** Name under which procedures emit to this door on every member. */
+/** The name under which procedures emit events to this adapter on every member. */
 export const DOOR = 'zookeeper';
 
 /** A node was created, deleted or given data. */
@@ -11,12 +11,12 @@ export interface NodeChanged {
   readonly type: Exclude<EventType, 4>;
   readonly path: ByteString;
   readonly zxid: Revision;
-  /** Who may be told: READ on the node, and on its parent for the change of its children. */
+  /** A watcher needs READ in `acl`, or in `parentAcl` for the parent's children event. */
   readonly acl: Acl;
   readonly parentAcl: Acl;
 }
 
-/** A session was attached to a newer connection: older ones are stale wherever they are. */
+/** A session was attached to a new connection. Every member closes its older connections. */
 export interface SessionAttached {
   readonly kind: 'attached';
   readonly lease: LeaseHandle;

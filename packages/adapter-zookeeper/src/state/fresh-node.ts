@@ -5,8 +5,8 @@ import type { NodeMode, NodeValue } from './tree.ts';
 const PERSISTENT: typeof NodeMode.Persistent = 0;
 
 /**
- * A persistent node with short data, as its creation left it. Most of a million are that, and what
- * follows from it takes no room: four fields instead of seventeen.
+ * A persistent node with short data, unchanged since its creation. Most nodes of a large tree are
+ * like this, so it saves memory by storing four fields and deriving the other thirteen.
  */
 class FreshNode implements NodeValue {
   readonly czxid: Revision;

@@ -7,16 +7,15 @@ import { findNode } from './tree.ts';
 export interface Claim {
   /** The path of the lock as its users name it. */
   readonly lock: ByteString;
-  /** `permit`: one of a semaphore's permits. */
   readonly wants: 'alone' | 'shared' | 'permit';
 }
 
 const SEQUENTIAL = /\d{10}$/;
-/** As Curator, kazoo and ZooKeeper's own page of recipes name a reader. */
+/** The names of read-lock nodes in Curator, kazoo and ZooKeeper's documented recipe. */
 const READER = /(__READ__|__rlock__|(^|-)read-)\d{10}$/;
 const CURATOR_PERMIT = /\/leases\/[^/]*lease-\d{10}$/;
 const KAZOO_PERMIT = /^[0-9a-f]{32}$/;
-/** Behind the path of a semaphore: the mutex at which those queue who want a permit. */
+/** Suffixes that turn a semaphore's path into the path of the mutex that guards its permits. */
 export const KAZOO_GATE = '-__lock__';
 export const CURATOR_GATE = '/locks';
 

@@ -3,11 +3,11 @@ import type { Acl } from './acl.ts';
 import { NodeMode, type NodeValue } from './tree.ts';
 
 /**
- * What changes a stat record. Each writes the whole record out, in one order of fields: spreading
- * the old one costs a microsecond more, a tenth of what a whole setData takes.
+ * Updates of a stat record. Each lists all fields in the same order, because spreading the old
+ * record costs an extra microsecond, a tenth of a whole setData.
  */
 
-/** setData: version, mtime and mzxid move. `data` as `dataWithin` has it. */
+/** For setData. `data` is the result of `dataWithin`. */
 export function withData(
   node: NodeValue,
   zxid: Revision,
@@ -37,7 +37,7 @@ export function withData(
   };
 }
 
-/** A child came (`created` 1) or went (0): pzxid and the counts move, and with them cversion. */
+/** For a child's creation (`created` is 1) or deletion (0). cversion is derived from the counts. */
 export function withChildren(
   node: NodeValue,
   zxid: Revision,
@@ -65,12 +65,11 @@ export function withChildren(
   };
 }
 
-/** setACL: aversion moves and nothing else. */
 export function withAcl(node: NodeValue, acl: Acl): NodeValue {
   return withFields(node, { acl, aversion: nextVersion(node.aversion) });
 }
 
-/** For rare changes. */
+/** Slower than the functions above, so only for rare changes. */
 export function withFields(node: NodeValue, fields: Partial<NodeValue>): NodeValue {
   const writtenOut = withChildren(node, node.pzxid, 0, node.children);
   return Object.assign(writtenOut, fields);

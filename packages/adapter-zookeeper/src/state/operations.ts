@@ -4,9 +4,9 @@ import { type Acl, readAcl, writeAcl } from './acl.ts';
 import type { NodeMode, Stat } from './tree.ts';
 
 /**
- * A change of the tree as it stands in the log. `refusal` is an error that follows from the
- * request alone and that the door found; it waits until the operation's turn, since in a multi the
- * first failure counts.
+ * A change of the tree as it is stored in the log. `refusal` is an error that the adapter found in
+ * the request itself. It is reported only when apply reaches the operation, because a multi reports
+ * its first failure.
  */
 export type TreeOperation =
   | CreateOperation
@@ -24,15 +24,14 @@ export interface CreateOperation extends Addressed {
   readonly kind: 'create';
   readonly mode: NodeMode;
   readonly sequential: boolean;
-  /** Whether the path, with a number behind it if sequential, may name a node. */
+  /** Whether the path is valid, with its sequence number appended if it is sequential. */
   readonly nameable: boolean;
   readonly data: Uint8Array | null;
   readonly acl: Acl;
-  /** TTL nodes; 0 otherwise. */
   readonly ttlMs: number;
 }
 
-/** `version` -1: whatever the node's is. */
+/** A `version` of -1 matches any version. */
 export interface DeleteOperation extends Addressed {
   readonly kind: 'delete';
   readonly version: number;
@@ -55,7 +54,7 @@ export interface CheckOperation extends Addressed {
   readonly version: number;
 }
 
-/** What an operation came to. `path` and `stat` as far as the operation has them. */
+/** `path` and `stat` are set only by operations that return them. */
 export interface OperationResult {
   readonly error: number;
   readonly path?: ByteString;
@@ -82,7 +81,7 @@ export function encodeOperation(writer: BinaryWriter, operation: TreeOperation):
   if (operation.kind === 'setAcl') writeAcl(writer, operation.acl);
 }
 
-/** Twin of `encodeOperation`; data is a view on the entry. */
+/** The inverse of `encodeOperation`. Data is a view on the entry. */
 export function decodeOperation(reader: BinaryReader): TreeOperation {
   const kind = KINDS[reader.u8()];
   const refusal = 0 - reader.u8();
@@ -112,7 +111,7 @@ function decodeData(reader: BinaryReader): Uint8Array | null {
   return reader.u8() === 0 ? null : reader.bytes();
 }
 
-/** The results of a multi of which operation `failed` failed first. */
+/** The results of a multi whose first failure is at index `failed`. */
 export function failedResults(count: number, failed: number, error: number): OperationResult[] {
   const results: OperationResult[] = [];
   for (let at = 0; at < count; at++) {

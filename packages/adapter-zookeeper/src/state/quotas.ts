@@ -11,40 +11,42 @@ export const enforceQuota: ClusterOption<boolean> = {
   since: 2,
 };
 
-/** Members of the level before do not count, and all must do alike. */
+/** Older members do not count usage, and all members must apply a command alike. */
 const QUOTA_LEVEL = 2;
 
 const QUOTA_PATH = '/zookeeper/quota';
 const QUOTA_KEY = nodeKey(QUOTA_PATH);
 const LIMITS = 'zookeeper_limits';
 const STATS = 'zookeeper_stats';
-/** Any client may write those nodes. What comes behind is not looked at: to search a long text of
- * something else would hold up every member. */
+/**
+ * Any client may write quota nodes. Only this prefix is parsed, because searching a long text would
+ * stall apply on every member.
+ */
 const NUMBERS_BYTES_MAX = 256;
 
 const visitSteps = (path: ByteString): number => 1 + (path.length >> 6);
 
-/** What a quota counts: nodes, the one it is set on included, and bytes of their data. */
+/** A quota's usage: the number of nodes, including its root, and the bytes of their data. */
 interface Usage {
   readonly count: number;
   readonly bytes: number;
 }
 
-/** The tree as a change that is not written yet leaves it. */
+/** The tree including the unwritten changes of the current command. */
 export interface Drafts {
   readonly tx: Transaction;
   /** By `nodeKey`. */
   find(key: ByteString): NodeValue | undefined;
   dataOf(path: ByteString): Uint8Array | null;
-  /** New data, while nothing else of the node's stat moves and nobody is told. */
+  /** Replaces a node's data without changing its version or times, and fires no watch. */
   rewriteData(path: ByteString, data: Uint8Array): void;
   /** Every node drafted so far; undefined where one was deleted. */
   all(): Iterable<readonly [ByteString, NodeValue | undefined]>;
 }
 
 /**
- * Quotas as `setquota` makes them: limits in one node below `/zookeeper/quota`, and beside it one
- * in which the usage is kept with each change. Of nested quotas only the innermost counts.
+ * Quotas as `setquota` creates them. One node below `/zookeeper/quota` holds the limits, and its
+ * sibling holds the current usage. Of nested quotas, only the innermost applies.
  */
 export class Quotas {
   readonly #drafts: Drafts;
@@ -55,7 +57,7 @@ export class Quotas {
     this.#isCounting = drafts.tx.featureLevel >= QUOTA_LEVEL;
   }
 
-  /** Whether so much more at a path stays within the hard limits. */
+  /** Whether adding `more` at a path stays within the hard limits. */
   allows(path: ByteString, more: Usage): boolean {
     if (!this.#isCounting || !this.#drafts.tx.option(enforceQuota)) return true;
     const place = this.#placeOf(path);
@@ -71,7 +73,6 @@ export class Quotas {
     );
   }
 
-  /** Counts what a change at a path added, or took away. */
   count(path: ByteString, more: Usage): void {
     if (more.count === 0 && more.bytes === 0) return;
     const place = this.#isCounting ? this.#placeOf(path) : undefined;
@@ -83,7 +84,7 @@ export class Quotas {
     this.#write(stats, { count, bytes: (used.get('bytes') ?? 0) + more.bytes });
   }
 
-  /** The node of a new quota's usage starts with what is there. */
+  /** Initializes a new quota's usage node from the existing subtree. */
   created(path: ByteString): void {
     if (!this.#isCounting || !path.endsWith(STATS)) return;
     const root = parentPath(path).slice(QUOTA_PATH.length);
@@ -91,7 +92,7 @@ export class Quotas {
     this.#write(path, this.#usageOf(root));
   }
 
-  /** Where the innermost quota above a path is kept; undefined when there is none. */
+  /** The path under `/zookeeper/quota` of the innermost quota that covers `path`, if any. */
   #placeOf(path: ByteString): ByteString | undefined {
     const drafts = this.#drafts;
     if (drafts.find(QUOTA_KEY)?.children === 0) return undefined;
@@ -110,7 +111,7 @@ export class Quotas {
       total.count += sign;
       total.bytes += sign * node.dataBytes;
     };
-    // Sums alone: the order in which the index gives its names does not show.
+    // Only sums are computed, so the order of the index cannot affect the result.
     const open = [root];
     for (let path = open.pop(); path !== undefined; path = open.pop()) {
       tx.spend(visitSteps(path));
@@ -126,7 +127,7 @@ export class Quotas {
     return total;
   }
 
-  /** `count=3,bytes=-1=;byteHardLimit=20` as its numbers by name. */
+  /** Parses text such as `count=3,bytes=-1=;byteHardLimit=20` into numbers by name. */
   #numbers(path: ByteString): ReadonlyMap<string, number> {
     const data = this.#drafts.dataOf(path)?.subarray(0, NUMBERS_BYTES_MAX);
     const text = toByteString(data ?? new Uint8Array(0));

@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 
-/** Large enough that few blocks are open, small enough that an insertion moves little. */
+/** Large enough to need few blocks, and small enough that an insertion moves few names. */
 const BLOCK_MAX = 512;
 
 /**
- * A set of names in byte order, in blocks: one more or less moves a part of one block, and a list
- * of 100,000 is there without sorting. All of them may begin with the same bytes.
+ * A set of names in byte order, stored in blocks. An insertion or deletion shifts part of one
+ * block, and listing needs no sort.
  */
 export class SortedNames {
   #blocks: ByteString[][] = [[]];
@@ -15,11 +15,11 @@ export class SortedNames {
     return this.#size;
   }
 
-  /** False when it was there. */
+  /** Returns false if the name was already present. */
   add(name: ByteString): boolean {
     const blocks = this.#blocks;
     const last = blocks[blocks.length - 1]!;
-    // Names often come in order: they need no search, and no room in the middle of a block.
+    // Names often arrive in order. Appending needs no search and leaves the blocks full.
     if (last.length === 0 || last[last.length - 1]! < name) {
       if (last.length < BLOCK_MAX) last.push(name);
       else blocks.push([name]);
@@ -36,7 +36,7 @@ export class SortedNames {
     return true;
   }
 
-  /** False when it was not there. */
+  /** Returns false if the name was not present. */
   delete(name: ByteString): boolean {
     const blocks = this.#blocks;
     const at = this.#blockOf(name);
@@ -49,7 +49,6 @@ export class SortedNames {
     return true;
   }
 
-  /** All in order. */
   list(): ByteString[] {
     const names = new Array<ByteString>(this.#size);
     let at = 0;
@@ -70,7 +69,7 @@ export class SortedNames {
   }
 }
 
-/** Where a name stands, or would stand, in a sorted list. */
+/** The index of `name` in a sorted list, or the index at which to insert it. */
 function positionOf(sorted: readonly ByteString[], name: ByteString): number {
   let low = 0;
   let high = sorted.length;

@@ -40,16 +40,16 @@ import {
 interface Draft {
   /** Undefined when deleted. */
   node: NodeValue | undefined;
-  /** The node that was there began a new life, or was there before and is no more. */
+  /** The node was created or deleted, so any stored record must be deleted first. */
   reborn: boolean;
-  /** The data record to write; null when there shall be none, undefined when it stays. */
+  /** The data record to write. Null deletes the record, and undefined leaves it unchanged. */
   data: DataValue | null | undefined;
 }
 
 const OK: OperationResult = { error: ErrorCode.Ok };
 const fails = (error: number): OperationResult => ({ error });
 
-/** Who asks and for whom. The identities are decoded only when an ACL is not open to all. */
+/** The client that requests a change. Its identities are decoded only if an ACL needs them. */
 export interface Requester {
   readonly identities: () => readonly Identity[];
   readonly lease: LeaseHandle;
@@ -57,8 +57,8 @@ export interface Requester {
 }
 
 /**
- * Changes of the tree, decided on drafts and written only when all are decided: a failing multi
- * leaves no trace, not even a sequence number, and all changes share one revision.
+ * Collects changes of the tree as drafts, and writes them only if all succeed. A failed multi
+ * therefore changes nothing, not even a sequence counter. All changes share one revision.
  */
 export class TreeChange implements Drafts {
   readonly tx: Transaction;
@@ -76,7 +76,7 @@ export class TreeChange implements Drafts {
     this.#quotas = new Quotas(this);
   }
 
-  /** Decides one operation on top of those before it. On an error nothing may be written. */
+  /** Drafts one operation on top of the earlier ones. After an error, do not call `commit`. */
   apply(operation: TreeOperation): OperationResult {
     this.tx.spend(1);
     if (operation.refusal !== ErrorCode.Ok) return fails(operation.refusal);
@@ -94,7 +94,7 @@ export class TreeChange implements Drafts {
     }
   }
 
-  /** Removes a childless node without asking anybody (session end, clean-up). */
+  /** Removes a childless node without checking ACLs or versions. */
   remove(path: ByteString): void {
     const key = nodeKey(path);
     const node = this.find(key);
@@ -102,7 +102,7 @@ export class TreeChange implements Drafts {
     this.#dropNode(path, key, nodeKey(parentPath(path)), node);
   }
 
-  /** Writes what was decided, then tells the door. */
+  /** Writes the drafts, then emits the watch events. */
   commit(): void {
     for (const [key, draft] of this.#drafts) this.#write(key, draft);
     for (const event of this.#events) this.tx.emit(DOOR, event);
@@ -139,7 +139,7 @@ export class TreeChange implements Drafts {
     return permits(acl, permission, this.#requester.identities);
   }
 
-  /** `data` left out: its record stays as it is. */
+  /** If `data` is omitted, the data record stays unchanged. */
   #change(key: ByteString, node: NodeValue, data?: DataValue | null): void {
     const draft = this.#drafts.get(key);
     if (draft === undefined) {
@@ -150,7 +150,7 @@ export class TreeChange implements Drafts {
     if (data !== undefined) draft.data = data;
   }
 
-  /** Built only where a client waits for it. */
+  /** The stat is built only on the member where a client waits for it. */
   #result(node: NodeValue, path?: ByteString): OperationResult {
     if (!this.tx.wanted) return OK;
     const stat = statOf(node);
@@ -284,7 +284,7 @@ export class TreeChange implements Drafts {
   }
 }
 
-/** What becomes of a node's data record when its data changes; `within` as `dataWithin` has it. */
+/** The new `Draft.data` after a change of data. `within` is the result of `dataWithin`. */
 function recordOf(
   data: Uint8Array | null,
   within: ByteString | null | undefined,

@@ -16,7 +16,7 @@ import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from '
 import { ChildrenIndex } from './children-index.ts';
 import { smallest } from './fresh-node.ts';
 
-/** How a node ends by itself. */
+/** When a node is deleted automatically. */
 export const NodeMode = {
   Persistent: 0,
   /** With its session. */
@@ -29,13 +29,13 @@ export const NodeMode = {
 export type NodeMode = (typeof NodeMode)[keyof typeof NodeMode];
 
 /**
- * The stat record of a node: everything but long data, so that the coming and going of children
- * rewrites this and no more. Fields may be getters: copy it by `withFields`, never by a spread.
+ * A node's stat record. Long data is stored separately, so adding or removing a child does not
+ * rewrite it. Fields may be getters: copy with `withFields`, never with a spread.
  */
 export interface NodeValue {
   readonly kind: 'node';
   readonly mode: NodeMode;
-  /** Revisions: creation, last setData or creation, last change of the children or creation. */
+  /** Revisions of the creation, the last setData and the last change of the children. */
   readonly czxid: Revision;
   readonly mzxid: Revision;
   readonly pzxid: Revision;
@@ -54,7 +54,7 @@ export interface NodeValue {
   /** TTL nodes only: their TTL, and cluster time of the last setData or creation. */
   readonly ttlMs: number;
   readonly modifiedAt: ClusterTimeMs;
-  /** Short data; undefined when a record of its own has it, or when a system node has none. */
+  /** Short data. Undefined if the data has its own record, or if a system node has none. */
   readonly data: ByteString | null | undefined;
 }
 
@@ -66,7 +66,7 @@ export interface DataValue {
 
 export type TreeValue = NodeValue | DataValue;
 
-/** The record with which clients see a node's bookkeeping. */
+/** ZooKeeper's Stat, as clients receive it. */
 export interface Stat {
   readonly czxid: Revision;
   readonly mzxid: Revision;
@@ -81,7 +81,7 @@ export interface Stat {
   readonly pzxid: Revision;
 }
 
-/** Keys are paths behind a letter that tells stat from data records. */
+/** A key is a path after one letter, which distinguishes stat records from data records. */
 export const nodeKey = (path: ByteString): ByteString => `n${path}`;
 export const dataKey = (path: ByteString): ByteString => `d${path}`;
 
@@ -92,17 +92,17 @@ export function pathOfNodeKey(key: ByteString): ByteString | undefined {
 
 const NODE_LETTER = 110;
 
-/** What a record begins with: a data record's mark, or a node's mode and where its data is. */
+/** A record's first byte: `DATA`, or a node's mode plus a flag for inline data. */
 const DATA = 4;
 const DATA_WITHIN = 8;
 const NULL_WITHIN = 16;
 
-/** A record more costs several times this in memory; a parent's data is written with each child. */
+/** Inline data saves a record's memory, but is rewritten with each child created or deleted. */
 export const DATA_WITHIN_BYTES_MAX = 512;
-/** Members of the level before know data in records of its own alone. */
+/** Older members can read data only from a separate record. */
 const DATA_WITHIN_LEVEL = 2;
 
-/** Data as the stat record keeps it; undefined when it belongs into a record of its own. */
+/** The data to store inline in the stat record; undefined if it needs its own record. */
 export function dataWithin(
   reader: StateReader,
   data: Uint8Array | null,
@@ -113,8 +113,8 @@ export function dataWithin(
 }
 
 /**
- * The tree's records, image table 32. A path is its own key: there is no rename in the protocol,
- * so that node ids would only add a counter and one look-up for each level.
+ * The tree's records, in checkpoint table 32. They are keyed by path: ZooKeeper has no rename, so
+ * node ids would only add a counter and a lookup for each level.
  */
 export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
   id: 32,
@@ -144,7 +144,7 @@ export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
   index: () => new ChildrenIndex(SYSTEM_KEYS),
 };
 
-/** Memory beside the bytes, as the memory limit counts it. A change needs a new feature level. */
+/** Overhead in bytes that the memory limit counts. A change needs a new feature level. */
 const MEMORY = { node: 240, children: 500, data: 160, aclEntry: 128 } as const;
 
 /** The open ACL is one shared object. */
@@ -213,8 +213,6 @@ function decodeNode(reader: BinaryReader, tag: number): NodeValue {
   };
 }
 
-// ---- nodes that every store has ----------------------------------------------------------------
-
 const systemNode = (children: number, acl: Acl, aversion: number): NodeValue => ({
   kind: 'node',
   mode: NodeMode.Persistent,
@@ -236,9 +234,8 @@ const systemNode = (children: number, acl: Acl, aversion: number): NodeValue => 
 });
 
 /**
- * Nodes that are there before anything was written, as clients of a fresh ZooKeeper find them
- * (their children were never counted, hence the cversion of -1 and -2). A record takes the place
- * of one once it changes; none can be deleted.
+ * The nodes of a fresh ZooKeeper. Their children were never counted as created, hence the cversions
+ * of -1 and -2. A system node gets a record only when it changes, and cannot be deleted.
  */
 const SYSTEM_NODES: ReadonlyMap<ByteString, NodeValue> = new Map([
   [nodeKey('/'), systemNode(1, OPEN_ACL, 0)],
@@ -249,24 +246,20 @@ const SYSTEM_NODES: ReadonlyMap<ByteString, NodeValue> = new Map([
 
 const SYSTEM_KEYS: readonly ByteString[] = [...SYSTEM_NODES.keys()];
 
-/** True for a node that no client may delete. */
 export function isSystemPath(path: ByteString): boolean {
   return SYSTEM_NODES.has(nodeKey(path));
 }
 
-// ---- reading -----------------------------------------------------------------------------------
-
-/** The node at a path, undefined when there is none. */
 export function findNode(reader: StateReader, path: ByteString): NodeValue | undefined {
   return nodeAt(reader, nodeKey(path));
 }
 
-/** The same by its key. A key that is used again is not joined and hashed again. */
+/** Like `findNode`, by key. Reusing a key avoids building and hashing the string again. */
 export function nodeAt(reader: StateReader, key: ByteString): NodeValue | undefined {
   return findRecord(reader, key) ?? SYSTEM_NODES.get(key);
 }
 
-/** The stat record at a key; none for a node that every store has while nothing changed it. */
+/** The stored stat record. Undefined for a system node that has never changed. */
 export function findRecord(reader: StateReader, key: ByteString): NodeValue | undefined {
   return reader.get(ZOOKEEPER_KEYSPACE, key)?.value as NodeValue | undefined;
 }
@@ -303,7 +296,7 @@ export function statOf(node: NodeValue): Stat {
   };
 }
 
-/** Nodes a client can reach, those that every store has included. */
+/** The number of nodes, including the system nodes. */
 export function nodeCount(reader: StateReader): number {
   return childrenIndex(reader).nodes;
 }

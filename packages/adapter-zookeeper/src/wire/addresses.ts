@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 
-/** An address as bytes, 4 or 16 of them; undefined when the text is none. */
+/** The 4 or 16 bytes of an IP address; undefined if the text is not one. */
 export function parseAddress(text: ByteString): readonly number[] | undefined {
   return text.includes(':') ? parseV6(text) : parseV4(text);
 }
@@ -72,7 +72,7 @@ export function isInSubnet(address: ByteString, subnet: ByteString): boolean {
   return true;
 }
 
-/** An IPv4 address that a dual-stack socket reports as IPv6, in its usual form. */
+/** Converts an IPv4-mapped address from a dual-stack socket to plain IPv4. */
 export function plainAddress(address: string): string {
   return address.startsWith('::ffff:') && address.includes('.') ? address.slice(7) : address;
 }

@@ -1,10 +1,10 @@
 /**
- * Error codes of reply headers (ZooKeeper's KeeperException.Code). A Java client fails hard on a
- * code it has never heard of: those below -121 answer newer requests, or what a setting asks for.
+ * Error codes of reply headers (ZooKeeper's KeeperException.Code). The Java client fails on a code
+ * that it does not know, so codes below -121 are sent only for newer requests or optional settings.
  */
 export const ErrorCode = {
   Ok: 0,
-  /** Entries of a failed multi behind the one that failed. */
+  /** For the operations of a multi after the one that failed. */
   RuntimeInconsistency: -2,
   Marshalling: -5,
   Unimplemented: -6,
@@ -26,7 +26,7 @@ export const ErrorCode = {
   ReconfigDisabled: -123,
   SessionClosedRequiresAuth: -124,
   QuotaExceeded: -125,
-  /** Waited for too long to be worth an answer; nothing was done. */
+  /** The request waited too long and was not run. */
   Throttled: -127,
 } as const;
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];

@@ -1,11 +1,10 @@
 const EMPTY = Buffer.alloc(0);
 
-/** What `next` found. */
 export type Frame = Buffer | 'incomplete' | 'oversized';
 
 /**
- * Cuts a byte stream into frames. A chunk is used where it lies; only a frame that spans chunks is
- * copied, into a buffer that doubles, so that a slow trickle costs no more than a fast stream.
+ * Splits a byte stream into frames. Only a frame that spans chunks is copied. The buffer for it
+ * doubles, so the cost stays linear when the frame arrives in many small chunks.
  */
 export class FrameAssembler {
   readonly #frameBytesMax: number;
@@ -23,7 +22,7 @@ export class FrameAssembler {
     return this.#end - this.#start;
   }
 
-  /** Takes over the chunk. Frames taken before are no longer valid. */
+  /** Takes ownership of the chunk. Frames returned earlier become invalid. */
   push(chunk: Buffer): void {
     const kept = this.length;
     if (kept === 0) {
@@ -66,7 +65,6 @@ export class FrameAssembler {
     return frame;
   }
 
-  /** Lets go of everything received. */
   clear(): void {
     this.#buffer = EMPTY;
     this.#start = 0;

@@ -61,7 +61,7 @@ export class JuteReader {
     return at === -1 ? null : readByteString(this.#buffer, at, this.#at);
   }
 
-  /** Passes over a length and so many bytes; gives where they begin, -1 for null. */
+  /** Skips a length-prefixed field. Returns the offset of its bytes, or -1 for null. */
   #field(): number {
     const length = this.int();
     if (length < -1) throw new JuteError(`length ${length}`);
@@ -84,7 +84,7 @@ export class JuteReader {
 }
 
 const NO_CHUNK = Buffer.alloc(0);
-/** Most frames end in the first chunk; each further one is as large as all before it. */
+/** Most frames fit in the first chunk. Later chunks double the total, up to the maximum size. */
 const CHUNK_BYTES = 1024;
 const CHUNK_BYTES_MAX = 64 * 1024;
 /** Values from this size on are sent by reference: copying them would cost more than a chunk. */
@@ -162,7 +162,7 @@ export class FrameWriter {
   }
 
   id(value: bigint): this {
-    // Most owners are nobody; the conversion of a bigint is far slower than this test.
+    // Most owners are 0, and this test is far faster than converting a bigint.
     if (value === 0n) return this.int(0).int(0);
     const at = this.#reserve(8);
     this.#buffer.writeBigInt64BE(value, at);
@@ -184,7 +184,7 @@ export class FrameWriter {
     return this;
   }
 
-  /** Without its first `from` bytes. */
+  /** Skips the first `from` bytes of `value`. */
   string(value: ByteString | null, from = 0): this {
     if (value === null) return this.int(-1);
     const length = value.length - from;
@@ -199,13 +199,13 @@ export class FrameWriter {
     return this;
   }
 
-  /** All bytes so far as chunks in order; the caller owns them and the writer starts afresh. */
+  /** Returns the written chunks in order and resets the writer. The caller owns them. */
   take(): Uint8Array[] {
     this.#closeChunk();
     const chunks = this.#chunks;
     this.#chunks = [];
     this.#flushed = 0;
-    // The rest of a small chunk is used on; a large one would stay with an idle connection.
+    // Reuse the rest of a small buffer. Drop a large one, or an idle connection would retain it.
     if (this.#buffer.length > CHUNK_BYTES) {
       this.#buffer = NO_CHUNK;
       this.#start = 0;

@@ -63,7 +63,7 @@ const NAMES: ReadonlyMap<number, string> = new Map([
   [OpCode.CloseSession, 'CLOS'],
 ]);
 
-/** `NA` before the first. */
+/** `NA` before a connection's first request. */
 export const operationName = (type: number | undefined): string =>
   NAMES.get(type ?? OpCode.Error) ?? 'NA';
 
@@ -92,9 +92,7 @@ export const WatcherType = {
 } as const;
 export type WatcherType = (typeof WatcherType)[keyof typeof WatcherType];
 
-/** Modes of addWatch. */
 export const AddWatchMode = { Persistent: 0, PersistentRecursive: 1 } as const;
 
-/** Permission bits of an ACL entry. */
 export const Permission = { Read: 1, Write: 2, Create: 4, Delete: 8, Admin: 16, All: 31 } as const;
 export type Permission = (typeof Permission)[keyof typeof Permission];

@@ -8,7 +8,6 @@ export function parentPath(path: ByteString): ByteString {
   return slash <= 0 ? '/' : path.slice(0, slash);
 }
 
-/** Last component of a path. */
 export function baseName(path: ByteString): ByteString {
   return path.slice(path.lastIndexOf('/') + 1);
 }
@@ -17,9 +16,7 @@ export function childPath(parent: ByteString, name: ByteString): ByteString {
   return parent === '/' ? `/${name}` : `${parent}/${name}`;
 }
 
-/**
- * Suffix of a sequential node: Java's `%010d` of an int32, a sign included in the ten places.
- */
+/** Java's `%010d` of an int32. A minus sign counts as one of the ten characters. */
 export function sequenceSuffix(counter: number): string {
   if (counter >= 0) return String(counter).padStart(10, '0');
   return `-${String(-counter).padStart(9, '0')}`;

@@ -9,7 +9,7 @@ export interface ServerLine {
   /** The server's `myid`: any signed 64-bit number. */
   readonly id: bigint;
   readonly peer: HostPort;
-  /** Lockstep does not listen on it, but ZooKeeper's parser requires it. */
+  /** Lockstep does not listen on this port, but ZooKeeper's parser requires it. */
   readonly electionPort: number | undefined;
   readonly observer: boolean;
   /** The address after the semicolon. Curator takes its connect string from these. */

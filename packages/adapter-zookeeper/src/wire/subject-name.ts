@@ -35,8 +35,8 @@ const byType: Decode = ({ tag, content }) => {
 };
 
 /**
- * The subject of a certificate as Java spells it, and as older versions do that take every string
- * for UTF-8. Empty if the certificate is not in DER.
+ * A certificate's subject in two spellings: that of current Java, and that of older versions, which
+ * decode every string as UTF-8. Empty if the certificate is not valid DER.
  */
 export function subjectNames(certificate: Buffer): string[] {
   try {

@@ -2,15 +2,14 @@
 export interface Wire {
   readonly address: string;
   readonly port: number;
-  /** Speaks TLS. */
   readonly isSecure?: boolean;
-  /** Subject of the client's certificate, when it had to show one. */
+  /** The subject of the client's verified certificate. */
   readonly certificateName?: string | undefined;
   /** Other spellings of that subject, which stored ACLs may have. */
   readonly certificateAliases?: readonly string[];
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
-  /** Writes all chunks as one; they must not change any more. */
+  /** Writes all chunks together. The caller must not modify them afterwards. */
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */
   end(): void;
