@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdExtension, startEtcdDoor } from '@lockstep/adapter-etcd';
+import { etcdExtension, startEtcdServer } from '@lockstep/adapter-etcd';
 import { createLocalReplica, LocalImage } from '@lockstep/replica';
 import { createStateMachine, encodeHello, FEATURE_LEVEL } from '@lockstep/state-machine';
 import {
@@ -120,7 +120,7 @@ export async function startLocalDoor(): Promise<EtcdTarget> {
   const replica = createLocalReplica({ stateMachine, image, hello, clock, scheduler });
   const ports = { clock, random, scheduler };
   const handle = await new Promise<{ close(done: () => void): void }>((resolve, reject) => {
-    startEtcdDoor({ replica, ports, address }, (error, started) => {
+    startEtcdServer({ replica, ports, address }, (error, started) => {
       if (error !== undefined) reject(error);
       else resolve(started!);
     });

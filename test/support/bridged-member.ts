@@ -6,7 +6,7 @@ import {
   openConsul,
 } from '../../packages/adapter-consul/src/index.ts';
 import { ManualClock, random, scheduler } from '../../packages/adapter-consul/test/open-port.ts';
-import { ETCD, etcdExtension, startEtcdDoor } from '../../packages/adapter-etcd/src/index.ts';
+import { ETCD, etcdExtension, startEtcdServer } from '../../packages/adapter-etcd/src/index.ts';
 import {
   redisExtension,
   redisKeyspaces,
@@ -85,7 +85,7 @@ export async function bridgedMember(level: number, key = 'job', create = createS
   const redisPort = await opened(startRedisDoor, given);
   const zookeeperPort = await opened(startZookeeperDoor, { ...given, sessionTimeoutMaxMs: LONG });
   const consulPort = await opened(openConsul, given);
-  const etcd = kept(new Etcd(await opened(startEtcdDoor, given)));
+  const etcd = kept(new Etcd(await opened(startEtcdServer, given)));
   const connect = async (): Promise<Redis> => kept(await Redis.open(redisPort));
   const connection = await connect();
 

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { DoorFixture } from '../../packages/adapter-etcd/test/door-fixture.ts';
+import { EtcdFixture } from '../../packages/adapter-etcd/test/etcd-fixture.ts';
 import { connect } from '../../packages/client/src/index.ts';
 import { LONG, Wire } from '../../packages/client/test/harness.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
@@ -12,19 +12,19 @@ import { testsWith } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
 
 let cluster: Cluster;
-let door: DoorFixture;
+let server: EtcdFixture;
 let ports: number[];
 let etcd: Etcd;
 
 beforeAll(async () => {
   if (isLong) cluster = await Cluster.start(3);
-  else door = await DoorFixture.open();
-  ports = isLong ? cluster.members.map(({ ports }) => ports.etcd) : [door.handle.port];
+  else server = await EtcdFixture.open();
+  ports = isLong ? cluster.members.map(({ ports }) => ports.etcd) : [server.handle.port];
   etcd = new Etcd(ports[0]!);
 });
 afterAll(async () => {
   etcd?.close();
-  await (isLong ? cluster?.stop() : door?.close());
+  await (isLong ? cluster?.stop() : server?.close());
 });
 
 async function open(...to: number[]) {

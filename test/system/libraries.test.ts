@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DoorFixture } from '../../packages/adapter-etcd/test/door-fixture.ts';
+import { EtcdFixture } from '../../packages/adapter-etcd/test/etcd-fixture.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
@@ -43,12 +43,12 @@ it.runIf(isLong)('@lockstep/client installs alone, has types, and takes a lock',
   const project = join(directory, 'client');
   await installLibraries(project, ['client']);
   expect(readdirSync(join(project, 'node_modules/@lockstep'))).toEqual(['client']);
-  const door = await DoorFixture.open();
+  const server = await EtcdFixture.open();
   const output = await compileAndRun(
     project,
     `import { connect, type Hold } from '@lockstep/client';
 
-    await using client = await connect({ endpoints: '127.0.0.1:${door.handle.port}' });
+    await using client = await connect({ endpoints: '127.0.0.1:${server.handle.port}' });
     {
       await using hold: Hold = await client.lock('job');
       console.log(hold.token > 0, await client.tryLock('job'));
@@ -57,7 +57,7 @@ it.runIf(isLong)('@lockstep/client installs alone, has types, and takes a lock',
     console.log(result);
     // @ts-expect-error: a TTL is a number
     export const wrong = () => client.lock('job', { ttl: '10s' });`,
-  ).finally(() => door.close());
+  ).finally(() => server.close());
   expect(output).toBe('true null\nfree\n');
 });
 

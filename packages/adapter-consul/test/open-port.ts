@@ -4,7 +4,7 @@ import { Agent, type IncomingHttpHeaders, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { Clock } from '@lockstep/model';
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { onTestFinished } from 'vitest';
 import { type ConsulOptions, consulExtension, type OpenConsul, openConsul } from '../src/index.ts';
@@ -49,7 +49,7 @@ export function apply(replica: LocalReplica, command: Uint8Array): Promise<unkno
 }
 
 export async function openReplica(clock: Clock, featureLevel = 3): Promise<LocalReplica> {
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {} };
   const stateMachine = createStateMachine({ extensions: [consulExtension], image, bootstrap });

@@ -1,17 +1,18 @@
 export { etcdAdapter } from './adapter.ts';
 export { BoltFormatError, BoltReader } from './backup/bolt-reader.ts';
 export { type EtcdContents, etcdContents, importCommands } from './backup/etcd-import.ts';
-export { type EtcdDoorHandle, type EtcdDoorOptions, startEtcdDoor } from './listener.ts';
+export * from './deprecated.ts';
+export { type EtcdServerHandle, type EtcdServerOptions, startEtcdServer } from './listener.ts';
 export { parseTokenOption } from './local/auth/token-option.ts';
 export { AutoCompaction, type AutoCompactionOptions } from './local/auto-compaction.ts';
-export {
-  DEFAULT_SETTINGS,
-  Door as EtcdDoorCore,
-  type EtcdDoorSettings,
-} from './local/door.ts';
 export { WatchHub } from './local/hub.ts';
 export { LeaderMonitor } from './local/leader-monitor.ts';
 export { listEtcdLocks } from './local/locks/inspector.ts';
+export {
+  DEFAULT_SETTINGS,
+  EtcdServer,
+  type EtcdServerSettings,
+} from './local/server.ts';
 export { encodeMemberCompact, writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
 export { ProcedureId } from './procedures/outcome.ts';
@@ -31,6 +32,6 @@ export {
 export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';
-export type { DoorPorts, RpcError, StreamCall } from './wire/call.ts';
+export type { EtcdPorts, RpcError, StreamCall } from './wire/call.ts';
 export type { Route } from './wire/route.ts';
 export { encodeMessage, type Rpc } from './wire/rpc.ts';

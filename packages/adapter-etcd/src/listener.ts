@@ -5,9 +5,9 @@ import type { LockstepError } from '@lockstep/model';
 import type { ClientCounts, Replica } from '@lockstep/replica';
 import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
 import { timed } from './local/call-times.ts';
-import { DEFAULT_SETTINGS, Door, type EtcdDoorSettings } from './local/door.ts';
 import { WatchHub } from './local/hub.ts';
 import { LeaderMonitor } from './local/leader-monitor.ts';
+import { DEFAULT_SETTINGS, EtcdServer, type EtcdServerSettings } from './local/server.ts';
 import { routes } from './services/routes.ts';
 import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';
@@ -15,25 +15,25 @@ import { GrpcMethods, type GrpcTransport } from './session/grpc/methods.ts';
 import { createShared, type Shared } from './session/grpc/peer.ts';
 import { GrpcServer } from './session/grpc-server.ts';
 import { createHttpServer, type MetricsSource } from './session/http.ts';
-import { type DoorPorts, rpcError } from './wire/call.ts';
+import { type EtcdPorts, rpcError } from './wire/call.ts';
 
 export interface EtcdAddress {
   readonly address: string;
   readonly credentials?: Credentials | undefined;
 }
 
-export interface EtcdDoorOptions {
+export interface EtcdServerOptions {
   readonly replica: Replica;
-  readonly ports: DoorPorts;
+  readonly ports: EtcdPorts;
   /** `host:port`, where port 0 takes a free one, or `unix://PATH`. */
   readonly address: string;
   /** Left out: plain TCP. */
   readonly credentials?: Credentials | undefined;
-  /** More addresses of the same door. */
+  /** More addresses of the same server. */
   readonly others?: readonly EtcdAddress[];
   /** Where metrics and health are answered, and nothing else. */
   readonly metricsAddresses?: readonly EtcdAddress[];
-  readonly settings?: Partial<EtcdDoorSettings>;
+  readonly settings?: Partial<EtcdServerSettings>;
   /** The server behind gRPC; default: `builtin`. */
   readonly grpc?: 'builtin' | 'grpc-js' | undefined;
   /** Signed tokens instead of simple ones. */
@@ -42,14 +42,14 @@ export interface EtcdDoorOptions {
   readonly metrics?: MetricsSource;
 }
 
-export interface EtcdDoorHandle {
+export interface EtcdServerHandle {
   /** The port listened on. */
   readonly port: number;
   counts?(): ClientCounts;
   /** Takes nothing new, ends streams with etcd's word for a member that stops, and answers what is
    * in flight; done when the last connection is gone. */
   drain(done: () => void): void;
-  /** Ends every connection and calls back once nothing of the door is left. */
+  /** Ends every connection and calls back once nothing of the server is left. */
   close(done: () => void): void;
 }
 
@@ -66,12 +66,12 @@ const BEGINNINGS = { http2: 'PRI', webSocket: 'GET /v3' } as const;
 type Protocol = keyof typeof BEGINNINGS | 'http';
 
 /**
- * Opens the etcd door of one member: gRPC and HTTP/1 on one port, told apart by the first bytes of
+ * Opens the etcd port of one member: gRPC and HTTP/1 on one port, told apart by the first bytes of
  * a connection, as etcd does. Fails with ADDRESS_IN_USE.
  */
-export function startEtcdDoor(
-  options: EtcdDoorOptions,
-  done: (error: LockstepError | Error | undefined, handle?: EtcdDoorHandle) => void,
+export function startEtcdServer(
+  options: EtcdServerOptions,
+  done: (error: LockstepError | Error | undefined, handle?: EtcdServerHandle) => void,
 ): void {
   if (options.grpc !== 'grpc-js') {
     start(options, GrpcServer, done);
@@ -86,36 +86,36 @@ export function startEtcdDoor(
 }
 
 function start(
-  options: EtcdDoorOptions,
+  options: EtcdServerOptions,
   Transport: new (methods: GrpcMethods, shared: Shared) => GrpcTransport,
-  done: Parameters<typeof startEtcdDoor>[1],
+  done: Parameters<typeof startEtcdServer>[1],
 ): void {
   const hub = new WatchHub(options.replica);
   const settings = { ...DEFAULT_SETTINGS, ...options.settings };
   const { replica, ports, jwt } = options;
   const tokens = jwt && new JwtTokens(replica, ports.clock, jwt);
-  const door = new Door(replica, ports, settings, hub, tokens);
-  const monitor = new LeaderMonitor(door);
-  const all = routes(door);
+  const server = new EtcdServer(replica, ports, settings, hub, tokens);
+  const monitor = new LeaderMonitor(server);
+  const all = routes(server);
   const served = settings.timesCalls
-    ? all.map((route) => timed(route, ports.clock, door.callTimes))
+    ? all.map((route) => timed(route, ports.clock, server.callTimes))
     : all;
-  const grpc = new Transport(new GrpcMethods(door, monitor, served), createShared(ports));
-  const gateway = new Gateway(door, monitor, served);
-  const http = createHttpServer(door, gateway, options.metrics);
-  const webSocket = createHttpServer(door, gateway, options.metrics);
-  acceptWebSockets(webSocket, door, gateway);
-  const bare = createHttpServer(door, undefined, options.metrics);
+  const grpc = new Transport(new GrpcMethods(server, monitor, served), createShared(ports));
+  const gateway = new Gateway(server, monitor, served);
+  const http = createHttpServer(server, gateway, options.metrics);
+  const webSocket = createHttpServer(server, gateway, options.metrics);
+  acceptWebSockets(webSocket, server, gateway);
+  const bare = createHttpServer(server, undefined, options.metrics);
   const connections = new Connections(grpc, { http, webSocket, bare });
   const close = (closed: () => void): void => {
     monitor.close();
     hub.close();
-    door.passwords.close();
+    server.passwords.close();
     connections.close(closed);
   };
   const drain = (drained: () => void): void => {
     connections.drain(drained);
-    for (const stream of [...door.streams]) stream.end(rpcError('SERVER_STOPPED'));
+    for (const stream of [...server.streams]) stream.end(rpcError('SERVER_STOPPED'));
   };
   const counts = (): ClientCounts => ({
     connections: connections.size,
@@ -159,14 +159,14 @@ class Connections {
   }
 
   listen(
-    { address, credentials, others = [], metricsAddresses = [] }: EtcdDoorOptions,
+    { address, credentials, others = [], metricsAddresses = [] }: EtcdServerOptions,
     done: (error: LockstepError | undefined, port: number) => void,
   ): void {
     const accept = (socket: Socket): void => {
       this.#admit(socket);
       this.#silent.add(socket);
       socket.once('close', () => this.#silent.delete(socket));
-      tellProtocol(socket, (protocol) => {
+      detectProtocol(socket, (protocol) => {
         this.#silent.delete(socket);
         if (protocol === 'http2') this.#grpc.accept(socket);
         else this.#servers[protocol].emit('connection', socket);
@@ -220,7 +220,7 @@ class Connections {
 }
 
 /** Looks at the first bytes without consuming them; answers once, or the socket goes. */
-function tellProtocol(socket: Socket, answer: (protocol: Protocol) => void): void {
+function detectProtocol(socket: Socket, answer: (protocol: Protocol) => void): void {
   const giveUp = (): void => void socket.destroy();
   socket.on('error', giveUp);
   socket.setTimeout(FIRST_BYTES_TIMEOUT_MS, giveUp);

@@ -2,15 +2,15 @@ import { encodeRaiseFeatureLevel, encodeSetOption, QUOTA_OPTION } from '@lockste
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AlarmRequest_AlarmAction, AlarmType } from '../src/gen/rpc.ts';
 import { KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 const NO_SPACE = '8 etcdserver: mvcc: database space exceeded';
 const { ACTIVATE, DEACTIVATE, GET } = AlarmRequest_AlarmAction;
 
 describe('alarms', () => {
-  let fixture: DoorFixture;
+  let fixture: EtcdFixture;
   beforeEach(async () => {
-    fixture = await DoorFixture.open({ featureLevel: 2 });
+    fixture = await EtcdFixture.open({ featureLevel: 2 });
     fixture.replica.submit(encodeRaiseFeatureLevel(2));
   });
   afterEach(() => fixture.close());

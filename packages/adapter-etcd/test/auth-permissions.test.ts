@@ -14,7 +14,7 @@ import {
   ROWS,
   type Row,
 } from './auth-table.ts';
-import { DoorFixture } from './door-fixture.ts';
+import { EtcdFixture } from './etcd-fixture.ts';
 
 const UNARY = new Map<string, Rpc<object, object>>(
   Object.values(api)
@@ -24,15 +24,15 @@ const UNARY = new Map<string, Rpc<object, object>>(
 );
 
 describe('while authentication is on', () => {
-  let door: DoorFixture;
+  let server: EtcdFixture;
   let table: AuthTable;
 
   beforeAll(async () => {
-    door = await DoorFixture.open({ settings: { bcryptCost: 4 } });
-    table = new AuthTable(`http://127.0.0.1:${door.handle.port}`);
+    server = await EtcdFixture.open({ settings: { bcryptCost: 4 } });
+    table = new AuthTable(`http://127.0.0.1:${server.handle.port}`);
     await table.setUp();
   });
-  afterAll(() => door.close());
+  afterAll(() => server.close());
 
   /** The same request over gRPC. */
   const overGrpc = async (caller: Caller, path: string, body: object): Promise<string> => {
@@ -42,7 +42,7 @@ describe('while authentication is on', () => {
     const token = table.tokenOf(caller);
     if (token !== undefined) metadata.set('token', token);
     if (rpcPath === api.ELECTION.observe.path) {
-      const stream = door.stream(api.ELECTION.observe, metadata);
+      const stream = server.stream(api.ELECTION.observe, metadata);
       stream.send(fromJson(type, body));
       stream.raw.end();
       return await stream.next().then(
@@ -52,7 +52,7 @@ describe('while authentication is on', () => {
     }
     const rpc = UNARY.get(rpcPath);
     if (rpc === undefined) return 'a stream';
-    return await door.refusal(rpc, fromJson(type, body), metadata);
+    return await server.refusal(rpc, fromJson(type, body), metadata);
   };
 
   it.each([...ROWS, ...OBSERVERS])('%s %j', async (...row: Row) => {

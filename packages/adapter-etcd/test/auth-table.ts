@@ -1,6 +1,6 @@
 /**
  * Who may ask for what while authentication is on, as requests of the JSON gateway. Run against our
- * door here, and against etcd itself in `test/interop`.
+ * server here, and against etcd itself in `test/interop`.
  */
 
 /** Bytes as the gateway takes them. */

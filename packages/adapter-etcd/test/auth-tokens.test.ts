@@ -8,12 +8,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { WatchCreateRequest } from '../src/gen/rpc.ts';
 import { parseTokenOption } from '../src/local/auth/token-option.ts';
-import { DEFAULT_SETTINGS, Door } from '../src/local/door.ts';
 import { WatchHub } from '../src/local/hub.ts';
+import { DEFAULT_SETTINGS, EtcdServer } from '../src/local/server.ts';
 import { routes } from '../src/services/routes.ts';
 import { AUTH, KV, WATCH } from '../src/wire/api.ts';
 import type { Call, RpcError } from '../src/wire/call.ts';
-import { b, countingRandom, DoorFixture } from './door-fixture.ts';
+import { b, countingRandom, EtcdFixture } from './etcd-fixture.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'auth-keys-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -39,18 +39,18 @@ const files = {
 };
 
 /** Root and `ann`, who may write `a`; authentication is on. */
-async function open(option: string): Promise<DoorFixture> {
+async function open(option: string): Promise<EtcdFixture> {
   const jwt = parseTokenOption(option);
-  const door = await DoorFixture.open({ settings: { bcryptCost: 4 }, ...(jwt && { jwt }) });
-  await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
-  await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
-  await door.call(AUTH.userAdd, { name: 'ann', password: 'a' });
-  await door.call(AUTH.roleAdd, { name: 'clerk' });
+  const server = await EtcdFixture.open({ settings: { bcryptCost: 4 }, ...(jwt && { jwt }) });
+  await server.call(AUTH.userAdd, { name: 'root', password: 'r' });
+  await server.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+  await server.call(AUTH.userAdd, { name: 'ann', password: 'a' });
+  await server.call(AUTH.roleAdd, { name: 'clerk' });
   const perm = { permType: 1, key: b('a'), rangeEnd: b('') } as const;
-  await door.call(AUTH.roleGrantPermission, { name: 'clerk', perm });
-  await door.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' });
-  await door.call(AUTH.enable);
-  return door;
+  await server.call(AUTH.roleGrantPermission, { name: 'clerk', perm });
+  await server.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' });
+  await server.call(AUTH.enable);
+  return server;
 }
 
 const bearing = (token: string): Metadata => {
@@ -67,53 +67,53 @@ describe('signed tokens', () => {
     `jwt,sign-method=EdDSA,priv-key=${files.ed}`,
     `jwt,sign-method=HS256,priv-key=${files.secret}`,
   ])('%s: are good until users or roles change', async (option) => {
-    const door = await open(option);
-    const { token } = await door.call(AUTH.authenticate, { name: 'ann', password: 'a' });
+    const server = await open(option);
+    const { token } = await server.call(AUTH.authenticate, { name: 'ann', password: 'a' });
     const ann = bearing(token);
-    expect(await door.refusal(KV.put, { key: b('a') }, ann)).toBe('no error');
-    expect(await door.refusal(KV.put, { key: b('b') }, ann)).toBe(
+    expect(await server.refusal(KV.put, { key: b('a') }, ann)).toBe('no error');
+    expect(await server.refusal(KV.put, { key: b('b') }, ann)).toBe(
       '7 etcdserver: permission denied',
     );
-    expect(await door.refusal(KV.put, { key: b('a') }, bearing(`${token}x`))).toBe(
+    expect(await server.refusal(KV.put, { key: b('a') }, bearing(`${token}x`))).toBe(
       '16 etcdserver: invalid auth token',
     );
-    const root = await door.call(AUTH.authenticate, { name: 'root', password: 'r' });
-    await door.call(AUTH.roleAdd, { name: 'unrelated' }, bearing(root.token));
-    expect(await door.refusal(KV.put, { key: b('a') }, ann)).toBe(
+    const root = await server.call(AUTH.authenticate, { name: 'root', password: 'r' });
+    await server.call(AUTH.roleAdd, { name: 'unrelated' }, bearing(root.token));
+    expect(await server.refusal(KV.put, { key: b('a') }, ann)).toBe(
       '3 etcdserver: revision of auth store is old',
     );
-    await door.close();
+    await server.close();
   });
 
   it('lose no request of a stream that is the first to use them', async () => {
-    const door = await open(`jwt,sign-method=ES256,priv-key=${files.ec}`);
-    const { token } = await door.call(AUTH.authenticate, { name: 'root', password: 'r' });
-    const stream = door.stream(WATCH.watch, bearing(token));
+    const server = await open(`jwt,sign-method=ES256,priv-key=${files.ec}`);
+    const { token } = await server.call(AUTH.authenticate, { name: 'root', password: 'r' });
+    const stream = server.stream(WATCH.watch, bearing(token));
     const empty = WatchCreateRequest.decode(new Uint8Array());
     for (const key of ['a', 'b']) stream.send({ createRequest: { ...empty, key: b(key) } });
     for (const watchId of [0n, 1n]) {
       expect(await stream.next()).toMatchObject({ watchId, created: true, canceled: false });
     }
-    await door.close();
+    await server.close();
   });
 
   it('are believed when somebody else has issued them, and only while they last', async () => {
-    const door = await open(`jwt,sign-method=ES256,pub-key=${files.ecPublic}`);
-    expect(await door.refusal(AUTH.authenticate, { name: 'ann', password: 'a' })).toBe(
+    const server = await open(`jwt,sign-method=ES256,pub-key=${files.ecPublic}`);
+    expect(await server.refusal(AUTH.authenticate, { name: 'ann', password: 'a' })).toBe(
       '2 auth: token signing attempted with verify-only key',
     );
-    const { authRevision: revision } = await door.call(AUTH.status);
+    const { authRevision: revision } = await server.call(AUTH.status);
     const issue = (seconds: number, claims = {}): Promise<string> =>
       new SignJWT({ username: 'ann', revision, ...claims })
         .setProtectedHeader({ alg: 'ES256' })
         .setExpirationTime(Math.floor(Date.now() / 1000) + seconds)
         .sign(ec.privateKey);
-    const put = async (token: string) => door.refusal(KV.put, { key: b('a') }, bearing(token));
+    const put = async (token: string) => server.refusal(KV.put, { key: b('a') }, bearing(token));
     expect(await put(await issue(60))).toBe('no error');
     expect(await put(await issue(-1))).toBe('16 etcdserver: invalid auth token');
     expect(await put(await issue(60, { username: 7 }))).toBe('16 etcdserver: invalid auth token');
     expect(await put(await issue(60, { username: 'joe' }))).toBe('7 etcdserver: permission denied');
-    await door.close();
+    await server.close();
   });
 
   it.each([
@@ -132,7 +132,7 @@ describe('signed tokens', () => {
 });
 
 describe('a client certificate', () => {
-  let fixture: DoorFixture;
+  let fixture: EtcdFixture;
   beforeAll(async () => {
     fixture = await open('simple');
   });
@@ -148,8 +148,8 @@ describe('a client certificate', () => {
     const { replica } = fixture;
     const ports = { clock: nodeClock, random: countingRandom(), scheduler: nodeScheduler };
     const settings = { ...DEFAULT_SETTINGS, certificatesNameUsers };
-    const door = new Door(replica, ports, settings, new WatchHub(replica));
-    const route = routes(door).find(({ rpc }) => rpc === KV.put)!;
+    const server = new EtcdServer(replica, ports, settings, new WatchHub(replica));
+    const route = routes(server).find(({ rpc }) => rpc === KV.put)!;
     const call: Call = {
       ...{ cancelled: false, onCancelled: () => undefined, certificateName },
       metadata: (name) => (name === 'token' ? token : undefined),

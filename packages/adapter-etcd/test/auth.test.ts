@@ -1,6 +1,6 @@
 import { connect } from 'node:http2';
 import { Metadata } from '@grpc/grpc-js';
-import { LocalImage } from '@lockstep/replica';
+import { LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { etcdExtension } from '../src/index.ts';
@@ -8,7 +8,7 @@ import { Passwords } from '../src/local/auth/passwords.ts';
 import { authOf, rolesOf, usersOf } from '../src/state/auth/keyspaces.ts';
 import { AUTH, KV, LEASE, WATCH } from '../src/wire/api.ts';
 import type { Rpc } from '../src/wire/rpc.ts';
-import { b, createWatch, DoorFixture } from './door-fixture.ts';
+import { b, createWatch, EtcdFixture } from './etcd-fixture.ts';
 import { answer, framed, open } from './raw-call.ts';
 
 const FAILED = '3 etcdserver: authentication failed, invalid user ID or password';
@@ -54,34 +54,34 @@ const REFUSALS = [
 ] as const;
 
 describe('users, roles and logins', () => {
-  let door: DoorFixture;
+  let server: EtcdFixture;
   let root: Metadata;
 
   beforeEach(async () => {
     // The least work that bcrypt knows.
-    door = await DoorFixture.open({ settings: { bcryptCost: 4, authTokenTtlMs: 600_000 } });
-    await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
-    await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
-    await door.call(AUTH.roleAdd, { name: 'clerk' });
+    server = await EtcdFixture.open({ settings: { bcryptCost: 4, authTokenTtlMs: 600_000 } });
+    await server.call(AUTH.userAdd, { name: 'root', password: 'r' });
+    await server.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+    await server.call(AUTH.roleAdd, { name: 'clerk' });
     const perm = { permType: 2, key: b('a'), rangeEnd: b('') } as const;
-    await door.call(AUTH.roleGrantPermission, { name: 'clerk', perm });
-    await door.call(AUTH.userAdd, { name: 'ann', password: 'a' });
-    await door.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' });
-    await door.call(AUTH.enable);
+    await server.call(AUTH.roleGrantPermission, { name: 'clerk', perm });
+    await server.call(AUTH.userAdd, { name: 'ann', password: 'a' });
+    await server.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' });
+    await server.call(AUTH.enable);
     root = await logIn('root', 'r');
   });
-  afterEach(() => door.close());
+  afterEach(() => server.close());
 
   const logIn = async (name: string, password: string): Promise<Metadata> => {
-    const { token } = await door.call(AUTH.authenticate, { name, password });
+    const { token } = await server.call(AUTH.authenticate, { name, password });
     expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
     const metadata = new Metadata();
     metadata.set('token', token);
     return metadata;
   };
-  const status = () => door.call(AUTH.status);
+  const status = () => server.call(AUTH.status);
   const outcome = <Q, S>(rpc: Rpc<Q, S>, fields: Partial<Q>, metadata?: Metadata) =>
-    door.refusal(rpc, fields, metadata);
+    server.refusal(rpc, fields, metadata);
 
   it('lets in who knows the password, and tells nobody which of the two was wrong', async () => {
     await logIn('ann', 'a');
@@ -91,19 +91,19 @@ describe('users, roles and logins', () => {
 
   it('looks at the keys of leases that are kept alive in turns with everybody else', async () => {
     const ann = await logIn('ann', 'a');
-    await door.call(LEASE.grant, { TTL: 600, ID: 7n }, ann);
-    await door.call(KV.put, { key: b('a'), lease: 7n }, ann);
-    const { state } = door.replica;
+    await server.call(LEASE.grant, { TTL: 600, ID: 7n }, ann);
+    await server.call(KV.put, { key: b('a'), lease: 7n }, ann);
+    const { state } = server.replica;
     const leaseKeys = state.leaseKeys.bind(state);
     let inTurn = 0;
     let most = 0;
     vi.spyOn(state, 'leaseKeys').mockImplementation((lease) => {
       if (inTurn === 0) setImmediate(() => (inTurn = 0));
       most = Math.max(most, ++inTurn);
-      door.clock.aheadMs += 10;
+      server.clock.aheadMs += 10;
       return leaseKeys(lease);
     });
-    const session = connect(`http://127.0.0.1:${door.handle.port}`);
+    const session = connect(`http://127.0.0.1:${server.handle.port}`);
     const stream = open(session, LEASE.keepAlive.path, { token: String(ann.get('token')[0]) });
     stream.end(Buffer.concat(Array(50).fill(framed(b('\x08\x07')))));
     expect((await answer(stream)).status).toBe('0');
@@ -114,46 +114,46 @@ describe('users, roles and logins', () => {
 
   it('has users without a password, who cannot log in with one', async () => {
     const options = { noPassword: true };
-    await door.call(AUTH.userAdd, { name: 'cert', password: 'x', options }, root);
+    await server.call(AUTH.userAdd, { name: 'cert', password: 'x', options }, root);
     const refused = '2 auth: authentication failed, password was given for no password user';
     expect(await outcome(AUTH.authenticate, { name: 'cert', password: 'x' })).toBe(refused);
-    await door.call(AUTH.userChangePassword, { name: 'cert', password: 'y' }, root);
+    await server.call(AUTH.userChangePassword, { name: 'cert', password: 'y' }, root);
     expect(await outcome(AUTH.authenticate, { name: 'cert', password: 'y' })).toBe(refused);
   });
 
   it('counts changes of users and roles, not those that change nothing', async () => {
     const { authRevision: before, enabled } = await status();
     expect(enabled).toBe(true);
-    await door.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' }, root);
-    await door.call(AUTH.enable, {}, root);
+    await server.call(AUTH.userGrantRole, { user: 'ann', role: 'clerk' }, root);
+    await server.call(AUTH.enable, {}, root);
     await outcome(AUTH.userDelete, { name: 'joe' }, root);
     expect((await status()).authRevision).toBe(before);
-    await door.call(AUTH.userRevokeRole, { name: 'ann', role: 'clerk' }, root);
-    await door.call(AUTH.disable, {}, root);
+    await server.call(AUTH.userRevokeRole, { name: 'ann', role: 'clerk' }, root);
+    await server.call(AUTH.disable, {}, root);
     expect(await status()).toMatchObject({ enabled: false, authRevision: before + 2 });
   });
 
   it('takes no revision of the store', async () => {
-    const { header } = await door.call(AUTH.roleAdd, { name: 'new' }, root);
+    const { header } = await server.call(AUTH.roleAdd, { name: 'new' }, root);
     expect(header?.revision).toBe(1);
   });
 
   it('ends a login with the password, the user or authentication itself', async () => {
     const get = { key: b('a') };
     const first = await logIn('ann', 'a');
-    await door.call(AUTH.roleAdd, { name: 'unrelated' }, root);
+    await server.call(AUTH.roleAdd, { name: 'unrelated' }, root);
     expect(await outcome(KV.range, get, first)).toBe('no error');
-    await door.call(AUTH.userChangePassword, { name: 'ann', password: 'b' }, root);
+    await server.call(AUTH.userChangePassword, { name: 'ann', password: 'b' }, root);
     expect(await outcome(KV.range, get, first)).toBe(BAD_TOKEN);
     expect(await outcome(KV.put, get, first)).toBe(BAD_TOKEN);
     expect(await outcome(AUTH.authenticate, { name: 'ann', password: 'a' })).toBe(FAILED);
     const second = await logIn('ann', 'b');
-    await door.call(AUTH.userDelete, { name: 'ann' }, root);
-    await door.call(AUTH.userAdd, { name: 'ann', password: 'b' }, root);
+    await server.call(AUTH.userDelete, { name: 'ann' }, root);
+    await server.call(AUTH.userAdd, { name: 'ann', password: 'b' }, root);
     expect(await outcome(KV.range, get, second)).toBe(BAD_TOKEN);
-    await door.call(AUTH.disable, {}, root);
+    await server.call(AUTH.disable, {}, root);
     expect(await outcome(KV.range, get, second)).toBe('no error');
-    await door.call(AUTH.enable);
+    await server.call(AUTH.enable);
     expect(await outcome(KV.range, get, root)).toBe(BAD_TOKEN);
   });
 
@@ -161,7 +161,7 @@ describe('users, roles and logins', () => {
     const [used, idle] = [await logIn('ann', 'a'), await logIn('ann', 'a')];
     for (let minutes = 0; minutes < 15; minutes += 6) {
       expect(await outcome(KV.put, { key: b('a') }, used)).toBe('no error');
-      door.clock.aheadMs += 360_000;
+      server.clock.aheadMs += 360_000;
     }
     expect(await outcome(KV.put, { key: b('a') }, used)).toBe('no error');
     expect(await outcome(KV.range, { key: b('a') }, idle)).toBe(BAD_TOKEN);
@@ -177,18 +177,18 @@ describe('users, roles and logins', () => {
 
   it('takes a role from its users when it is deleted', async () => {
     const ann = await logIn('ann', 'a');
-    await door.call(AUTH.roleDelete, { role: 'clerk' }, root);
+    await server.call(AUTH.roleDelete, { role: 'clerk' }, root);
     expect(await outcome(KV.put, { key: b('a') }, ann)).toBe('7 etcdserver: permission denied');
-    await door.call(AUTH.roleAdd, { name: 'clerk' }, root);
-    expect(await door.call(AUTH.userGet, { name: 'ann' }, root)).toMatchObject({ roles: [] });
+    await server.call(AUTH.roleAdd, { name: 'clerk' }, root);
+    expect(await server.call(AUTH.userGet, { name: 'ann' }, root)).toMatchObject({ roles: [] });
   });
 
   it('lets a watch go on that was allowed when it began', async () => {
-    const stream = door.stream(WATCH.watch, await logIn('ann', 'a'));
+    const stream = server.stream(WATCH.watch, await logIn('ann', 'a'));
     stream.send(createWatch({ key: b('a') }));
     expect(await stream.next()).toMatchObject({ created: true, canceled: false });
-    await door.call(AUTH.roleRevokePermission, { role: 'clerk', key: b('a') }, root);
-    await door.call(KV.put, { key: b('a') }, root);
+    await server.call(AUTH.roleRevokePermission, { role: 'clerk', key: b('a') }, root);
+    await server.call(KV.put, { key: b('a') }, root);
     expect((await stream.next()).events).toHaveLength(1);
     stream.send(createWatch({ key: b('a') }));
     const cancelReason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied';
@@ -206,7 +206,7 @@ describe('users, roles and logins', () => {
 
   it('shows permissions by key, each range once', async () => {
     const grant = (key: string, rangeEnd: string, permType: 0 | 1 | 2) =>
-      door.call(
+      server.call(
         AUTH.roleGrantPermission,
         { name: 'clerk', perm: { permType, key: b(key), rangeEnd: b(rangeEnd) } },
         root,
@@ -214,18 +214,19 @@ describe('users, roles and logins', () => {
     await grant('c', '', 0);
     await grant('b', 'd', 1);
     await grant('b', 'd', 0);
-    const { perm } = await door.call(AUTH.roleGet, { role: 'clerk' }, root);
+    const { perm } = await server.call(AUTH.roleGet, { role: 'clerk' }, root);
     const shown = perm.map(({ key, rangeEnd, permType }) => `${key}-${rangeEnd}:${permType}`);
     expect(shown).toEqual(['a-:2', 'b-d:0', 'c-:0']);
   });
 
   it('knows the same users, roles and logins after a reload', async () => {
-    const { state } = door.replica;
+    const { state } = server.replica;
     const { clusterId } = state;
     const bootstrap = { clusterId, members: [], options: {} };
     const extensions = [etcdExtension];
-    const copy = createStateMachine({ extensions, image: new LocalImage(), bootstrap });
-    for (const { key, value } of door.image.records()) copy.load(Buffer.from(key, 'latin1'), value);
+    const copy = createStateMachine({ extensions, image: new LocalCheckpoint(), bootstrap });
+    for (const { key, value } of server.checkpoint.records())
+      copy.load(Buffer.from(key, 'latin1'), value);
     copy.loaded();
     expect(copy.stateHash()).toBe(state.stateHash());
     expect(usersOf(copy)).toEqual(usersOf(state));
@@ -265,17 +266,17 @@ describe('passwords', () => {
 
 describe('turning authentication on', () => {
   it('wants a user root who has the role root, which need not exist', async () => {
-    const door = await DoorFixture.open({ settings: { bcryptCost: 4 } });
-    const refused = () => door.refusal(AUTH.enable);
+    const server = await EtcdFixture.open({ settings: { bcryptCost: 4 } });
+    const refused = () => server.refusal(AUTH.enable);
     expect(await refused()).toBe('9 etcdserver: root user does not exist');
-    await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
+    await server.call(AUTH.userAdd, { name: 'root', password: 'r' });
     expect(await refused()).toBe('9 etcdserver: root user does not have root role');
-    expect(await door.refusal(AUTH.authenticate, { name: 'root', password: 'r' })).toBe(
+    expect(await server.refusal(AUTH.authenticate, { name: 'root', password: 'r' })).toBe(
       '9 etcdserver: authentication is not enabled',
     );
-    await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+    await server.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
     expect(await refused()).toBe('no error');
     expect(await refused()).toBe('3 etcdserver: user name is empty');
-    await door.close();
+    await server.close();
   });
 });

@@ -9,7 +9,7 @@ import {
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PutRequest } from '../src/gen/rpc.ts';
 import { AutoCompaction, ETCD, ProcedureId, writeCompact, writePut } from '../src/index.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 /** A clock whose one timer runs, and whose time passes, when the test says so. */
 function stepClock() {
@@ -38,33 +38,33 @@ function putCommand(value: string): Uint8Array {
 }
 
 describe('auto-compaction', () => {
-  let door: DoorFixture;
+  let server: EtcdFixture;
   beforeEach(async () => {
-    door = await DoorFixture.open();
+    server = await EtcdFixture.open();
   });
-  afterEach(() => door.close());
+  afterEach(() => server.close());
 
   const submit = (command: Uint8Array) =>
     new Promise<void>((resolve, reject) =>
-      door.replica.submit(command, { applied: () => resolve(), failed: reject }),
+      server.replica.submit(command, { applied: () => resolve(), failed: reject }),
     );
   const settled = () => submit(encodeSetOption('lock-barging', 'no'));
-  const compacted = () => door.replica.state.compactedRevision(ETCD);
+  const compacted = () => server.replica.state.compactedRevision(ETCD);
 
-  /** Puts with another door's revisions in between; returns the revisions of the puts. */
+  /** Puts with another protocol's revisions in between; returns the revisions of the puts. */
   async function putAll(count: number): Promise<number[]> {
     const revisions: number[] = [];
     for (let i = 0; i < count; i++) {
-      await submit(encodeAdvanceRevision(door.replica.state.revision + 10));
+      await submit(encodeAdvanceRevision(server.replica.state.revision + 10));
       await submit(putCommand(`${i}`));
-      revisions.push(door.replica.state.revision);
+      revisions.push(server.replica.state.revision);
     }
     return revisions;
   }
 
-  it('keeps the last revisions that changed an etcd key, whatever other doors wrote', async () => {
+  it('keeps the last revisions that changed an etcd key, whatever other protocols wrote', async () => {
     const { clock, timers, pass } = stepClock();
-    const compaction = new AutoCompaction({ replica: door.replica, clock });
+    const compaction = new AutoCompaction({ replica: server.replica, clock });
     await submit(encodeSetOption('etcd-auto-compaction-revisions', 100));
     const revisions = await putAll(100);
     pass();
@@ -84,11 +84,11 @@ describe('auto-compaction', () => {
   });
 
   it('drops what is older than the period, and nothing younger', async () => {
-    await door.close();
-    door = await DoorFixture.open({ featureLevel: 2 });
+    await server.close();
+    server = await EtcdFixture.open({ featureLevel: 2 });
     await submit(encodeRaiseFeatureLevel(2));
     const { clock, pass } = stepClock();
-    const compaction = new AutoCompaction({ replica: door.replica, clock });
+    const compaction = new AutoCompaction({ replica: server.replica, clock });
     await submit(encodeSetOption('etcd-auto-compaction-revisions', 0));
     await submit(encodeSetOption('etcd-auto-compaction-period', 60_000));
     const seen: number[] = [];
@@ -104,7 +104,7 @@ describe('auto-compaction', () => {
   });
 
   it('takes nothing away from a read of history that has begun', async () => {
-    const { replica } = door;
+    const { replica } = server;
     const [first = 0, last = 0] = await putAll(2);
     const references: HistoryReference[] = [];
     replica.state.rangeAt(ETCD, 'k', undefined, first, (reference) => {
@@ -128,14 +128,14 @@ describe('auto-compaction', () => {
     const { clock, pass } = stepClock();
     await submit(encodeSetOption('etcd-auto-compaction-revisions', 0));
     await putAll(3);
-    new AutoCompaction({ replica: door.replica, clock });
+    new AutoCompaction({ replica: server.replica, clock });
     pass();
     await settled();
     expect(compacted()).toBe(0);
     await submit(encodeSetOption('etcd-auto-compaction-revisions', 1));
-    const follower: Replica = Object.create(door.replica, {
-      status: { value: () => ({ ...door.replica.status(), role: 'follower' }) },
-      state: { value: door.replica.state },
+    const follower: Replica = Object.create(server.replica, {
+      status: { value: () => ({ ...server.replica.status(), role: 'follower' }) },
+      state: { value: server.replica.state },
       serving: { value: true },
       submit: { value: () => expect.unreachable('a follower proposed') },
     });

@@ -16,7 +16,7 @@ import { isEtcdAuthEnabled } from '../src/state/auth/keyspaces.ts';
 import { ETCD } from '../src/state/keyspace.ts';
 import { AUTH, KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 type Buckets = Record<string, [string | Buffer, string | Buffer][]>;
 
@@ -179,7 +179,7 @@ describe('a bbolt file whose pages name others again and again', () => {
 });
 
 describe('Snapshot', () => {
-  let fixture: DoorFixture;
+  let fixture: EtcdFixture;
   afterEach(() => fixture.close());
 
   const snapshot = async (metadata = new Metadata()): Promise<SnapshotResponse[]> => {
@@ -197,7 +197,7 @@ describe('Snapshot', () => {
   };
 
   it('keeps logins wanted, and keys on their leases, also in the store it becomes', async () => {
-    fixture = await DoorFixture.open({ settings: { bcryptCost: 4 } });
+    fixture = await EtcdFixture.open({ settings: { bcryptCost: 4 } });
     await fixture.call(LEASE.grant, { ID: 7n, TTL: 100 });
     await fixture.call(KV.put, { key: b('a'), value: b('1'), lease: 7n });
     await fixture.call(AUTH.userAdd, { name: 'root', password: 'r' });
@@ -215,7 +215,7 @@ describe('Snapshot', () => {
   });
 
   it('holds every version, leases, members and the present revision', async () => {
-    fixture = await DoorFixture.open();
+    fixture = await EtcdFixture.open();
     await fixture.call(LEASE.grant, { ID: 7n, TTL: 100 });
     await fixture.call(KV.put, { key: b('a'), value: b('1') });
     await fixture.call(KV.put, { key: b('a'), value: b('2'), lease: 7n });

@@ -8,17 +8,17 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { ETCD } from '../src/state/keyspace.ts';
 import { etcdPlace } from '../src/state/locks/bridge.ts';
 import { ELECTION, KV, LEASE, LOCK } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 const LENIENT = STRICT_BRIDGE_LEVEL - 1;
 const DENIED = '7 etcdserver: permission denied';
 const [A, B] = [0x1an, 0x1bn];
 
-let door: DoorFixture;
-afterEach(() => door.close());
+let server: EtcdFixture;
+afterEach(() => server.close());
 
 const submit = (command: Uint8Array): Promise<{ result?: unknown }> =>
-  new Promise((applied, failed) => door.replica.submit(command, { applied, failed } as never));
+  new Promise((applied, failed) => server.replica.submit(command, { applied, failed } as never));
 
 /** Contenders under `far` stand for another protocol's. */
 async function bind(suffix: string): Promise<BindOutcome> {
@@ -30,23 +30,23 @@ async function bind(suffix: string): Promise<BindOutcome> {
 }
 
 async function open(level: number, suffix?: string): Promise<void> {
-  door = await DoorFixture.open({ featureLevel: STRICT_BRIDGE_LEVEL });
+  server = await EtcdFixture.open({ featureLevel: STRICT_BRIDGE_LEVEL });
   await submit(encodeRaiseFeatureLevel(level));
-  for (const ID of [A, B]) await door.call(LEASE.grant, { TTL: 60, ID });
+  for (const ID of [A, B]) await server.call(LEASE.grant, { TTL: 60, ID });
   if (suffix !== undefined) await bind(suffix);
 }
 
 const put = (key: string, lease: bigint, value = '') =>
-  door.refusal(KV.put, { key: b(key), value: b(value), lease });
-const remove = (key: string) => door.call(KV.deleteRange, { key: b(key) });
-const lastCause = () => door.replica.state.refusedClaims!().at(-1)?.cause;
+  server.refusal(KV.put, { key: b(key), value: b(value), lease });
+const remove = (key: string) => server.call(KV.deleteRange, { key: b(key) });
+const lastCause = () => server.replica.state.refusedClaims!().at(-1)?.cause;
 const unserved = (location: string, isPattern: boolean, limit = 10) =>
-  etcdPlace.unserved!(door.replica.state, location, isPattern, limit).map(({ key }) => key);
+  etcdPlace.unserved!(server.replica.state, location, isPattern, limit).map(({ key }) => key);
 
 function putInTxn(key: string, lease: bigint): Promise<string> {
   const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
   const success = [{ requestPut: { key: b(key), value: b(''), lease, ...flags } }];
-  return door.refusal(KV.txn, { success });
+  return server.refusal(KV.txn, { success });
 }
 
 describe.each([
@@ -88,10 +88,10 @@ describe.each([
 
   it('queues the Mutex and Election recipes, and lets a leader proclaim', async () => {
     await open(STRICT_BRIDGE_LEVEL, suffix);
-    const { leader } = await door.call(ELECTION.campaign, { name: b(name), lease: A });
-    await door.call(ELECTION.proclaim, { leader, value: b('new') });
+    const { leader } = await server.call(ELECTION.campaign, { name: b(name), lease: A });
+    await server.call(ELECTION.proclaim, { leader, value: b('new') });
     expect(await put(`${name}/${B}`, B)).toBe('no error');
-    const shown = await door.call(KV.range, { key: b(`${far}/`), rangeEnd: b(`${far}0`) });
+    const shown = await server.call(KV.range, { key: b(`${far}/`), rangeEnd: b(`${far}0`) });
     expect(shown.count).toBe(2);
     expect(await put(`${name}/1a`, 0n)).toBe(DENIED);
   });
@@ -117,15 +117,17 @@ describe.each([
 it('refuses a lock below an exact name, also one with a final slash', async () => {
   await open(STRICT_BRIDGE_LEVEL, '');
   for (const name of ['job/', 'job/inner']) {
-    expect(await door.refusal(LOCK.lock, { name: b(name), lease: A })).toMatch(/permission denied/);
+    expect(await server.refusal(LOCK.lock, { name: b(name), lease: A })).toMatch(
+      /permission denied/,
+    );
   }
 });
 
 it('refuses a contender that would wait for a nested lock', async () => {
   await open(STRICT_BRIDGE_LEVEL, '/*');
-  await door.call(LOCK.lock, { name: b('far/a/b'), lease: A });
+  await server.call(LOCK.lock, { name: b('far/a/b'), lease: A });
   expect(await put('job/a/1b', B)).toBe(DENIED);
   expect(lastCause()).toMatch(/one lock below another/);
-  await door.call(LEASE.revoke, { ID: A });
+  await server.call(LEASE.revoke, { ID: A });
   expect(await put('job/a/1b', B)).toBe('no error');
 });

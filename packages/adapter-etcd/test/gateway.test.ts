@@ -8,22 +8,22 @@ import { ENUMS, MESSAGES } from '../src/gen/schema.ts';
 import { fromJson, toJson } from '../src/session/gateway/json-codec.ts';
 import { PATHS } from '../src/session/gateway/paths.ts';
 import { sendJson } from '../src/session/gateway/responses.ts';
-import { DoorFixture } from './door-fixture.ts';
+import { EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open({ featureLevel: 2 });
+  server = await EtcdFixture.open({ featureLevel: 2 });
 });
 
 afterEach(async () => {
   vi.restoreAllMocks();
-  await door.close();
+  await server.close();
 });
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const request = (path: string, body: unknown, method = 'POST') =>
-  fetch(`http://127.0.0.1:${door.handle.port}${path}`, {
+  fetch(`http://127.0.0.1:${server.handle.port}${path}`, {
     method,
     ...(method === 'POST' && { body: typeof body === 'string' ? body : JSON.stringify(body) }),
   });
@@ -46,7 +46,7 @@ async function* lines(response: Response): AsyncGenerator<unknown> {
 describe('requests', () => {
   it('answers targets that are no URL', async () => {
     for (const target of ['//[', '//', 'http://[::1', '/%', '*', 'x:y']) {
-      const socket = connect(door.handle.port, '127.0.0.1');
+      const socket = connect(server.handle.port, '127.0.0.1');
       const answer = new Promise<string>((resolve) =>
         socket.once('data', (bytes) => resolve(bytes.toString('latin1'))),
       );
@@ -224,7 +224,7 @@ describe('streams', () => {
   });
 
   it('end in an error line with the HTTP status when nothing was streamed before', async () => {
-    const view = vi.spyOn(door.replica, 'viewImage');
+    const view = vi.spyOn(server.replica, 'viewImage');
     view.mockImplementationOnce((done) => done(new LockstepError('STOPPING'), undefined as never));
     const response = await request('/v3/maintenance/snapshot', {});
     expect(response.status).toBe(503);
@@ -273,7 +273,7 @@ describe('what the gateway of etcd reads', () => {
     await post('/v3/lease/grant', { TTL: 60, ID: 7 });
     const asked = httpRequest({
       host: '127.0.0.1',
-      port: door.handle.port,
+      port: server.handle.port,
       path: '/v3/lease/keepalive',
       method: 'POST',
     });
@@ -293,25 +293,25 @@ describe('what the gateway of etcd reads', () => {
   });
 
   it('keeps idle connections open, until the member drains', async () => {
-    door.replica.setContact(false);
-    const silent = connect(door.handle.port, '127.0.0.1').resume();
-    const socket = connect(door.handle.port, '127.0.0.1');
+    server.replica.setContact(false);
+    const silent = connect(server.handle.port, '127.0.0.1').resume();
+    const socket = connect(server.handle.port, '127.0.0.1');
     socket.write('GET /version HTTP/1.1\r\nHost: x\r\n\r\n');
     const [head] = await once(socket, 'data');
     expect(String(head)).toMatch(/Connection: keep-alive/);
     expect(String(head)).not.toMatch(/timeout=/);
     socket.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}');
-    await expect.poll(() => door.replica.status().pendingCommands).toBe(1);
-    const drained = new Promise<void>((resolve) => door.handle.drain(resolve));
-    door.replica.setContact(true);
+    await expect.poll(() => server.replica.status().pendingCommands).toBe(1);
+    const drained = new Promise<void>((resolve) => server.handle.drain(resolve));
+    server.replica.setContact(true);
     expect(String((await once(socket, 'data'))[0])).toMatch(/^HTTP\/1\.1 200 /);
     await drained;
     silent.destroy();
   });
 
   it('keeps the deadline of Grpc-Timeout', async () => {
-    door.replica.setContact(false);
-    const response = await fetch(`http://127.0.0.1:${door.handle.port}/v3/kv/put`, {
+    server.replica.setContact(false);
+    const response = await fetch(`http://127.0.0.1:${server.handle.port}/v3/kv/put`, {
       method: 'POST',
       headers: { 'Grpc-Timeout': '5m' },
       body: '{"key": "YQ=="}',
@@ -326,7 +326,7 @@ describe('what the gateway of etcd reads', () => {
     const [, { token }] = await post('/v3/auth/authenticate', { name: 'root', password: 'r' });
     const statuses = ['Grpc-Metadata-Token', 'Authorization', 'Token'].map(async (name) => {
       const init = { method: 'POST', headers: { [name]: String(token) }, body: '{"key":"YQ=="}' };
-      return (await fetch(`http://127.0.0.1:${door.handle.port}/v3/kv/put`, init)).status;
+      return (await fetch(`http://127.0.0.1:${server.handle.port}/v3/kv/put`, init)).status;
     });
     expect(await Promise.all(statuses)).toEqual([200, 200, 400]);
   });
@@ -340,7 +340,9 @@ describe('the tables', () => {
         names.some((name) => name.endsWith(`.${stem}Request`)),
         path,
       ).toBe(true);
-      const answer = await fetch(`http://127.0.0.1:${door.handle.port}${path}`, { method: 'GET' });
+      const answer = await fetch(`http://127.0.0.1:${server.handle.port}${path}`, {
+        method: 'GET',
+      });
       expect(answer.status, path).toBe(405);
     }
   });
@@ -398,7 +400,7 @@ describe('WebSockets', () => {
 
   /** Opens one; what it is told can be taken in order. */
   const open = async (path: string, protocols: string[] = []) => {
-    const socket = new WebSocket(`ws://127.0.0.1:${door.handle.port}${path}`, protocols);
+    const socket = new WebSocket(`ws://127.0.0.1:${server.handle.port}${path}`, protocols);
     const told = on(socket, 'message', { close: ['close'] });
     await once(socket, 'open');
     const next = async (): Promise<unknown> => {
@@ -423,8 +425,8 @@ describe('WebSockets', () => {
     expect(await next()).toBe('closed');
   });
 
-  it('leave no watcher behind when the door ends them', async () => {
-    const counting = await DoorFixture.open({ metrics: (done) => done(undefined, '') });
+  it('leave no watcher behind when the server ends them', async () => {
+    const counting = await EtcdFixture.open({ metrics: (done) => done(undefined, '') });
     const { port } = counting.handle;
     const watchers = async () => {
       const response = await fetch(`http://127.0.0.1:${port}/metrics`);
@@ -478,7 +480,7 @@ describe('WebSockets', () => {
     await next();
     const plain = lines(await request('/v3/watch', { create_request: { key: base64('a') } }));
     await plain.next();
-    door.handle.drain(() => undefined);
+    server.handle.drain(() => undefined);
     const stopped = { error: { message: 'etcdserver: server stopped' } };
     expect(await next()).toMatchObject(stopped);
     expect((await plain.next()).value).toMatchObject(stopped);
@@ -487,7 +489,7 @@ describe('WebSockets', () => {
   it('leave other upgrades alone: those requests are answered as they are', async () => {
     const body = JSON.stringify({ key: base64('a') });
     const head = ['Host: x', 'Connection: Upgrade, HTTP2-Settings', 'Upgrade: h2c'];
-    const socket = connect(door.handle.port, '127.0.0.1');
+    const socket = connect(server.handle.port, '127.0.0.1');
     socket.write(
       `POST /v3/kv/range HTTP/1.1\r\n${head.join('\r\n')}\r\n` +
         `HTTP2-Settings: AAMAAABkAAQAAP__\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
@@ -495,7 +497,7 @@ describe('WebSockets', () => {
     const [bytes] = await once(socket, 'data');
     expect(String(bytes)).toMatch(/^HTTP\/1\.1 200 /);
     socket.destroy();
-    const refused = new WebSocket(`ws://127.0.0.1:${door.handle.port}/v3/nothing`);
+    const refused = new WebSocket(`ws://127.0.0.1:${server.handle.port}/v3/nothing`);
     expect(String((await once(refused, 'error'))[0])).toContain('404');
   });
 });

@@ -9,20 +9,20 @@ import { HTTP2_LIMITS } from '../src/http2/limits.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import { KV } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture, per } from './door-fixture.ts';
+import { b, EtcdFixture, per } from './etcd-fixture.ts';
 import { answer, expectedHead, framed, open as openOn } from './raw-call.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 let session: ClientHttp2Session;
 
 beforeEach(async () => {
-  door = await DoorFixture.open();
-  session = connect(`http://127.0.0.1:${door.handle.port}`);
+  server = await EtcdFixture.open();
+  session = connect(`http://127.0.0.1:${server.handle.port}`);
 });
 
 afterEach(async () => {
   session.destroy();
-  await door.close();
+  await server.close();
 });
 
 const put = (key: string, value = b('v')): Buffer =>
@@ -36,10 +36,10 @@ const ask = (path: string, frame: Buffer, headers?: Record<string, string>) => {
   return answer(stream);
 };
 const stored = async (key: string): Promise<string | undefined> =>
-  (await door.call(KV.range, { key: b(key) })).kvs[0]?.value.toString();
+  (await server.call(KV.range, { key: b(key) })).kvs[0]?.value.toString();
 
 it('answers with headers, a message and a status, as etcd does', async () => {
-  await door.call(KV.put, { key: b('a'), value: b('1') });
+  await server.call(KV.put, { key: b('a'), value: b('1') });
   const { head, body, status } = await ask(KV.range.path, framed(b('\n\x01a')));
   expect(Object.entries(head).join(' ')).toMatch(expectedHead());
   expect(body.readUInt32BE(1)).toBe(body.length - 5);
@@ -107,7 +107,7 @@ it('gives up the request that has waited longest for its end when all take too m
   for (const stream of streams) await new Promise((sent) => stream.write(begun, sent));
   // With grpc-js the whole connection is closed, without a status.
   expect(await first).toMatch(per(/too%20many%20requests$/, /^undefined$/));
-  if (per(false, true)) session = connect(`http://127.0.0.1:${door.handle.port}`);
+  if (per(false, true)) session = connect(`http://127.0.0.1:${server.handle.port}`);
   expect((await ask(KV.put.path, framed(put('other')))).status).toBe('0');
 });
 
@@ -124,7 +124,7 @@ it('refuses a request of no message, or of two', async () => {
 });
 
 it('keeps a deadline, also of a request without end', async () => {
-  door.replica.setContact(false);
+  server.replica.setContact(false);
   const late = '4 Deadline%20exceeded';
   const frame = framed(put('a'));
   expect((await ask(KV.put.path, frame, { 'grpc-timeout': '5m' })).status).toBe(late);
@@ -149,7 +149,7 @@ it('takes tokens as long as the gateway does, and no longer ones', async () => {
 });
 
 it('tells that a write was made also to whoever leaves too much unread', async () => {
-  await door.call(KV.put, { key: b('large'), value: Buffer.alloc(5000) });
+  await server.call(KV.put, { key: b('large'), value: Buffer.alloc(5000) });
   const { unsentBytesMax } = HTTP2_LIMITS;
   onTestFinished(() => void Object.assign(HTTP2_LIMITS, { unsentBytesMax }));
   const room = vi.spyOn(Http2Stream.prototype, 'hasRoom', 'get').mockReturnValue(false);
@@ -161,25 +161,25 @@ it('tells that a write was made also to whoever leaves too much unread', async (
 });
 
 it('forgets a client that left before the answer', async () => {
-  door.replica.setContact(false);
+  server.replica.setContact(false);
   const stream = open(KV.put.path);
   stream.end(framed(put('left')));
-  while (door.replica.status().pendingCommands === 0) await new Promise(setImmediate);
+  while (server.replica.status().pendingCommands === 0) await new Promise(setImmediate);
   await new Promise<void>((closed) => stream.once('close', closed).close(8));
-  door.replica.setContact(true);
+  server.replica.setContact(true);
   expect(await stored('left')).toBe('v');
 });
 
 it('reads nothing for a client that has gone', async () => {
-  door.replica.setContact(false);
+  server.replica.setContact(false);
   const stream = open(KV.range.path);
   stream.end(framed(b('\n\x01a\x12\x01b')));
   const serializable = framed(b('\n\x01a\x38\x01'));
   await ask(KV.range.path, serializable);
   await new Promise<void>((closed) => stream.once('close', closed).close(8));
   await ask(KV.range.path, serializable);
-  const read = vi.spyOn(door.replica.state, 'range');
-  door.replica.setContact(true);
+  const read = vi.spyOn(server.replica.state, 'range');
+  server.replica.setContact(true);
   await stored('a');
   expect(read).not.toHaveBeenCalled();
 });
@@ -203,7 +203,7 @@ it('takes no notice of a stream that is reset by the bytes that open it', async 
     ...[header(':method', 'POST'), header(':scheme', 'http'), header(':path', path!)],
     ...[header(':authority', 'x'), header('content-type', type!)],
   ]);
-  const socket = connectTcp(door.handle.port, '127.0.0.1');
+  const socket = connectTcp(server.handle.port, '127.0.0.1');
   const reset = b('\0\0\0\b');
   const sent = calls.flatMap((headers, i) => [
     frame(1, 4, 2 * i + 1, Buffer.concat(headers)),
@@ -219,7 +219,7 @@ it('takes no notice of a stream that is reset by the bytes that open it', async 
 
 it('stops a member that finds itself wrong, whatever its client is told', async () => {
   const reason = 'command 7 stands behind command 9';
-  vi.spyOn(door.replica, 'submit').mockImplementation(() => {
+  vi.spyOn(server.replica, 'submit').mockImplementation(() => {
     invariant(false, reason);
     return 0;
   });

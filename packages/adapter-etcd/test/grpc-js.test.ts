@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { GrpcServer } from '../src/session/grpc-server.ts';
-import { transport } from './door-fixture.ts';
+import { transport } from './etcd-fixture.ts';
 
 /** The adapter's tests once more, with `--etcd-grpc grpc-js`. */
 

@@ -5,20 +5,20 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../src/gen/rpc.ts';
 import { LEASE, REFLECTION, WATCH } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture, per } from './door-fixture.ts';
+import { b, EtcdFixture, per } from './etcd-fixture.ts';
 import { answer, expectedHead, framed, open } from './raw-call.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 let session: ClientHttp2Session;
 
 beforeEach(async () => {
-  door = await DoorFixture.open({ metrics: (done) => done(undefined, '') });
-  session = connect(`http://127.0.0.1:${door.handle.port}`);
+  server = await EtcdFixture.open({ metrics: (done) => done(undefined, '') });
+  session = connect(`http://127.0.0.1:${server.handle.port}`);
 });
 
 afterEach(async () => {
   session.destroy();
-  await door.close();
+  await server.close();
 });
 
 const keepAlive = (ID: number): Buffer => encodeMessage(LeaseKeepAliveRequest, { ID: BigInt(ID) });
@@ -83,10 +83,10 @@ it('takes a message that only claims to be compressed as its server does', async
 
 it('does not answer more than may wait for a client that reads nothing', async () => {
   const sentBytes = async (): Promise<number> => {
-    const response = await fetch(`http://127.0.0.1:${door.handle.port}/metrics`);
+    const response = await fetch(`http://127.0.0.1:${server.handle.port}/metrics`);
     return Number(/grpc_sent_bytes_total (\d+)/.exec(await response.text())?.[1]);
   };
-  const idle = connect(`http://127.0.0.1:${door.handle.port}`, {
+  const idle = connect(`http://127.0.0.1:${server.handle.port}`, {
     settings: { initialWindowSize: 0 },
   });
   const call = open(idle, REFLECTION.v1.path);
@@ -104,10 +104,10 @@ it('does not answer more than may wait for a client that reads nothing', async (
 
 it('forgets a client that says goodbye while it is not read', async () => {
   const watchers = async (): Promise<string | undefined> => {
-    const response = await fetch(`http://127.0.0.1:${door.handle.port}/metrics`);
+    const response = await fetch(`http://127.0.0.1:${server.handle.port}/metrics`);
     return /mvcc_watcher_total (\d+)/.exec(await response.text())?.[1];
   };
-  const idle = connect(`http://127.0.0.1:${door.handle.port}`, {
+  const idle = connect(`http://127.0.0.1:${server.handle.port}`, {
     settings: { initialWindowSize: 0 },
   });
   const call = open(idle, WATCH.watch.path);

@@ -5,22 +5,22 @@ import {
   RangeRequest_SortTarget as Target,
 } from '../src/gen/rpc.ts';
 import { AUTH, CLUSTER, KV, LEASE, MAINTENANCE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open();
+  server = await EtcdFixture.open();
 });
 
-afterEach(() => door.close());
+afterEach(() => server.close());
 
-const put = (key: string, value = '') => door.call(KV.put, { key: b(key), value: b(value) });
+const put = (key: string, value = '') => server.call(KV.put, { key: b(key), value: b(value) });
 const keys = (kvs: readonly KeyValue[]) => kvs.map((kv) => kv.key.toString());
 
 describe('revisions and headers', () => {
   it('starts an empty store at revision 1', async () => {
-    const { header, kvs, count } = await door.call(KV.range, { key: b('a') });
+    const { header, kvs, count } = await server.call(KV.range, { key: b('a') });
     expect(header).toEqual({
       clusterId: 0x1234567890abcdefn,
       memberId: 0xfeedn,
@@ -33,39 +33,39 @@ describe('revisions and headers', () => {
   it('gives each put the next revision and counts versions within a life of the key', async () => {
     expect((await put('a', '1')).header?.revision).toBe(2);
     expect((await put('a', '2')).header?.revision).toBe(3);
-    const { kvs } = await door.call(KV.range, { key: b('a') });
+    const { kvs } = await server.call(KV.range, { key: b('a') });
     expect(kvs).toMatchObject([{ createRevision: 2, modRevision: 3, version: 2, lease: 0n }]);
-    await door.call(KV.deleteRange, { key: b('a') });
+    await server.call(KV.deleteRange, { key: b('a') });
     await put('a', '3');
-    const again = await door.call(KV.range, { key: b('a') });
+    const again = await server.call(KV.range, { key: b('a') });
     expect(again.kvs).toMatchObject([{ createRevision: 5, modRevision: 5, version: 1 }]);
   });
 
   it('takes no revision for deleting nothing', async () => {
     await put('a');
-    const { header, deleted } = await door.call(KV.deleteRange, { key: b('zzz') });
+    const { header, deleted } = await server.call(KV.deleteRange, { key: b('zzz') });
     expect([header?.revision, deleted]).toEqual([2, 0]);
   });
 });
 
 describe('put', () => {
   it('returns the previous pair only when asked and only when there was one', async () => {
-    const first = await door.call(KV.put, { key: b('a'), value: b('1'), prevKv: true });
+    const first = await server.call(KV.put, { key: b('a'), value: b('1'), prevKv: true });
     expect(first.prevKv).toBeUndefined();
-    const second = await door.call(KV.put, { key: b('a'), value: b('2'), prevKv: true });
+    const second = await server.call(KV.put, { key: b('a'), value: b('2'), prevKv: true });
     expect(second.prevKv).toMatchObject({ value: b('1'), modRevision: 2 });
     expect((await put('a', '3')).prevKv).toBeUndefined();
   });
 
   it('keeps value or lease when told to ignore them', async () => {
-    const { ID } = await door.call(LEASE.grant, { TTL: 60 });
-    await door.call(KV.put, { key: b('a'), value: b('1'), lease: ID });
-    await door.call(KV.put, { key: b('a'), value: b('2'), ignoreLease: true });
-    await door.call(KV.put, { key: b('a'), ignoreValue: true, ignoreLease: true });
-    const { kvs } = await door.call(KV.range, { key: b('a') });
+    const { ID } = await server.call(LEASE.grant, { TTL: 60 });
+    await server.call(KV.put, { key: b('a'), value: b('1'), lease: ID });
+    await server.call(KV.put, { key: b('a'), value: b('2'), ignoreLease: true });
+    await server.call(KV.put, { key: b('a'), ignoreValue: true, ignoreLease: true });
+    const { kvs } = await server.call(KV.range, { key: b('a') });
     expect(kvs).toMatchObject([{ value: b('2'), lease: ID, version: 3 }]);
-    await door.call(KV.put, { key: b('a'), ignoreValue: true });
-    const after = await door.call(KV.range, { key: b('a') });
+    await server.call(KV.put, { key: b('a'), ignoreValue: true });
+    const after = await server.call(KV.range, { key: b('a') });
     expect(after.kvs).toMatchObject([{ value: b('2'), lease: 0n, version: 4 }]);
   });
 
@@ -89,8 +89,8 @@ describe('put', () => {
       '3 etcdserver: request is too large',
     ],
   ])('refuses %s', async (_name, request, error) => {
-    expect(await door.refusal(KV.put, request)).toBe(error);
-    expect((await door.call(KV.range, { key: b('q') })).header?.revision).toBe(1);
+    expect(await server.refusal(KV.put, request)).toBe(error);
+    expect((await server.call(KV.range, { key: b('q') })).header?.revision).toBe(1);
   });
 });
 
@@ -101,35 +101,35 @@ describe('range', () => {
   });
 
   it('reads a prefix in key order, and everything from a key on', async () => {
-    const prefix = await door.call(KV.range, { key: b('b'), rangeEnd: b('c') });
+    const prefix = await server.call(KV.range, { key: b('b'), rangeEnd: b('c') });
     expect(keys(prefix.kvs)).toEqual(['b', 'ba', 'bb']);
-    const from = await door.call(KV.range, { key: b('bb'), rangeEnd: b('\0') });
+    const from = await server.call(KV.range, { key: b('bb'), rangeEnd: b('\0') });
     expect(keys(from.kvs)).toEqual(['bb', 'c']);
-    const all = await door.call(KV.range, { key: b('\0'), rangeEnd: b('\0') });
+    const all = await server.call(KV.range, { key: b('\0'), rangeEnd: b('\0') });
     expect(all.count).toBe(5);
-    const none = await door.call(KV.range, { key: b('b'), rangeEnd: b('a') });
+    const none = await server.call(KV.range, { key: b('b'), rangeEnd: b('a') });
     expect([none.count, none.kvs]).toEqual([0, []]);
   });
 
   it('says that a limit cut keys off, and counts them all the same', async () => {
     const all = { key: b('a'), rangeEnd: b('z') };
-    const page = await door.call(KV.range, { ...all, limit: 2 });
+    const page = await server.call(KV.range, { ...all, limit: 2 });
     expect([keys(page.kvs), page.more, page.count]).toEqual([['a', 'b'], true, 5]);
-    const whole = await door.call(KV.range, { ...all, limit: 5 });
+    const whole = await server.call(KV.range, { ...all, limit: 5 });
     expect([whole.kvs.length, whole.more]).toEqual([5, false]);
-    const count = await door.call(KV.range, { ...all, countOnly: true, limit: 1 });
+    const count = await server.call(KV.range, { ...all, countOnly: true, limit: 1 });
     expect([count.kvs, count.more, count.count]).toEqual([[], false, 5]);
   });
 
   it('leaves values out when only keys are asked for', async () => {
-    const { kvs } = await door.call(KV.range, { key: b('a'), keysOnly: true });
+    const { kvs } = await server.call(KV.range, { key: b('a'), keysOnly: true });
     expect(kvs).toMatchObject([{ value: b(''), modRevision: 2, version: 1 }]);
   });
 
   it('sorts before it limits', async () => {
     const all = { key: b('a'), rangeEnd: b('z') };
     const sorted = async (sortTarget: number, sortOrder: number, limit = 0) =>
-      keys((await door.call(KV.range, { ...all, sortTarget, sortOrder, limit } as object)).kvs);
+      keys((await server.call(KV.range, { ...all, sortTarget, sortOrder, limit } as object)).kvs);
     expect(await sorted(Target.KEY, Order.DESCEND)).toEqual(['c', 'bb', 'ba', 'b', 'a']);
     expect(await sorted(Target.MOD, Order.DESCEND, 2)).toEqual(['b', 'c']);
     expect(await sorted(Target.CREATE, Order.NONE, 1)).toEqual(['a']);
@@ -139,19 +139,19 @@ describe('range', () => {
 
   it('filters by revision bounds before the limit', async () => {
     const all = { key: b('a'), rangeEnd: b('z') };
-    const late = await door.call(KV.range, { ...all, minModRevision: 5 });
+    const late = await server.call(KV.range, { ...all, minModRevision: 5 });
     expect(keys(late.kvs)).toEqual(['b', 'bb', 'c']);
-    const created = await door.call(KV.range, { ...all, maxCreateRevision: 3, limit: 1 });
+    const created = await server.call(KV.range, { ...all, maxCreateRevision: 3, limit: 1 });
     expect([keys(created.kvs), created.more, created.count]).toEqual([['a'], true, 5]);
   });
 
   it('reads an old revision from history, with the present one in the header', async () => {
-    await door.call(KV.deleteRange, { key: b('a'), rangeEnd: b('\0') });
-    const old = await door.call(KV.range, { key: b('a'), rangeEnd: b('c'), revision: 4 });
+    await server.call(KV.deleteRange, { key: b('a'), rangeEnd: b('\0') });
+    const old = await server.call(KV.range, { key: b('a'), rangeEnd: b('c'), revision: 4 });
     expect(old.header?.revision).toBe(8);
     expect(old.kvs.map((kv) => kv.value.toString())).toEqual(['va', 'vb', 'vba']);
     const newest = { sortOrder: Order.DESCEND, sortTarget: Target.CREATE };
-    const page = await door.call(KV.range, {
+    const page = await server.call(KV.range, {
       key: b('a'),
       rangeEnd: b('z'),
       revision: 7,
@@ -171,7 +171,7 @@ describe('range', () => {
     ['an unknown order', { key: b('a'), sortOrder: 9 }, '3 etcdserver: invalid sort option'],
     ['an unknown target', { key: b('a'), sortTarget: 9 }, '3 etcdserver: invalid sort option'],
   ])('refuses %s', async (_name, request, error) => {
-    expect(await door.refusal(KV.range, request as object)).toBe(error);
+    expect(await server.refusal(KV.range, request as object)).toBe(error);
   });
 });
 
@@ -179,15 +179,15 @@ describe('delete range', () => {
   it('deletes in one revision and returns what was there in key order', async () => {
     for (const key of ['c', 'a', 'b']) await put(key, key);
     const range = { key: b('a'), rangeEnd: b('c'), prevKv: true };
-    const { header, deleted, prevKvs } = await door.call(KV.deleteRange, range);
+    const { header, deleted, prevKvs } = await server.call(KV.deleteRange, range);
     expect([header?.revision, deleted, keys(prevKvs)]).toEqual([5, 2, ['a', 'b']]);
-    expect(await door.refusal(KV.deleteRange, {})).toBe('3 etcdserver: key is not provided');
+    expect(await server.refusal(KV.deleteRange, {})).toBe('3 etcdserver: key is not provided');
   });
 });
 
 describe('compaction', () => {
-  const compact = (revision: number) => door.refusal(KV.compact, { revision });
-  const at = (revision: number) => door.refusal(KV.range, { key: b('a'), revision });
+  const compact = (revision: number) => server.refusal(KV.compact, { revision });
+  const at = (revision: number) => server.refusal(KV.range, { key: b('a'), revision });
   const compacted = '11 etcdserver: mvcc: required revision has been compacted';
   const future = '11 etcdserver: mvcc: required revision is a future revision';
 
@@ -204,31 +204,31 @@ describe('compaction', () => {
     for (const value of ['1', '2', '3']) await put('a', value);
     expect(await compact(3)).toBe('no error');
     expect(await at(2)).toBe(compacted);
-    const kept = await door.call(KV.range, { key: b('a'), revision: 3 });
+    const kept = await server.call(KV.range, { key: b('a'), revision: 3 });
     expect(kept.kvs[0]?.value.toString()).toBe('2');
-    expect((await door.call(KV.range, { key: b('a') })).header?.revision).toBe(4);
+    expect((await server.call(KV.range, { key: b('a') })).header?.revision).toBe(4);
   });
 });
 
 describe('the rest of the services', () => {
   it('lists its member without a revision in the header', async () => {
-    const { header, members } = await door.call(CLUSTER.memberList, { linearizable: true });
+    const { header, members } = await server.call(CLUSTER.memberList, { linearizable: true });
     expect(header?.revision).toBe(0);
     expect(members).toMatchObject([{ ID: 0xfeedn, peerURLs: ['http://127.0.0.1:2380'] }]);
   });
 
   it('reports a version clients can parse and itself as leader', async () => {
-    const status = await door.call(MAINTENANCE.status);
+    const status = await server.call(MAINTENANCE.status);
     expect(status.version).toMatch(/^3\.6\.\d+$/);
     expect([status.leader, status.header?.memberId]).toEqual([0xfeedn, 0xfeedn]);
     expect(status.dbSize).toBeGreaterThan(0);
-    expect((await door.call(MAINTENANCE.alarm)).alarms).toEqual([]);
+    expect((await server.call(MAINTENANCE.alarm)).alarms).toEqual([]);
   });
 
   it('answers authentication in the words clients look for', async () => {
-    expect(await door.refusal(AUTH.authenticate, { name: 'a', password: 'b' })).toBe(
+    expect(await server.refusal(AUTH.authenticate, { name: 'a', password: 'b' })).toBe(
       '9 etcdserver: authentication is not enabled',
     );
-    expect(await door.call(AUTH.status)).toMatchObject({ enabled: false, authRevision: 1 });
+    expect(await server.call(AUTH.status)).toMatchObject({ enabled: false, authRevision: 1 });
   });
 });

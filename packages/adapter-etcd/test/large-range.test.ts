@@ -1,51 +1,51 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RangeResponse } from '../src/gen/rpc.ts';
 import { KV } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 const KEYS = 9000;
 const all = { key: b('k'), rangeEnd: b('l') };
 const last = b(`k${KEYS - 1}`);
 
 beforeAll(async () => {
-  door = await DoorFixture.open({ settings: { txnOperationsMax: 1000 } });
+  server = await EtcdFixture.open({ settings: { txnOperationsMax: 1000 } });
   const put = { value: b('old'), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
   for (let first = 0; first < KEYS; first += 1000) {
     const keys = Array.from({ length: 1000 }, (_, i) =>
       b(`k${String(first + i).padStart(4, '0')}`),
     );
     const success = keys.map((key) => ({ requestPut: { ...put, key } }));
-    await door.call(KV.txn, { compare: [], success, failure: [] });
+    await server.call(KV.txn, { compare: [], success, failure: [] });
   }
 });
-afterAll(() => door.close());
+afterAll(() => server.close());
 
 const rows = ({ kvs }: RangeResponse): string[] =>
   kvs.map(({ key, value, modRevision }) => `${key} ${value} ${modRevision}`);
 
 describe('a range of thousands of keys', () => {
   it('is the same as its pages', async () => {
-    const whole = await door.call(KV.range, all);
+    const whole = await server.call(KV.range, all);
     const pages: string[] = [];
     for (let key = all.key; ; key = b(`${pages.at(-1)!.split(' ')[0]}\0`)) {
-      const page = await door.call(KV.range, { ...all, key, limit: 1000 });
+      const page = await server.call(KV.range, { ...all, key, limit: 1000 });
       pages.push(...rows(page));
       if (!page.more) break;
     }
     expect(rows(whole)).toEqual(pages);
     expect([whole.count, whole.more, whole.header!.revision]).toEqual([KEYS, false, 10]);
-    const most = await door.call(KV.range, { ...all, limit: 8500 });
+    const most = await server.call(KV.range, { ...all, limit: 8500 });
     expect(rows(most)).toEqual(pages.slice(0, 8500));
     expect([most.count, most.more]).toEqual([KEYS, true]);
   });
 
   it('holds up nobody, and shows one revision whatever is written meanwhile', async () => {
     const answers: RangeResponse[] = [];
-    const whole = door.call(KV.range, all).then((response) => answers.push(response));
+    const whole = server.call(KV.range, all).then((response) => answers.push(response));
     const written: number[] = [];
     while (answers.length === 0) {
-      const { header } = await door.call(KV.put, { key: last, value: b('new') });
+      const { header } = await server.call(KV.put, { key: last, value: b('new') });
       written.push(header!.revision);
     }
     await whole;

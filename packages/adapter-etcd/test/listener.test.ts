@@ -1,20 +1,20 @@
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { HEALTH, KV, MAINTENANCE, WATCH } from '../src/wire/api.ts';
-import { b, createWatch, DoorFixture } from './door-fixture.ts';
+import { b, createWatch, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open({
+  server = await EtcdFixture.open({
     metrics: (done) => done(undefined, 'of_the_member 1\n'),
   });
 });
 
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 const get = async (path: string, method = 'GET') => {
-  const response = await fetch(`http://127.0.0.1:${door.handle.port}${path}`, { method });
+  const response = await fetch(`http://127.0.0.1:${server.handle.port}${path}`, { method });
   return [response.status, await response.text()];
 };
 const closed = (socket: Socket) =>
@@ -27,8 +27,8 @@ const closed = (socket: Socket) =>
     socket.on('close', () => resolve(received));
   });
 const stillServes = async () => {
-  await door.call(KV.put, { key: b('alive') });
-  expect((await door.call(KV.range, { key: b('alive') })).count).toBe(1);
+  await server.call(KV.put, { key: b('alive') });
+  expect((await server.call(KV.range, { key: b('alive') })).count).toBe(1);
 };
 
 describe('HTTP/1 on the same port', () => {
@@ -51,17 +51,17 @@ describe('HTTP/1 on the same port', () => {
   });
 
   it('cuts off a request whose headers have no end', async () => {
-    const socket = connect(door.handle.port, '127.0.0.1');
+    const socket = connect(server.handle.port, '127.0.0.1');
     const answer = closed(socket);
     socket.write('GET /health HTTP/1.1\r\nHost: x\r\n');
     expect(await answer).toMatch(/^HTTP\/1\.1 4\d\d /);
   });
 
   it("shows what etcd's dashboards and alerts read", async () => {
-    await door.call(KV.put, { key: b('a') });
-    await door.call(KV.put, { key: b('b') });
-    await door.call(KV.deleteRange, { key: b('b') });
-    expect(await door.refusal(KV.put)).toMatch(/key is not provided/);
+    await server.call(KV.put, { key: b('a') });
+    await server.call(KV.put, { key: b('b') });
+    await server.call(KV.deleteRange, { key: b('b') });
+    expect(await server.refusal(KV.put)).toMatch(/key is not provided/);
     for (const path of ['/health', '/readyz']) await get(path);
     const [status, text] = await get('/metrics');
     expect(status).toBe(200);
@@ -87,7 +87,7 @@ describe('HTTP/1 on the same port', () => {
   });
 
   it('times calls when that is wanted', async () => {
-    const other = await DoorFixture.open({
+    const other = await EtcdFixture.open({
       settings: { timesCalls: true },
       metrics: (done) => done(undefined, ''),
     });
@@ -102,7 +102,7 @@ describe('HTTP/1 on the same port', () => {
   });
 
   it('is unhealthy without a leader, but for those who do not need one', async () => {
-    door.replica.setContact(false);
+    server.replica.setContact(false);
     expect(await get('/health')).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}\n']);
     expect((await get('/health?serializable=true'))[0]).toBe(200);
     expect(await get('/livez')).toEqual([200, 'ok\n']);
@@ -115,13 +115,13 @@ describe('HTTP/1 on the same port', () => {
 
 describe('gRPC health', () => {
   it('knows the empty service name only', async () => {
-    expect((await door.call(HEALTH.check)).status).toBe(1);
-    expect(await door.refusal(HEALTH.check, { service: 'x' })).toBe('5 unknown service');
+    expect((await server.call(HEALTH.check)).status).toBe(1);
+    expect(await server.refusal(HEALTH.check, { service: 'x' })).toBe('5 unknown service');
   });
 });
 
 describe('bad input', () => {
-  const open = () => connect(door.handle.port, '127.0.0.1');
+  const open = () => connect(server.handle.port, '127.0.0.1');
 
   it('closes a connection that speaks neither protocol', async () => {
     const socket = open();
@@ -164,7 +164,7 @@ describe('bad input', () => {
 
   it('refuses a message over the limit with the RPC layer’s own error', async () => {
     const value = Buffer.alloc(3 * 1024 * 1024);
-    expect(await door.refusal(KV.put, { key: b('a'), value })).toMatch(
+    expect(await server.refusal(KV.put, { key: b('a'), value })).toMatch(
       /^8 grpc: received message larger than max \(\d+ vs\. 2097152\)/,
     );
     await stillServes();
@@ -172,7 +172,7 @@ describe('bad input', () => {
 
   it('refuses a message that is no protobuf', async () => {
     const error = await new Promise<{ code: number }>((resolve) => {
-      door.client.makeUnaryRequest(
+      server.client.makeUnaryRequest(
         KV.put.path,
         () => Buffer.from([0xff, 0xff, 0xff, 0xff]),
         (bytes: Buffer) => bytes,
@@ -187,56 +187,56 @@ describe('bad input', () => {
 
 describe('failures of the member', () => {
   it('says timed out when the outcome of a write is unknown', async () => {
-    door.replica.setContact(false);
-    const read = door.refusal(KV.range, { key: b('a') });
-    const write = door.refusal(KV.put, { key: b('a') });
+    server.replica.setContact(false);
+    const read = server.refusal(KV.range, { key: b('a') });
+    const write = server.refusal(KV.put, { key: b('a') });
     // What came before on the same connection waits, too.
-    while (door.replica.status().pendingCommands === 0) await new Promise(setImmediate);
-    door.replica.failPending('UNKNOWN_OUTCOME');
+    while (server.replica.status().pendingCommands === 0) await new Promise(setImmediate);
+    server.replica.failPending('UNKNOWN_OUTCOME');
     expect(await write).toBe('14 etcdserver: request timed out');
     expect(await read).toBe('14 etcdserver: request timed out');
   });
 
   it('sends clients elsewhere while it replays its log, but tells its status', async () => {
-    door.replica.setServing(false);
+    server.replica.setServing(false);
     const noLeader = '14 etcdserver: no leader';
-    expect(await door.refusal(KV.range, { key: b('a'), serializable: true })).toBe(noLeader);
-    expect(await door.refusal(KV.put, { key: b('a') })).toBe(noLeader);
+    expect(await server.refusal(KV.range, { key: b('a'), serializable: true })).toBe(noLeader);
+    expect(await server.refusal(KV.put, { key: b('a') })).toBe(noLeader);
     // A watch that is told so would end for good.
-    expect(await door.stream(WATCH.watch).ended).toBe('14 etcdserver: server stopped');
-    expect(await door.refusal(MAINTENANCE.status)).toBe('no error');
-    expect((await door.call(HEALTH.check)).status).toBe(2);
+    expect(await server.stream(WATCH.watch).ended).toBe('14 etcdserver: server stopped');
+    expect(await server.refusal(MAINTENANCE.status)).toBe('no error');
+    expect((await server.call(HEALTH.check)).status).toBe(2);
   });
 
   it('answers serializable reads without a leader', async () => {
-    await door.call(KV.put, { key: b('a') });
-    door.replica.setContact(false);
-    expect((await door.call(KV.range, { key: b('a'), serializable: true })).count).toBe(1);
+    await server.call(KV.put, { key: b('a') });
+    server.replica.setContact(false);
+    expect((await server.call(KV.range, { key: b('a'), serializable: true })).count).toBe(1);
   });
 });
 
 describe('closing', () => {
   it('answers what is in flight, and tells streams that the member stops', async () => {
-    door.replica.setContact(false);
-    const write = door.refusal(KV.put, { key: b('a') });
-    while (door.replica.status().pendingCommands === 0) await new Promise(setImmediate);
-    const watch = door.stream(WATCH.watch);
+    server.replica.setContact(false);
+    const write = server.refusal(KV.put, { key: b('a') });
+    while (server.replica.status().pendingCommands === 0) await new Promise(setImmediate);
+    const watch = server.stream(WATCH.watch);
     watch.send(createWatch({ key: b('a') }));
     await watch.next();
-    const drained = new Promise<void>((resolve) => door.handle.drain(resolve));
+    const drained = new Promise<void>((resolve) => server.handle.drain(resolve));
     expect(await watch.ended).toBe('14 etcdserver: server stopped');
-    door.replica.setContact(true);
+    server.replica.setContact(true);
     expect(await write).toBe('no error');
     await drained;
   });
 
   it('ends open streams and frees the port', async () => {
-    const { port } = door.handle;
-    await door.close();
+    const { port } = server.handle;
+    await server.close();
     const socket = connect(port, '127.0.0.1');
     expect(
       await new Promise((resolve) => socket.once('error', ({ message }) => resolve(message))),
     ).toMatch(/ECONNREFUSED/);
-    door = await DoorFixture.open();
+    server = await EtcdFixture.open();
   });
 });

@@ -6,26 +6,26 @@ import { WatchHub } from '../src/local/hub.ts';
 import { RpcCount } from '../src/local/rpc-counts.ts';
 import { ELECTION, KV, LEASE, LOCK } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open();
-  for (const ID of [0xan, 0xbn, 0xcn]) await door.call(LEASE.grant, { TTL: 60, ID });
+  server = await EtcdFixture.open();
+  for (const ID of [0xan, 0xbn, 0xcn]) await server.call(LEASE.grant, { TTL: 60, ID });
 });
 
 afterEach(async () => {
   vi.restoreAllMocks();
-  await door.close();
+  await server.close();
 });
 
-const lock = (lease: bigint) => door.call(LOCK.lock, { name: b('job'), lease });
-const unlock = (key: Buffer) => door.call(LOCK.unlock, { key });
+const lock = (lease: bigint) => server.call(LOCK.lock, { name: b('job'), lease });
+const unlock = (key: Buffer) => server.call(LOCK.unlock, { key });
 /** Runs once the waiters that were started before it have queued. */
 const queued = async (count: number): Promise<void> => {
   const range = { key: b('job/'), rangeEnd: b('job0'), countOnly: true };
-  while ((await door.call(KV.range, range)).count < count);
+  while ((await server.call(KV.range, range)).count < count);
 };
 
 describe('the lock service', () => {
@@ -53,7 +53,7 @@ describe('the lock service', () => {
     await lock(0xan);
     const second = lock(0xbn);
     await queued(2);
-    await door.call(LEASE.revoke, { ID: 0xan });
+    await server.call(LEASE.revoke, { ID: 0xan });
     expect((await second).key.toString()).toBe('job/b');
   });
 
@@ -61,12 +61,12 @@ describe('the lock service', () => {
     const leases = [0xan, 0xbn, 0xcn];
     const waiters = [];
     for (const lease of leases) await queued(waiters.push(lock(lease)));
-    const commands = vi.spyOn(door.replica, 'submit');
-    const barriers = vi.spyOn(door.replica, 'barrier');
+    const commands = vi.spyOn(server.replica, 'submit');
+    const barriers = vi.spyOn(server.replica, 'barrier');
     // Whoever is woken in vain watches anew.
     const watches = vi.spyOn(WatchHub.prototype, 'add');
     for (const turn of [1, 2]) {
-      await door.call(LEASE.revoke, { ID: leases[turn - 1]! });
+      await server.call(LEASE.revoke, { ID: leases[turn - 1]! });
       await waiters[turn];
       expect(commands).toHaveBeenCalledTimes(turn);
       expect(barriers).not.toHaveBeenCalled();
@@ -76,19 +76,19 @@ describe('the lock service', () => {
 
   it('tells a waiter whose own lease ends that its session is over', async () => {
     await lock(0xan);
-    const second = door.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
+    const second = server.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
     await queued(2);
-    await door.call(LEASE.revoke, { ID: 0xbn });
+    await server.call(LEASE.revoke, { ID: 0xbn });
     expect(await second).toBe('2 mutex: session is expired');
   });
 
   it('skips a waiter in the middle that is gone', async () => {
     const first = await lock(0xan);
-    const second = door.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
+    const second = server.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
     await queued(2);
     const third = lock(0xcn);
     await queued(3);
-    await door.call(LEASE.revoke, { ID: 0xbn });
+    await server.call(LEASE.revoke, { ID: 0xbn });
     await second;
     await unlock(first.key);
     expect((await third).key.toString()).toBe('job/c');
@@ -96,7 +96,7 @@ describe('the lock service', () => {
 
   it('takes the key of a client that gives up out of the queue', async () => {
     await lock(0xan);
-    const client = new Client(`127.0.0.1:${door.handle.port}`, credentials.createInsecure());
+    const client = new Client(`127.0.0.1:${server.handle.port}`, credentials.createInsecure());
     const call = client.makeUnaryRequest(
       LOCK.lock.path,
       (message: object) => encodeMessage(LOCK.lock.request, message as never),
@@ -107,8 +107,8 @@ describe('the lock service', () => {
     await queued(2);
     call.cancel();
     const range = { key: b('job/'), rangeEnd: b('job0') };
-    while ((await door.call(KV.range, range)).count === 2);
-    expect((await door.call(KV.range, range)).kvs[0]?.key.toString()).toBe('job/a');
+    while ((await server.call(KV.range, range)).count === 2);
+    expect((await server.call(KV.range, range)).kvs[0]?.key.toString()).toBe('job/a');
     client.close();
   });
 
@@ -116,7 +116,7 @@ describe('the lock service', () => {
     await lock(0xan);
     const proxied: Socket[] = [];
     const proxy = createServer((socket) => {
-      const onward = connect(door.handle.port, '127.0.0.1');
+      const onward = connect(server.handle.port, '127.0.0.1');
       proxied.push(socket, onward);
       socket.on('error', () => undefined).pipe(onward);
       onward.on('error', () => undefined).pipe(socket);
@@ -135,16 +135,16 @@ describe('the lock service', () => {
     for (const socket of proxied) socket.destroy();
     proxy.close();
     const range = { key: b('job/'), rangeEnd: b('job0') };
-    while ((await door.call(KV.range, range)).count === 2);
+    while ((await server.call(KV.range, range)).count === 2);
     client.close();
   });
 
   it('grants a lease of its own to a client without one, and unlocks what is not there', async () => {
-    const { key } = await door.call(LOCK.lock, { name: b('job') });
+    const { key } = await server.call(LOCK.lock, { name: b('job') });
     const id = BigInt(`0x${key.toString().slice('job/'.length)}`);
-    expect((await door.call(LEASE.timeToLive, { ID: id })).grantedTTL).toBe(60);
+    expect((await server.call(LEASE.timeToLive, { ID: id })).grantedTTL).toBe(60);
     await unlock(b('nothing'));
-    expect(await door.refusal(LOCK.lock, { name: b('job'), lease: 0xffn })).toBe(
+    expect(await server.refusal(LOCK.lock, { name: b('job'), lease: 0xffn })).toBe(
       '2 etcdserver: requested lease not found',
     );
   });
@@ -153,13 +153,13 @@ describe('the lock service', () => {
 describe('the list of locks', () => {
   it('shows holder, token and waiters of each prefix', async () => {
     await lock(0xan);
-    void door.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
+    void server.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
     await queued(2);
-    await door.call(KV.put, { key: b('other/zzz'), lease: 0xcn });
-    expect(listEtcdLocks(door.replica.state)).toMatchObject([
+    await server.call(KV.put, { key: b('other/zzz'), lease: 0xcn });
+    expect(listEtcdLocks(server.replica.state)).toMatchObject([
       { door: 'etcd', name: 'job', holder: 'a', token: 2, waiters: 1 },
     ]);
-    const [row] = listEtcdLocks(door.replica.state);
+    const [row] = listEtcdLocks(server.replica.state);
     expect(row!.leaseMsLeft).toBeGreaterThan(50_000);
     expect(row!.leaseMsLeft).toBeLessThanOrEqual(60_000);
   });
@@ -167,41 +167,41 @@ describe('the list of locks', () => {
 
 describe('the election service', () => {
   const campaign = (lease: bigint, value: string) =>
-    door.call(ELECTION.campaign, { name: b('e'), lease, value: b(value) });
+    server.call(ELECTION.campaign, { name: b('e'), lease, value: b(value) });
 
   it('elects one after the other and shows the present leader', async () => {
-    expect(await door.refusal(ELECTION.leader, { name: b('e') })).toBe('2 election: no leader');
+    expect(await server.refusal(ELECTION.leader, { name: b('e') })).toBe('2 election: no leader');
     const { leader } = await campaign(0xan, 'first');
     expect(leader).toMatchObject({ name: b('e'), key: b('e/a'), lease: 0xan });
     const next = campaign(0xbn, 'second');
-    const shown = await door.call(ELECTION.leader, { name: b('e') });
+    const shown = await server.call(ELECTION.leader, { name: b('e') });
     expect(shown.kv?.value.toString()).toBe('first');
-    await door.call(ELECTION.resign, { leader });
+    await server.call(ELECTION.resign, { leader });
     expect((await next).leader?.key.toString()).toBe('e/b');
-    await door.call(ELECTION.resign, { leader });
+    await server.call(ELECTION.resign, { leader });
   });
 
   it('lets only the leader proclaim', async () => {
     const { leader } = await campaign(0xan, 'first');
-    await door.call(ELECTION.proclaim, { leader, value: b('changed') });
-    const shown = await door.call(ELECTION.leader, { name: b('e') });
+    await server.call(ELECTION.proclaim, { leader, value: b('changed') });
+    const shown = await server.call(ELECTION.leader, { name: b('e') });
     expect(shown.kv?.value.toString()).toBe('changed');
     const stale = { ...leader!, rev: 1 };
-    expect(await door.refusal(ELECTION.proclaim, { leader: stale, value: b('x') })).toBe(
+    expect(await server.refusal(ELECTION.proclaim, { leader: stale, value: b('x') })).toBe(
       '2 election: not leader',
     );
-    expect(await door.refusal(ELECTION.proclaim, {})).toBe('2 "leader" field must be provided');
+    expect(await server.refusal(ELECTION.proclaim, {})).toBe('2 "leader" field must be provided');
   });
 
   it('proclaims the value of a campaign by the present leader', async () => {
     await campaign(0xan, 'first');
     await campaign(0xan, 'second');
-    const shown = await door.call(ELECTION.leader, { name: b('e') });
+    const shown = await server.call(ELECTION.leader, { name: b('e') });
     expect(shown.kv?.value.toString()).toBe('second');
   });
 
   const observe = () => {
-    const observed = door.client.makeServerStreamRequest(
+    const observed = server.client.makeServerStreamRequest(
       ELECTION.observe.path,
       (message: object) => encodeMessage(ELECTION.observe.request, message as never),
       (bytes: Buffer) => ELECTION.observe.response.decode(bytes),
@@ -215,7 +215,7 @@ describe('the election service', () => {
     const add = vi.spyOn(WatchHub.prototype, 'add');
     const remove = vi.spyOn(WatchHub.prototype, 'remove');
     const ended = vi.spyOn(RpcCount.prototype, 'ended');
-    const barrier = vi.spyOn(door.replica, 'barrier').mockImplementation(() => undefined);
+    const barrier = vi.spyOn(server.replica, 'barrier').mockImplementation(() => undefined);
     const observed = observe();
     await expect.poll(() => barrier.mock.calls.length).toBe(1);
     observed.cancel();
@@ -230,10 +230,10 @@ describe('the election service', () => {
     const values = observed[Symbol.asyncIterator]();
     const next = async () => (await values.next()).value.kv.value.toString();
     expect(await next()).toBe('first');
-    await door.call(ELECTION.proclaim, { leader, value: b('changed') });
+    await server.call(ELECTION.proclaim, { leader, value: b('changed') });
     expect(await next()).toBe('changed');
     const second = campaign(0xbn, 'second');
-    await door.call(ELECTION.resign, { leader });
+    await server.call(ELECTION.resign, { leader });
     await second;
     expect(await next()).toBe('second');
     observed.cancel();

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { KV, LEASE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 it('lists more leases, and more keys of a lease, than are encoded in one step', async () => {
-  const fixture = await DoorFixture.open();
+  const fixture = await EtcdFixture.open();
   const ids = Array.from({ length: 600 }, (_, i) => BigInt(i + 1));
   const keys = ids.map((id) => `key-${id}`).sort();
   await Promise.all(

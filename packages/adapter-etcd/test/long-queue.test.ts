@@ -1,26 +1,26 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { KV, LEASE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeEach(async () => {
-  door = await DoorFixture.open();
-  await door.call(LEASE.grant, { TTL: 60, ID: 1n });
+  server = await EtcdFixture.open();
+  await server.call(LEASE.grant, { TTL: 60, ID: 1n });
 });
 
 afterEach(async () => {
   vi.restoreAllMocks();
-  await door.close();
+  await server.close();
 });
 
 /** Sends the transaction of clientv3's Mutex, and says whether it was unhurried. */
 async function join(lock: string, id: number, lease = 1n) {
-  const submit = vi.spyOn(door.replica, 'submit');
+  const submit = vi.spyOn(server.replica, 'submit');
   const key = b(`${lock}/${id}`);
   const oldest = { key: b(`${lock}/`), rangeEnd: b(`${lock}0`), sortOrder: 1, sortTarget: 2 };
   const empty = new Uint8Array(0);
-  await door.call(KV.txn, {
+  await server.call(KV.txn, {
     compare: [{ key, rangeEnd: b(''), result: 0, target: 1, createRevision: 0 }],
     success: [
       { requestPut: { ...KV.put.request.decode(empty), key, lease } },

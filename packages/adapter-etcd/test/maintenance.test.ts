@@ -4,11 +4,11 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DowngradeRequest_DowngradeAction } from '../src/gen/rpc.ts';
 import { ETCD } from '../src/state/keyspace.ts';
 import { KV, MAINTENANCE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let fixture: DoorFixture;
+let fixture: EtcdFixture;
 beforeEach(async () => {
-  fixture = await DoorFixture.open({ featureLevel: 2 });
+  fixture = await EtcdFixture.open({ featureLevel: 2 });
   fixture.replica.submit(encodeRaiseFeatureLevel(2));
 });
 afterEach(() => fixture.close());

@@ -1,26 +1,26 @@
 import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AUTH, KV, WATCH } from '../src/wire/api.ts';
-import { b, createWatch, DoorFixture } from './door-fixture.ts';
+import { b, createWatch, EtcdFixture } from './etcd-fixture.ts';
 
 /** Loads that etcd takes at its defaults, and that no limit of ours may refuse. */
 
-let door: DoorFixture;
+let server: EtcdFixture;
 beforeEach(async () => {
-  door = await DoorFixture.open({ featureLevel: 2, settings: { bcryptCost: 8 } });
+  server = await EtcdFixture.open({ featureLevel: 2, settings: { bcryptCost: 8 } });
 });
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 const MIB = 1024 * 1024;
 const value = Buffer.alloc(100_000);
 const all = { key: b('k'), rangeEnd: b('l') };
 const putAll = async () => {
-  for (let n = 0; n < 100; n++) await door.call(KV.put, { key: b(`k${n}`), value });
+  for (let n = 0; n < 100; n++) await server.call(KV.put, { key: b(`k${n}`), value });
 };
 
 it('catches a watcher up in responses of at most 1 MiB', async () => {
   await putAll();
-  const watch = door.stream(WATCH.watch);
+  const watch = server.stream(WATCH.watch);
   watch.send(createWatch({ ...all, startRevision: 1 }));
   await watch.next();
   const revisions: number[] = [];
@@ -34,9 +34,9 @@ it('catches a watcher up in responses of at most 1 MiB', async () => {
 
 it('streams a range at an old revision in parts of about 1 MiB', async () => {
   await putAll();
-  const { revision } = door.replica.state;
-  await door.call(KV.deleteRange, all);
-  const stream = door.stream(KV.rangeStream);
+  const { revision } = server.replica.state;
+  await server.call(KV.deleteRange, all);
+  const stream = server.stream(KV.rangeStream);
   stream.send({ ...all, revision });
   stream.raw.end();
   for (let rows = 0; rows < 100; ) {
@@ -48,10 +48,10 @@ it('streams a range at an old revision in parts of about 1 MiB', async () => {
 });
 
 it('takes 150 logins at once, and tells the wrong ones apart', async () => {
-  await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
-  await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
-  await door.call(AUTH.enable);
-  const logIn = (password: string) => door.refusal(AUTH.authenticate, { name: 'root', password });
+  await server.call(AUTH.userAdd, { name: 'root', password: 'r' });
+  await server.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+  await server.call(AUTH.enable);
+  const logIn = (password: string) => server.refusal(AUTH.authenticate, { name: 'root', password });
   const right = Array.from({ length: 150 }, () => logIn('r'));
   const wrong = [logIn('x'), logIn('x')];
   expect(new Set(await Promise.all(right))).toEqual(new Set(['no error']));
@@ -75,7 +75,7 @@ it('keeps a connection whose 18,000 streams are cancelled', async () => {
     .map(([name, text]) => `\0${sized(name)}${sized(text)}`)
     .join('');
   const ids = Array.from({ length: 18_000 }, (_, n) => 2 * n + 1);
-  const socket = connect(door.handle.port, '127.0.0.1');
+  const socket = connect(server.handle.port, '127.0.0.1');
   let received = '';
   socket.on('data', (bytes) => {
     received += bytes;

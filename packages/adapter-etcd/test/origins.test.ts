@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import type { EtcdDoorSettings } from '../src/local/door.ts';
+import type { EtcdServerSettings } from '../src/local/server.ts';
 import { KV } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
-afterEach(() => door.close());
+let server: EtcdFixture;
+afterEach(() => server.close());
 
-const start = async (settings: Partial<EtcdDoorSettings> = {}) => {
-  door = await DoorFixture.open({ settings, metrics: (done) => done(undefined, '') });
+const start = async (settings: Partial<EtcdServerSettings> = {}) => {
+  server = await EtcdFixture.open({ settings, metrics: (done) => done(undefined, '') });
 };
 
 const UPGRADE =
@@ -18,7 +18,7 @@ const UPGRADE =
 
 /** The first bytes of the response. Every request goes to the fixture, whatever `host` says. */
 async function ask(line: string, host: string, origin?: string, more = '', body = '') {
-  const socket = connect(door.handle.port, '127.0.0.1');
+  const socket = connect(server.handle.port, '127.0.0.1');
   const from = origin === undefined ? '' : `Origin: ${origin}\r\n`;
   socket.write(
     `${line} HTTP/1.1\r\nHost: ${host}\r\n${from}${more}Content-Type: text/plain\r\n` +
@@ -51,7 +51,7 @@ it.each([
   const refused = await put(host, origin);
   expect(refused).toMatch(/^HTTP\/1\.1 403 [\s\S]*--cors/);
   expect(refused).not.toContain('Access-Control');
-  expect((await door.call(KV.range, { key: b('a') })).count).toBe(0);
+  expect((await server.call(KV.range, { key: b('a') })).count).toBe(0);
   expect(await upgrade(host, origin)).toMatch(/^HTTP\/1\.1 403 [\s\S]*--cors/);
   const lines = ['POST /v3beta/kv/range', 'POST /v3/cluster/member/add', 'OPTIONS /v3/kv/put'];
   for (const line of [...lines, 'GET /health', 'GET /metrics', 'GET /version', 'GET /readyz']) {
@@ -82,7 +82,7 @@ it.each([
 ])('serves %s', async (_name, settings, host, origin) => {
   await start(settings);
   expect(await status(put(host, origin))).toBe(200);
-  expect((await door.call(KV.range, { key: b('a') })).count).toBe(1);
+  expect((await server.call(KV.range, { key: b('a') })).count).toBe(1);
   expect(await status(upgrade(host, origin))).toBe(101);
 });
 

@@ -4,15 +4,15 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import * as api from '../src/wire/api.ts';
 import type { Rpc } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeAll(async () => {
-  door = await DoorFixture.open();
+  server = await EtcdFixture.open();
 });
 
-afterAll(() => door.close());
+afterAll(() => server.close());
 
 type AnyRpc = Rpc<unknown, unknown>;
 const rpcs = Object.values(api).flatMap((service) => Object.values(service)) as unknown as AnyRpc[];
@@ -55,14 +55,14 @@ function varint(value: bigint): Uint8Array {
 const identity = (bytes: Buffer): Buffer => bytes;
 
 function openBidi(rpc: AnyRpc, bytes: Buffer, deadline: number): ClientReadableStream<Buffer> {
-  const stream = door.client.makeBidiStreamRequest(rpc.path, identity, identity, { deadline });
+  const stream = server.client.makeBidiStreamRequest(rpc.path, identity, identity, { deadline });
   stream.write(bytes);
   stream.end();
   return stream;
 }
 
 function openServer(rpc: AnyRpc, bytes: Buffer, deadline: number): ClientReadableStream<Buffer> {
-  return door.client.makeServerStreamRequest(rpc.path, identity, identity, bytes, { deadline });
+  return server.client.makeServerStreamRequest(rpc.path, identity, identity, bytes, { deadline });
 }
 
 /** Sends the bytes and waits for an end; streams that stay open are cut off after an answer. */
@@ -70,7 +70,7 @@ function send(rpc: AnyRpc, bytes: Buffer): Promise<number> {
   const deadline = Date.now() + 250;
   return new Promise((resolve) => {
     if (rpc.kind === 'unary') {
-      door.client.makeUnaryRequest(rpc.path, identity, identity, bytes, { deadline }, (error) =>
+      server.client.makeUnaryRequest(rpc.path, identity, identity, bytes, { deadline }, (error) =>
         resolve(error?.code ?? 0),
       );
       return;
@@ -90,10 +90,10 @@ it('answers whatever bytes a request holds, and goes on serving', async () => {
       fc.array(message, { minLength: 4, maxLength: 8 }),
       async (rpc, all) => {
         await Promise.all(all.map((bytes) => send(rpc, Buffer.from(bytes))));
-        await door.call(api.KV.put, { key: b('alive') });
+        await server.call(api.KV.put, { key: b('alive') });
       },
     ),
     { numRuns: rounds(20, 60) },
   );
-  expect((await door.call(api.KV.range, { key: b('alive') })).count).toBe(1);
+  expect((await server.call(api.KV.range, { key: b('alive') })).count).toBe(1);
 });

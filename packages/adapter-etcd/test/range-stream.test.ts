@@ -3,19 +3,19 @@ import type { KeyValue } from '../src/gen/kv.ts';
 import type { RangeRequest, RangeResponse, RangeStreamResponse } from '../src/gen/rpc.ts';
 import { KV } from '../src/wire/api.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 const ROWS = 500;
 const all = { key: b('k'), rangeEnd: b('l') };
 
 beforeAll(async () => {
-  door = await DoorFixture.open();
+  server = await EtcdFixture.open();
   const value = Buffer.alloc(10_000, 'x');
   const keys = Array.from({ length: ROWS }, (_, i) => b(`k${String(i).padStart(4, '0')}`));
-  await Promise.all(keys.map((key) => door.call(KV.put, { key, value })));
+  await Promise.all(keys.map((key) => server.call(KV.put, { key, value })));
 });
-afterAll(() => door.close());
+afterAll(() => server.close());
 
 const rows = (kvs: readonly KeyValue[]): string[] =>
   kvs.map(({ key, modRevision, value }) => `${key} ${modRevision} ${value.length}`);
@@ -26,7 +26,7 @@ async function parts(
   onPart: () => void = () => undefined,
 ): Promise<RangeResponse[]> {
   const { path, request, response } = KV.rangeStream;
-  const stream = door.client.makeServerStreamRequest(
+  const stream = server.client.makeServerStreamRequest(
     path,
     (message: RangeRequest) => encodeMessage(request, message),
     (bytes: Buffer) => response.decode(bytes),
@@ -42,7 +42,7 @@ async function parts(
 
 describe('a streamed range', () => {
   it('comes in parts that together are the answer of Range', async () => {
-    const whole = await door.call(KV.range, all);
+    const whole = await server.call(KV.range, all);
     const received = await parts(all);
     expect(received.length).toBeGreaterThan(3);
     expect(received[0]?.kvs).toHaveLength(10);
@@ -53,10 +53,10 @@ describe('a streamed range', () => {
   });
 
   it('shows the store as it was at the first part', async () => {
-    const { header, kvs } = await door.call(KV.range, all);
+    const { header, kvs } = await server.call(KV.range, all);
     const writes: Promise<unknown>[] = [];
     const received = await parts(all, () => {
-      writes.push(door.call(KV.put, { key: b('k0499'), value: b('new') }));
+      writes.push(server.call(KV.put, { key: b('k0499'), value: b('new') }));
     });
     expect(received.at(-1)?.header?.revision).toBe(header?.revision);
     expect(rows(received.at(-1)!.kvs).at(-1)).toEqual(rows(kvs).at(-1));
@@ -64,8 +64,8 @@ describe('a streamed range', () => {
   });
 
   it('reads superseded versions part by part, up to the limit', async () => {
-    const { header, kvs } = await door.call(KV.range, { ...all, limit: 200 });
-    await Promise.all(kvs.map(({ key }) => door.call(KV.put, { key, value: b('new') })));
+    const { header, kvs } = await server.call(KV.range, { ...all, limit: 200 });
+    await Promise.all(kvs.map(({ key }) => server.call(KV.put, { key, value: b('new') })));
     const received = await parts({ ...all, limit: 200, revision: header!.revision });
     expect(received.flatMap((part) => rows(part.kvs))).toEqual(rows(kvs));
     expect([received.at(-1)?.count, received.at(-1)?.more]).toEqual([ROWS, true]);

@@ -1,5 +1,5 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
-import { per } from './door-fixture.ts';
+import { per } from './etcd-fixture.ts';
 
 /** A message as it stands in a call. */
 export const framed = (message: Buffer, compressed = 0): Buffer => {

@@ -3,20 +3,20 @@ import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/pr
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ServerReflectionRequest } from '../src/gen/reflection.ts';
 import { etcdApi } from '../src/index.ts';
-import { DoorFixture } from './door-fixture.ts';
+import { EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 
 beforeAll(async () => {
-  door = await DoorFixture.open();
+  server = await EtcdFixture.open();
 });
 
-afterAll(() => door.close());
+afterAll(() => server.close());
 
 const RPCS = Object.values(etcdApi).flatMap((service) => Object.values(service));
 
 it.each(Object.entries(etcdApi.REFLECTION))('%s describes every RPC', async (_, rpc) => {
-  const stream = door.stream(rpc);
+  const stream = server.stream(rpc);
   const ask = (question: Partial<ServerReflectionRequest>) => {
     stream.send({ host: '', ...question } as ServerReflectionRequest);
     return stream.next();

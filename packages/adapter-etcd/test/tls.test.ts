@@ -9,24 +9,24 @@ import { etcdApi } from '../src/index.ts';
 import { KvService } from '../src/services/kv.ts';
 import type { Call, Done } from '../src/wire/call.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
-import { DoorFixture } from './door-fixture.ts';
+import { EtcdFixture } from './etcd-fixture.ts';
 
 const authority = new TestAuthority();
 const lines: string[] = [];
-let door: DoorFixture;
+let server: EtcdFixture;
 let ada: CertificateFiles;
 
 beforeAll(async () => {
   const { cert: certFile, key: keyFile } = await authority.issueLocal('member');
   ada = await authority.issue('ada');
   const log = (text: string): void => void lines.push(text);
-  door = await DoorFixture.open({
+  server = await EtcdFixture.open({
     credentials: new Credentials({ certFile, keyFile, trustedCaFile: authority.ca, log }),
   });
 });
 
 afterAll(async () => {
-  await door.close();
+  await server.close();
   authority.remove();
 });
 
@@ -35,7 +35,7 @@ afterEach(() => vi.restoreAllMocks());
 function put(as: CertificateFiles | undefined): Promise<unknown> {
   const [cert, key] = as === undefined ? [] : [readFileSync(as.cert), readFileSync(as.key)];
   const channel = credentials.createSsl(readFileSync(authority.ca), key, cert);
-  const client = new Client(`127.0.0.1:${door.handle.port}`, channel);
+  const client = new Client(`127.0.0.1:${server.handle.port}`, channel);
   const { path, request: asked, response } = etcdApi.KV.put;
   const message = { ...asked.decode(new Uint8Array(0)), key: Buffer.from('a') };
   const encode = (one: typeof message): Buffer => encodeMessage(asked, one);
@@ -71,7 +71,7 @@ it('answers gRPC clients with a certificate and knows their name', async () => {
 
 it('answers HTTP clients on the same port, also those who could speak HTTP/2', async () => {
   const names = namesSeen('range');
-  const { port } = door.handle;
+  const { port } = server.handle;
   const options = {
     ...{ host: '127.0.0.1', port, path: '/v3/kv/range', method: 'POST', agent: false as const },
     ...{ ca: readFileSync(authority.ca), cert: readFileSync(ada.cert), key: readFileSync(ada.key) },

@@ -5,7 +5,7 @@ import type { Compare, RequestOp } from '../src/gen/rpc.ts';
 import { Compare_CompareResult, Compare_CompareTarget } from '../src/gen/rpc.ts';
 import { checkTxn } from '../src/services/request.ts';
 import { KV } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
 const EMPTY = new Uint8Array(0);
 const put = (key: string, value = '', more: object = {}): RequestOp => ({
@@ -39,24 +39,24 @@ const ETCD_LIMIT = '3 etcdserver: too many operations in txn request';
 const TOO_MANY = `${ETCD_LIMIT}: it reads or writes too many keys; split it, or raise the cluster option transaction-steps`;
 
 describe('the budget of a transaction', () => {
-  let door: DoorFixture;
+  let server: EtcdFixture;
   const refusal = (success: RequestOp[], compare: Compare[] = []) =>
-    door.refusal(KV.txn, { compare, success });
+    server.refusal(KV.txn, { compare, success });
 
   beforeAll(async () => {
-    door = await DoorFixture.open();
+    server = await EtcdFixture.open();
     for (let i = 0; i < 20; i++) {
-      await door.call(KV.txn, { success: nest([10, 10], (n) => put(`k/${i}/${n}`)) });
+      await server.call(KV.txn, { success: nest([10, 10], (n) => put(`k/${i}/${n}`)) });
     }
-    await door.call(KV.put, { key: b('large'), value: b('x'.repeat(1_000_000)) });
+    await server.call(KV.put, { key: b('large'), value: b('x'.repeat(1_000_000)) });
   });
-  afterAll(() => door.close());
+  afterAll(() => server.close());
 
   it('bounds nested reads, which are answered from local state', async () => {
-    const before = door.replica.state.revision;
+    const before = server.replica.state.revision;
     expect(await refusal(nest([30, 30], () => range('k', { rangeEnd: b('l') })))).toBe(TOO_MANY);
     expect(await refusal(nest([30, 30], () => range('large')))).toBe(TOO_MANY);
-    expect(door.replica.state.revision).toBe(before);
+    expect(server.replica.state.revision).toBe(before);
     expect(await refusal(nest([6, 6], () => range('k', { rangeEnd: b('l') })))).toBe('no error');
   });
 
@@ -64,7 +64,7 @@ describe('the budget of a transaction', () => {
     const comparisons = Buffer.alloc(2_000_000);
     for (let at = 0; at < comparisons.length; at += 2) comparisons[at] = 0x0a;
     const error = await new Promise<ServiceError | null>((resolve) =>
-      door.client.makeUnaryRequest(
+      server.client.makeUnaryRequest(
         KV.txn.path,
         (bytes) => bytes,
         (bytes) => bytes,
@@ -73,22 +73,22 @@ describe('the budget of a transaction', () => {
       ),
     );
     expect(`${error?.code} ${error?.details}`).toBe(ETCD_LIMIT);
-    await door.call(KV.put, { key: b('alive') });
+    await server.call(KV.put, { key: b('alive') });
   });
 
   it('bounds reads beside a write, and then nothing is written', async () => {
-    const before = door.replica.state.revision;
+    const before = server.replica.state.revision;
     const reads = nest([30, 30], () => range('k', { rangeEnd: b('l') }));
     expect(await refusal([put('written'), ...reads])).toBe(TOO_MANY);
     expect(await refusal([put('written'), ...nest([30, 30], () => range('large'))])).toBe(TOO_MANY);
-    expect(door.replica.state.revision).toBe(before);
-    const found = await door.call(KV.range, { key: b('written') });
+    expect(server.replica.state.revision).toBe(before);
+    const found = await server.call(KV.range, { key: b('written') });
     expect(found.count).toBe(0);
   });
 
   it('bounds reads of former revisions, whose values lie on disk', async () => {
-    const { revision } = door.replica.state;
-    await door.call(KV.put, { key: b('large'), value: b('y') });
+    const { revision } = server.replica.state;
+    await server.call(KV.put, { key: b('large'), value: b('y') });
     const reads = nest([60, 60], () => range('large', { revision }));
     expect(await refusal(reads)).toBe(TOO_MANY);
   });
@@ -107,18 +107,18 @@ describe('the budget of a transaction', () => {
   });
 
   it('bounds what is deleted and put', async () => {
-    const before = door.replica.state.revision;
+    const before = server.replica.state.revision;
     const keepers = (n: number) => (n % 2 ? put('large', '', { ignoreValue: true }) : del(`z${n}`));
     expect(await refusal(nest([24, 24, 24], (n) => put(`many${n}`)))).toMatch(
       /^3 .* raise --max-txn-ops$/,
     );
     expect(await refusal([put('x'), ...nest([100, 1], () => del('z', '\0'))])).toBe('no error');
-    expect(door.replica.state.revision).toBe(before + 1);
+    expect(server.replica.state.revision).toBe(before + 1);
     expect(await refusal(nest([60, 60], keepers))).not.toBe('no error');
   });
 
   it('is not what a plain request of one operation has', async () => {
-    const { count } = await door.call(KV.range, { key: b('k'), ...everything });
+    const { count } = await server.call(KV.range, { key: b('k'), ...everything });
     expect(count).toBeGreaterThan(2000);
   });
 });
@@ -151,38 +151,38 @@ describe('the search for keys put twice', () => {
 });
 
 it('counts the bytes of long keys from feature level 2 on', async () => {
-  const door = await DoorFixture.open({ featureLevel: 2 });
-  await door.call(KV.txn, { success: [put('a'), put('k'.repeat(1_000_000))] });
+  const server = await EtcdFixture.open({ featureLevel: 2 });
+  await server.call(KV.txn, { success: [put('a'), put('k'.repeat(1_000_000))] });
   // One row more than the limit is taken, and never sent.
   const success = nest([100], () => range('a', { ...everything, limit: 1 }));
-  expect(await door.refusal(KV.txn, { success })).toBe('no error');
-  door.replica.submit(encodeRaiseFeatureLevel(2));
-  await door.call(KV.put, { key: b('a') });
-  expect(await door.refusal(KV.txn, { success })).toBe(TOO_MANY);
-  await door.close();
+  expect(await server.refusal(KV.txn, { success })).toBe('no error');
+  server.replica.submit(encodeRaiseFeatureLevel(2));
+  await server.call(KV.put, { key: b('a') });
+  expect(await server.refusal(KV.txn, { success })).toBe(TOO_MANY);
+  await server.close();
 });
 
 describe('large ranges in a transaction', () => {
   const prefix = { rangeEnd: b('l') };
-  const fill = async (door: DoorFixture, count: number) => {
+  const fill = async (server: EtcdFixture, count: number) => {
     for (let from = 0; from < count; from += 2500) {
-      await door.call(KV.txn, { success: nest([50, 50], (n) => put(`k${from + n}`)) });
+      await server.call(KV.txn, { success: nest([50, 50], (n) => put(`k${from + n}`)) });
     }
   };
-  const raise = async (door: DoorFixture, level: number) => {
-    door.replica.submit(encodeRaiseFeatureLevel(level));
-    await door.call(KV.put, { key: b('a') });
+  const raise = async (server: EtcdFixture, level: number) => {
+    server.replica.submit(encodeRaiseFeatureLevel(level));
+    await server.call(KV.put, { key: b('a') });
   };
 
   it('work at the defaults as they do in etcd', async () => {
-    const door = await DoorFixture.open({ featureLevel: 3 });
-    await raise(door, 2);
-    await raise(door, 3);
-    await fill(door, 200_000);
-    const { revision } = door.replica.state;
-    await fill(door, 2500);
+    const server = await EtcdFixture.open({ featureLevel: 3 });
+    await raise(server, 2);
+    await raise(server, 3);
+    await fill(server, 200_000);
+    const { revision } = server.replica.state;
+    await fill(server, 2500);
     const read = async (more: object, ...writes: RequestOp[]) => {
-      const { responses } = await door.call(KV.txn, {
+      const { responses } = await server.call(KV.txn, {
         success: [range('k', { ...prefix, ...more }), ...writes],
       });
       return [responses[0]!.responseRange!.count, responses[0]!.responseRange!.kvs.length];
@@ -194,28 +194,28 @@ describe('large ranges in a transaction', () => {
       ]);
     }
     const old = Array.from({ length: 1500 }, (_, n) => `old${n}`);
-    await door.call(KV.txn, { success: nest([30, 50], (n) => put(old[n]!, 'before')) });
-    await door.call(KV.deleteRange, { key: b('old'), rangeEnd: b('p') });
+    await server.call(KV.txn, { success: nest([30, 50], (n) => put(old[n]!, 'before')) });
+    await server.call(KV.deleteRange, { key: b('old'), rangeEnd: b('p') });
     const before = { key: b('old'), rangeEnd: b('p'), revision: revision + 3 };
     expect(await read(before, put('a'))).toEqual([1500, 1500]);
-    const { responses } = await door.call(KV.txn, {
+    const { responses } = await server.call(KV.txn, {
       success: [range('k', { ...prefix, countOnly: true }), del('k', 'l')],
     });
     expect(responses[1]!.responseDeleteRange!.deleted).toBe(200_000);
-    await door.close();
+    await server.close();
   });
 
   it('are free twice from feature level 3 on, and before that apply as they did', async () => {
-    const door = await DoorFixture.open({ featureLevel: 3 });
-    await raise(door, 2);
-    await fill(door, 2500);
-    door.replica.submit(encodeSetOption('transaction-steps', 15_000));
+    const server = await EtcdFixture.open({ featureLevel: 3 });
+    await raise(server, 2);
+    await fill(server, 2500);
+    server.replica.submit(encodeSetOption('transaction-steps', 15_000));
     const scans = (count: number) =>
-      door.refusal(KV.txn, { success: [put('a'), ...nest([count], () => range('k', prefix))] });
+      server.refusal(KV.txn, { success: [put('a'), ...nest([count], () => range('k', prefix))] });
     expect(await scans(1)).toBe(TOO_MANY);
-    expect(await door.refusal(KV.txn, { success: [del('k', 'l')] })).toBe(TOO_MANY);
-    await raise(door, 3);
+    expect(await server.refusal(KV.txn, { success: [del('k', 'l')] })).toBe(TOO_MANY);
+    await raise(server, 3);
     expect([await scans(2), await scans(3)]).toEqual(['no error', TOO_MANY]);
-    await door.close();
+    await server.close();
   });
 });

@@ -7,17 +7,17 @@ import {
   type TxnResponse,
 } from '../src/gen/rpc.ts';
 import { KV, LEASE } from '../src/wire/api.ts';
-import { b, DoorFixture } from './door-fixture.ts';
+import { b, EtcdFixture } from './etcd-fixture.ts';
 
-let door: DoorFixture;
-/** Tests share a door; each has keys of its own. */
+let server: EtcdFixture;
+/** Tests share a server; each has keys of its own. */
 let round = 0;
 let k: (name: string) => Buffer;
 
 beforeAll(async () => {
-  door = await DoorFixture.open();
+  server = await EtcdFixture.open();
 });
-afterAll(() => door.close());
+afterAll(() => server.close());
 beforeEach(() => {
   round += 1;
   const prefix = `t${round}/`;
@@ -61,10 +61,10 @@ const txn = (
   compares: Compare[],
   success: RequestOp[],
   failure: RequestOp[] = [],
-): Promise<TxnResponse> => door.call(KV.txn, { compare: compares, success, failure });
+): Promise<TxnResponse> => server.call(KV.txn, { compare: compares, success, failure });
 const refusal = (success: RequestOp[], failure: RequestOp[] = []) =>
-  door.refusal(KV.txn, { compare: [], success, failure });
-const revision = async () => (await door.call(KV.range, { key: b('x') })).header!.revision;
+  server.refusal(KV.txn, { compare: [], success, failure });
+const revision = async () => (await server.call(KV.range, { key: b('x') })).header!.revision;
 
 describe('branches', () => {
   it('runs success when all compares hold, failure otherwise, in one revision', async () => {
@@ -103,9 +103,9 @@ describe('branches', () => {
   });
 
   it('reads an old revision inside a writing transaction', async () => {
-    await door.call(KV.put, { key: k('a'), value: b('old') });
+    await server.call(KV.put, { key: k('a'), value: b('old') });
     const old = await revision();
-    await door.call(KV.put, { key: k('a'), value: b('new') });
+    await server.call(KV.put, { key: k('a'), value: b('new') });
     const { responses } = await txn([], [put(k('b')), range(k('a'), { revision: old })]);
     expect(responses[1]?.responseRange?.kvs[0]?.value.toString()).toBe('old');
   });
@@ -113,9 +113,9 @@ describe('branches', () => {
 
 describe('compares', () => {
   beforeEach(async () => {
-    await door.call(KV.put, { key: k('one'), value: b('m') });
-    await door.call(KV.put, { key: k('two'), value: b('m') });
-    await door.call(KV.put, { key: k('two'), value: b('z') });
+    await server.call(KV.put, { key: k('one'), value: b('m') });
+    await server.call(KV.put, { key: k('two'), value: b('m') });
+    await server.call(KV.put, { key: k('two'), value: b('z') });
   });
 
   const holds = async (fields: Partial<Compare>, key = k('one')) =>
@@ -180,21 +180,21 @@ describe('a key deleted earlier in the same transaction', () => {
   const openEnded = () => del(k(''), b('\0'));
 
   it('may be put again, since an open-ended delete conflicts with nothing', async () => {
-    await door.call(KV.put, { key: k('a'), value: b('old') });
+    await server.call(KV.put, { key: k('a'), value: b('old') });
     const before = await revision();
     expect(await refusal([openEnded(), put(k('a'), 'new')])).toBe('no error');
-    const { kvs } = await door.call(KV.range, { key: k('a') });
+    const { kvs } = await server.call(KV.range, { key: k('a') });
     expect(kvs).toMatchObject([{ createRevision: before + 1, version: 1, value: b('new') }]);
     expect(await refusal([put(k('b')), openEnded()])).toBe('no error');
-    expect((await door.call(KV.range, { key: k('b') })).count).toBe(0);
+    expect((await server.call(KV.range, { key: k('b') })).count).toBe(0);
   });
 
   it('has no value or lease that a put could keep', async () => {
-    await door.call(KV.put, { key: k('a'), value: b('old') });
+    await server.call(KV.put, { key: k('a'), value: b('old') });
     const keep = put(k('a'), '', { ignoreValue: true });
     expect(await refusal([openEnded(), keep])).toBe('3 etcdserver: key not found');
     expect(await refusal([nested([], [openEnded()]), keep])).toBe('3 etcdserver: key not found');
-    expect((await door.call(KV.range, { key: k('a') })).count).toBe(1);
+    expect((await server.call(KV.range, { key: k('a') })).count).toBe(1);
   });
 });
 
@@ -260,8 +260,8 @@ describe('static checks', () => {
 });
 
 it('compares leases', async () => {
-  const { ID } = await door.call(LEASE.grant, { TTL: 60 });
-  await door.call(KV.put, { key: k('a'), lease: ID });
+  const { ID } = await server.call(LEASE.grant, { TTL: 60 });
+  await server.call(KV.put, { key: k('a'), lease: ID });
   const same = await txn([compare(k('a'), { target: Target.LEASE, lease: ID })], []);
   expect(same.succeeded).toBe(true);
 });

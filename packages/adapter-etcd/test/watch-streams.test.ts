@@ -2,22 +2,22 @@ import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../src/gen/rpc.ts';
 import { KV, WATCH } from '../src/wire/api.ts';
-import { b, createWatch, DoorFixture, type TestStream } from './door-fixture.ts';
+import { b, createWatch, EtcdFixture, type TestStream } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 let stream: TestStream<WatchRequest, WatchResponse>;
 
 beforeEach(async () => {
-  door = await DoorFixture.open({
+  server = await EtcdFixture.open({
     settings: { watchProgressIntervalMs: 150 },
     metrics: (done) => done(undefined, ''),
   });
-  stream = door.stream(WATCH.watch);
+  stream = server.stream(WATCH.watch);
 });
 
 afterEach(async () => {
   stream.cancel();
-  await door.close();
+  await server.close();
 });
 
 const create = (fields: Partial<WatchCreateRequest>): void => stream.send(createWatch(fields));
@@ -43,10 +43,10 @@ describe('large and slow', () => {
   it('cuts a large response into fragments only when asked', async () => {
     await created(prefix);
     await created({ ...prefix, fragment: true, prevKv: true });
-    await door.call(KV.txn, { compare: [], success: sixty, failure: [] });
+    await server.call(KV.txn, { compare: [], success: sixty, failure: [] });
     expect((await stream.next()).events.length).toBe(60);
     expect((await stream.next()).fragment).toBe(false);
-    await door.call(KV.txn, { compare: [], success: sixty, failure: [] });
+    await server.call(KV.txn, { compare: [], success: sixty, failure: [] });
     expect((await stream.next()).events.length).toBe(60);
     const part = await stream.next();
     expect([part.fragment, part.watchId]).toEqual([true, 1n]);
@@ -59,8 +59,8 @@ describe('large and slow', () => {
     await created(prefix);
     stream.raw.pause();
     const count = 200;
-    for (let at = 0; at < count; at++) await door.call(KV.put, { key: b('a'), value });
-    const metrics = await fetch(`http://127.0.0.1:${door.handle.port}/metrics`);
+    for (let at = 0; at < count; at++) await server.call(KV.put, { key: b('a'), value });
+    const metrics = await fetch(`http://127.0.0.1:${server.handle.port}/metrics`);
     expect(await metrics.text()).toContain('etcd_debugging_mvcc_slow_watcher_total 1');
     stream.raw.resume();
     const revisions: number[] = [];
@@ -80,33 +80,33 @@ describe('a client that insists on a leader', () => {
   };
 
   it('is served between two leaders', async () => {
-    await door.close();
-    door = await DoorFixture.open({ settings: { electionTimeoutMs: 60_000 } });
-    door.replica.setContact(false);
-    const between = door.stream(WATCH.watch, metadata());
+    await server.close();
+    server = await EtcdFixture.open({ settings: { electionTimeoutMs: 60_000 } });
+    server.replica.setContact(false);
+    const between = server.stream(WATCH.watch, metadata());
     between.send(createWatch({ key: b('a') }));
     expect((await between.next()).created).toBe(true);
-    door.replica.setContact(true);
-    await door.call(KV.put, { key: b('a') });
+    server.replica.setContact(true);
+    await server.call(KV.put, { key: b('a') });
     expect((await between.next()).events).toHaveLength(1);
   });
 
   it('is refused when there was no leader for an election timeout', async () => {
-    await door.close();
-    door = await DoorFixture.open({ settings: { electionTimeoutMs: 50 } });
-    door.replica.setContact(false);
+    await server.close();
+    server = await EtcdFixture.open({ settings: { electionTimeoutMs: 50 } });
+    server.replica.setContact(false);
     await new Promise((resolve) => setTimeout(resolve, 100));
-    const refused = door.stream(WATCH.watch, metadata());
+    const refused = server.stream(WATCH.watch, metadata());
     expect(await refused.ended).toBe('14 etcdserver: no leader');
   });
 
   it('is cut off after three election timeouts without one', async () => {
-    await door.close();
-    door = await DoorFixture.open({ settings: { electionTimeoutMs: 50 } });
-    const cut = door.stream(WATCH.watch, metadata());
+    await server.close();
+    server = await EtcdFixture.open({ settings: { electionTimeoutMs: 50 } });
+    const cut = server.stream(WATCH.watch, metadata());
     cut.send(createWatch({ key: b('a') }));
     await cut.next();
-    door.replica.setContact(false);
+    server.replica.setContact(false);
     expect(await cut.ended).toBe('14 etcdserver: no leader');
   });
 });

@@ -6,24 +6,24 @@ import {
   type WatchResponse,
 } from '../src/gen/rpc.ts';
 import { KV, LEASE, WATCH } from '../src/wire/api.ts';
-import { b, createWatch, DoorFixture, type TestStream } from './door-fixture.ts';
+import { b, createWatch, EtcdFixture, type TestStream } from './etcd-fixture.ts';
 
-let door: DoorFixture;
+let server: EtcdFixture;
 let stream: TestStream<WatchRequest, WatchResponse>;
 
 beforeEach(async () => {
-  door = await DoorFixture.open({ settings: { watchProgressIntervalMs: 150 } });
-  stream = door.stream(WATCH.watch);
+  server = await EtcdFixture.open({ settings: { watchProgressIntervalMs: 150 } });
+  stream = server.stream(WATCH.watch);
 });
 
 afterEach(async () => {
   stream.cancel();
-  await door.close();
+  await server.close();
 });
 
-const put = (key: string, value = '') => door.call(KV.put, { key: b(key), value: b(value) });
+const put = (key: string, value = '') => server.call(KV.put, { key: b(key), value: b(value) });
 const del = (key: string, rangeEnd = '') =>
-  door.call(KV.deleteRange, { key: b(key), rangeEnd: b(rangeEnd) });
+  server.call(KV.deleteRange, { key: b(key), rangeEnd: b(rangeEnd) });
 const create = (fields: Partial<WatchCreateRequest>): void => stream.send(createWatch(fields));
 const created = async (fields: Partial<WatchCreateRequest>): Promise<WatchResponse> => {
   create(fields);
@@ -47,7 +47,7 @@ describe('a watcher from now on', () => {
     expect(response).toMatchObject({ created: true, watchId: 0n, header: { revision: 2 } });
     await put('a1', 'x');
     await put('b', 'outside');
-    await door.call(KV.txn, {
+    await server.call(KV.txn, {
       compare: [],
       failure: [],
       success: ['a3', 'a2'].map((key) => ({
@@ -104,11 +104,11 @@ describe('a watcher from now on', () => {
   });
 
   it('sees the keys of an expired lease go in key order, in one revision', async () => {
-    const { ID } = await door.call(LEASE.grant, { TTL: 60, ID: 77n });
-    await door.call(KV.put, { key: b('a2'), lease: ID });
-    await door.call(KV.put, { key: b('a1'), lease: ID });
+    const { ID } = await server.call(LEASE.grant, { TTL: 60, ID: 77n });
+    await server.call(KV.put, { key: b('a2'), lease: ID });
+    await server.call(KV.put, { key: b('a1'), lease: ID });
     await created({ ...prefix, prevKv: true });
-    await door.call(LEASE.revoke, { ID });
+    await server.call(LEASE.revoke, { ID });
     const response = await stream.next();
     expect(told(response)).toEqual(['DELETE a1@4', 'DELETE a2@4']);
     expect(response.events[0]?.prevKv?.lease).toBe(77n);
@@ -168,8 +168,8 @@ describe('a watcher from the past', () => {
     };
     const requestDeleteRange = { key: b('a'), rangeEnd: b('\0'), prevKv: false };
     const success = [{ requestDeleteRange }, { requestPut }];
-    await door.call(KV.txn, { compare: [], failure: [], success });
-    await door.call(KV.txn, {
+    await server.call(KV.txn, { compare: [], failure: [], success });
+    await server.call(KV.txn, {
       compare: [],
       failure: [],
       success: [{ requestPut }, { requestDeleteRange }],
@@ -191,7 +191,7 @@ describe('a watcher from the past', () => {
     await put('a', '1');
     await del('a');
     await put('a', '2');
-    await door.call(KV.compact, { revision: 3 });
+    await server.call(KV.compact, { revision: 3 });
     await created({ ...prefix, startRevision: 3 });
     expect(told(await stream.next())).toEqual(['DELETE a@3', 'PUT a=2@4']);
     await created({ ...prefix, startRevision: 2 });
@@ -301,7 +301,7 @@ describe('after events were skipped by a snapshot', () => {
   it('a watcher that waits for a later revision is told of nothing below it', async () => {
     await put('a', '2');
     await created({ ...prefix, startRevision: 5 });
-    door.replica.skip(2, 2);
+    server.replica.skip(2, 2);
     progress();
     await put('a', '3');
     await put('a', '4');
@@ -312,7 +312,7 @@ describe('after events were skipped by a snapshot', () => {
   it('goes on from history without gap or double', async () => {
     await created(prefix);
     await put('a', '1');
-    door.replica.skip(2, 2);
+    server.replica.skip(2, 2);
     await put('a', '2');
     expect(told(await stream.next())).toEqual(['PUT a=1@2']);
     expect(told(await stream.next())).toEqual(['PUT a=2@3']);

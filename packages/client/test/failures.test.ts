@@ -30,7 +30,7 @@ describe('the loss rule', () => {
     const wire = await member.wire();
     const client = await member.connect({ endpoints: wire.address });
     wire.replyDelayMs = 300;
-    const renewals = vi.spyOn(member.door.replica, 'renew');
+    const renewals = vi.spyOn(member.server.replica, 'renew');
     const hold = await client.lock('slow', { ttl: 60_000, margin: 50_000 });
     // The grant's reply and the transaction's were both late. Timers may fire a little early.
     expect(hold.expiresIn).toBeLessThan(60_000 - 590);
@@ -112,7 +112,7 @@ describe('a lost reply', () => {
     const wire = await member.wire();
     const client = await member.connect({ endpoints: wire.address });
     const hold = await client.lock('unknown', LONG);
-    const read = async () => (await member.door.call(KV.range, { key: b('counter') })).kvs;
+    const read = async () => (await member.server.call(KV.range, { key: b('counter') })).kvs;
     const lost = loseReply(wire, 'counter', async () => (await read()).length > 0);
     await expect(hold.commit([{ put: 'counter', value: '1' }])).rejects.toThrow(
       UnknownOutcomeError,
@@ -196,7 +196,7 @@ it('renews many holds on one stream', async () => {
   expect(streams).toHaveBeenCalledTimes(1);
   await client.close();
   const range = { key: b('many-'), rangeEnd: b('many.'), countOnly: true };
-  expect(await member.door.call(KV.range, range)).toMatchObject({ count: 0 });
+  expect(await member.server.call(KV.range, range)).toMatchObject({ count: 0 });
 }, 600_000);
 
 describe.runIf(process.platform === 'linux')('one DNS name for several members', () => {

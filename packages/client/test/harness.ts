@@ -1,7 +1,7 @@
 import { createServer, connect as dial, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { KV } from '../../adapter-etcd/src/wire/api.ts';
-import { DoorFixture } from '../../adapter-etcd/test/door-fixture.ts';
+import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
 import { type Client, type ConnectOptions, connect } from '../src/index.ts';
 
 export const b = (text: string) => Buffer.from(text);
@@ -81,11 +81,11 @@ export class Wire {
 }
 
 /** One in-process member for a test file. Clients and wires are closed after each test. */
-export function useMember(options: () => Parameters<typeof DoorFixture.open>[0] = () => ({})) {
+export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] = () => ({})) {
   const clients: Client[] = [];
   const wires: Wire[] = [];
   const member = {
-    door: undefined as unknown as DoorFixture,
+    server: undefined as unknown as EtcdFixture,
     address: '',
     async connect(more: ConnectOptions = {}) {
       const client = await connect({ endpoints: member.address, timeout: 60_000, ...more });
@@ -93,28 +93,29 @@ export function useMember(options: () => Parameters<typeof DoorFixture.open>[0] 
       return client;
     },
     async wire(host?: string, port?: number) {
-      const wire = await Wire.to(member.door.handle.port, host, port);
+      const wire = await Wire.to(member.server.handle.port, host, port);
       wires.push(wire);
       return wire;
     },
-    put: (key: string, value: string) => member.door.call(KV.put, { key: b(key), value: b(value) }),
-    delete: (key: string | Buffer) => member.door.call(KV.deleteRange, { key: Buffer.from(key) }),
+    put: (key: string, value: string) =>
+      member.server.call(KV.put, { key: b(key), value: b(value) }),
+    delete: (key: string | Buffer) => member.server.call(KV.deleteRange, { key: Buffer.from(key) }),
     /** The contenders, oldest first. */
     async queue(name: string) {
       const range = { key: b(`${name}/`), rangeEnd: b(`${name}0`) };
-      const { kvs } = await member.door.call(KV.range, range);
+      const { kvs } = await member.server.call(KV.range, range);
       return kvs.sort((x, y) => x.createRevision - y.createRevision);
     },
   };
   beforeAll(async () => {
-    member.door = await DoorFixture.open(options());
-    member.address = `127.0.0.1:${member.door.handle.port}`;
+    member.server = await EtcdFixture.open(options());
+    member.address = `127.0.0.1:${member.server.handle.port}`;
   });
   afterEach(async () => {
     for (const wire of wires) if (wire.state !== 'open') wire.reset();
     await Promise.all(clients.splice(0).map((client) => client.close()));
     for (const wire of wires.splice(0)) wire.close();
   });
-  afterAll(() => member.door.close());
+  afterAll(() => member.server.close());
   return member;
 }

@@ -35,7 +35,9 @@ describe('a lock', () => {
     await hold[Symbol.asyncDispose]();
     await hold.release();
     expect(await member.queue('订单 7')).toEqual([]);
-    expect(await member.door.call(LEASE.timeToLive, { ID: kv!.lease })).toMatchObject({ TTL: -1 });
+    expect(await member.server.call(LEASE.timeToLive, { ID: kv!.lease })).toMatchObject({
+      TTL: -1,
+    });
     expect(hold.signal.reason).toMatchObject({ code: 'LOCK_LOST', reason: 'released' });
   });
 
@@ -62,19 +64,19 @@ describe('a lock', () => {
   it('contends with the Lock service in both directions', async () => {
     const client = await member.connect();
     const hold = await client.lock('mixed', LONG);
-    const theirs = member.door.call(LOCK.lock, { name: b('mixed') });
+    const theirs = member.server.call(LOCK.lock, { name: b('mixed') });
     await queued('mixed', 2);
     await hold.release();
     const { key } = await theirs;
     expect(await client.tryLock('mixed')).toBeNull();
-    await member.door.call(LOCK.unlock, { key });
+    await member.server.call(LOCK.unlock, { key });
     expect(await client.tryLock('mixed')).not.toBeNull();
   });
 
   it('waits for any key under its prefix, whatever its name, lease and value', async () => {
     const client = await member.connect();
     const keys = [b('any/bridge-7'), Buffer.from([...b('any/'), 0xff, 0xfe]), b('any/')];
-    for (const key of keys) await member.door.call(KV.put, { key, value: Buffer.from([0xc3]) });
+    for (const key of keys) await member.server.call(KV.put, { key, value: Buffer.from([0xc3]) });
     for (const key of keys) {
       await expect(client.lock('any', { wait: 20 })).rejects.toThrow(LockBusyError);
       await expect(client.semaphore('any', 9, { wait: 0 })).rejects.toThrow(LockBusyError);
@@ -117,7 +119,7 @@ describe('a lock', () => {
     await queued(name, 2);
     const lost = (await member.queue(name))[1]!;
     if (what === 'key') await member.delete(lost.key);
-    else await member.door.call(LEASE.revoke, { ID: lost.lease });
+    else await member.server.call(LEASE.revoke, { ID: lost.lease });
     await hold.release();
     const { token } = await waiting;
     expect(token).toBeGreaterThan(lost.createRevision);

@@ -18,7 +18,7 @@ describe('an election', () => {
     await expect.poll(() => member.queue('seen')).toHaveLength(2);
     await Promise.all(['ann', 'ann:1', 'ann:1', 'ann:2'].map((value) => ann.proclaim(value)));
     await expect.poll(next).toEqual({ value: 'ann:2', token: ann.token });
-    const { kv } = await member.door.call(ELECTION.leader, { name: b('seen') });
+    const { kv } = await member.server.call(ELECTION.leader, { name: b('seen') });
     expect(kv).toMatchObject({ value: b('ann:2'), version: 3 });
     ann.assertHeld();
     await ann.release();
@@ -47,7 +47,7 @@ describe('an election', () => {
     const client = await member.connect();
     const ann = await client.campaign('raced', 'ann', LONG);
     const { key } = (await member.queue('raced'))[0]!;
-    const request = member.door.call(KV.put, { key, ignoreValue: true, ignoreLease: true });
+    const request = member.server.call(KV.put, { key, ignoreValue: true, ignoreLease: true });
     await Promise.allSettled([request, ann.proclaim('ann:1')]);
     expect(await aborted(ann.signal)).toMatchObject({ reason: 'step-down' });
   });
@@ -98,7 +98,7 @@ describe('configuration', () => {
     await member.delete(`${prefix}/old`);
     await member.delete((await member.queue(`${prefix}-lock`))[0]!.key);
     const { header } = await member.put(`${prefix}/new`, '2');
-    if (isCompacted) await member.door.call(KV.compact, { revision: header!.revision });
+    if (isCompacted) await member.server.call(KV.compact, { revision: header!.revision });
     wire.reset();
     await expect.poll(() => config.value).toEqual({ new: 2 });
     await member.put(`${prefix}/new`, '3');

@@ -70,24 +70,24 @@ describe('an etcd user', () => {
   const ann = { user: 'ann', password: 'pässword' };
 
   it('logs in when that becomes necessary, and again when its token has expired', async () => {
-    const { door } = member;
+    const { server } = member;
     const early = await member.connect(ann);
     const hold = await early.lock('jobs/early', { ttl: 60_000, margin: 50_000 });
-    await door.call(AUTH.userAdd, { name: 'root', password: 'r' });
-    await door.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
-    await door.call(AUTH.userAdd, { name: 'ann', password: ann.password });
-    await door.call(AUTH.roleAdd, { name: 'worker' });
+    await server.call(AUTH.userAdd, { name: 'root', password: 'r' });
+    await server.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+    await server.call(AUTH.userAdd, { name: 'ann', password: ann.password });
+    await server.call(AUTH.roleAdd, { name: 'worker' });
     const perm = { permType: 2, key: b('jobs/'), rangeEnd: b('jobs0') } as const;
-    await door.call(AUTH.roleGrantPermission, { name: 'worker', perm });
-    await door.call(AUTH.userGrantRole, { user: 'ann', role: 'worker' });
-    await door.call(AUTH.enable);
+    await server.call(AUTH.roleGrantPermission, { name: 'worker', perm });
+    await server.call(AUTH.userGrantRole, { user: 'ann', role: 'worker' });
+    await server.call(AUTH.enable);
     const expiry = () => performance.now() + hold.expiresIn;
     const before = expiry();
     await expect.poll(expiry).toBeGreaterThan(before + 1000);
     await hold.release();
 
     const client = await member.connect(ann);
-    door.clock.aheadMs += 3_600_000;
+    server.clock.aheadMs += 3_600_000;
     const leadership = await client.campaign('jobs/leader', 'ann', LONG);
     await client.requestStepDown('jobs/leader');
     expect(await aborted(leadership.signal)).toMatchObject({ reason: 'step-down' });

@@ -1,6 +1,6 @@
 import { TimeSlicer } from '@lockstep/listener';
 import type { Clock, LockstepError, Random, Scheduler, Sliced, Timer } from '@lockstep/model';
-import { hasJoined, type Replica } from '@lockstep/replica';
+import { hasJoined, type Replica, readIndex } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
@@ -87,7 +87,8 @@ export class BlockingQueries {
   whenCurrent(call: Call, { consistency }: ReadOptions, then: () => void): void {
     if (consistency === 'stale') this.#replica.attend?.();
     if (consistency === 'stale' && hasJoined(this.#replica)) then();
-    else this.#replica.barrier({ reached: then, failed: (why) => call.reply(failureReply(why)) });
+    else
+      readIndex(this.#replica, { reached: then, failed: (why) => call.reply(failureReply(why)) });
   }
 
   serve(call: Call, options: ReadOptions, read: Read): void {
@@ -194,7 +195,7 @@ export class BlockingQueries {
       this.#checkQuorumLater();
     };
     this.#quorumTimer = this.#ports.clock.setTimer(QUORUM_CHECK_MS, () =>
-      this.#replica.barrier({ reached: () => checked(), failed: checked }),
+      readIndex(this.#replica, { reached: () => checked(), failed: checked }),
     );
   }
 

@@ -43,16 +43,18 @@ export class TurnRequests {
 
   #needsTurn(key: ByteString, { consistency }: ReadOptions): boolean {
     const { state } = this.#replica;
-    const spot = spotAtKey(state, ...holdPlaceOf(key));
-    const hold = spot && holdOf(state, key)?.value;
-    if (!spot || !hold) return false;
+    const binding = spotAtKey(state, ...holdPlaceOf(key));
+    const hold = binding && holdOf(state, key)?.value;
+    if (!binding || !hold) return false;
     // That is how the holder of a Go lock watches its own key.
     if (consistency === 'consistent' && hold.session !== MIRROR_SESSION) return false;
-    if (hasStrictBindings(state) && useLeftMs(state, spot) < (3 / 4) * useLastsMs(state))
+    if (hasStrictBindings(state) && useLeftMs(state, binding) < (3 / 4) * useLastsMs(state))
       return true;
     // Without a session, the client only watches.
     if (state.leaseCount(SESSION_LEASE) === 0) return false;
-    const contenders = contendersOf(state, spot.lock.name);
-    return !contenders.some(({ place, role }) => place === spot.place && role === BridgeRole.Turn);
+    const contenders = contendersOf(state, binding.lock.name);
+    return !contenders.some(
+      ({ place, role }) => place === binding.place && role === BridgeRole.Turn,
+    );
   }
 }

@@ -1,4 +1,5 @@
 import type { ByteString, Random } from '@lockstep/model';
+import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateView } from '@lockstep/state-machine';
 import {
   type CreateResult,
@@ -75,7 +76,7 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
   };
   // Another member may have created it just now.
   renew(() =>
-    replica.barrier({
+    readIndex(replica, {
       reached: () => renew(notFound),
       failed: (error) => call.reply(failureReply(error)),
     }),

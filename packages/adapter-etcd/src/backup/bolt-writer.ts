@@ -37,9 +37,9 @@ export class BoltWriter {
   finish(): number {
     const top = new BoltTree(this, () => {});
     for (const { name, root } of this.#buckets.sort((x, y) => (x.name < y.name ? -1 : 1))) {
-      const place = Buffer.alloc(16);
-      place.writeBigUInt64LE(BigInt(root));
-      top.add(Buffer.from(name), place, true);
+      const header = Buffer.alloc(16);
+      header.writeBigUInt64LE(BigInt(root));
+      top.add(Buffer.from(name), header, true);
     }
     top.finish();
     return this.#next;

@@ -32,7 +32,7 @@ export interface EtcdContents {
 
 /** Where the newest version of each live key stands among all versions. */
 interface Newest {
-  readonly places: ReadonlySet<number>;
+  readonly positions: ReadonlySet<number>;
   readonly revision: Revision;
 }
 
@@ -40,23 +40,23 @@ const TOMBSTONE_KEY_BYTES = 18;
 const COMMAND_BYTES = 1024 * 1024;
 
 export function etcdContents(file: BoltReader): EtcdContents {
-  const { places, revision } = findNewest(file);
-  return { revision, keys: places.size, leases: [...file.rows('lease')].length };
+  const { positions, revision } = findNewest(file);
+  return { revision, keys: positions.size, leases: [...file.rows('lease')].length };
 }
 
 function findNewest(file: BoltReader): Newest {
   const newest = new Map<ByteString, number>();
-  let place = 0;
+  let position = 0;
   let revision = revisionOf(file, 'scheduledCompactRev');
   for (const [version, value] of file.rows('key')) {
     revision = Math.max(revision, readRevision(version));
     const key = toByteString(KeyValue.decode(value).key);
     // The empty key marks a revision, in files of ours and of etcdutl's `--bump-revision`.
     if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
-    else newest.set(key, place);
-    place++;
+    else newest.set(key, position);
+    position++;
   }
-  return { places: new Set(newest.values()), revision };
+  return { positions: new Set(newest.values()), revision };
 }
 
 /** A revision in the bucket `meta`; 1 when there is none. */
@@ -92,12 +92,12 @@ export function* importCommands(file: BoltReader, state: StateReader): Generator
     writeLeaseGrant(writer, id, ttlSeconds);
     yield writer.take();
   }
-  const { places, revision } = findNewest(file);
+  const { positions, revision } = findNewest(file);
   let records: ImportedRecord<EtcdValue>[] = [];
   let bytes = 0;
-  let place = 0;
+  let position = 0;
   for (const [version, value] of file.rows('key')) {
-    if (!places.has(place++)) continue;
+    if (!positions.has(position++)) continue;
     records.push(recordOf(version, KeyValue.decode(value), state));
     bytes += value.length;
     if (bytes < COMMAND_BYTES) continue;

@@ -1,8 +1,8 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import {
+  type CheckpointSnapshot,
   compareBytes,
   EMPTY_BYTES,
-  type ImageSnapshot,
   type Revision,
   type Sliced,
   sortSliced,
@@ -18,8 +18,8 @@ import {
 } from '@lockstep/state-machine';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { etcdPlace } from '../state/locks/bridge.ts';
+import { type CheckpointRow, checkpointRows, tableOf } from './checkpoint-rows.ts';
 import { stateBuckets } from './etcd-buckets.ts';
-import { type ImageRow, imageRows, tableOf } from './image-rows.ts';
 import { revisionKey, revisionValue } from './revision-key.ts';
 
 /** Tables of the machine's own that hold something of what etcd keeps. */
@@ -40,13 +40,13 @@ export interface BucketSink {
 /**
  * Gives a view of the image as etcd would keep it: every version of every key, and what
  * `stateBuckets` names. Reads the view row by row, so that memory does not grow with the store;
- * `turn` is waited for in between.
+ * `pause` is waited for in between.
  */
 export async function writeBuckets(
-  view: ImageSnapshot,
+  view: CheckpointSnapshot,
   extension: Extension,
   sink: BucketSink,
-  turn: () => Promise<void>,
+  pause: () => Promise<void>,
 ): Promise<void> {
   const state = await readState(view, extension);
   const keys = sink.bucket('key');
@@ -63,9 +63,9 @@ export async function writeBuckets(
       keys.add(revisionKey(revision, sub, record === undefined), revisionValue(key, record));
       newest = revision;
     }
-    await turn();
+    await pause();
   }
-  // etcd goes on behind the last revision it finds. Where other doors have written since, a
+  // etcd goes on behind the last revision it finds. Where other protocols have written since, a
   // deletion of the empty key, which cannot exist, says how far this store is.
   if (newest < state.revision) {
     keys.add(revisionKey(state.revision, 0, true), revisionValue('', undefined));
@@ -73,13 +73,13 @@ export async function writeBuckets(
   keys.finish();
   const work = writeStateBuckets(state, sink);
   for (let steps = 1; work.next().done !== true; steps++) {
-    if (steps % STEPS_PER_TURN !== 0) continue;
-    await nextTurn();
-    await turn();
+    if (steps % STEPS_PER_SLICE !== 0) continue;
+    await nextIteration();
+    await pause();
   }
 }
 
-const STEPS_PER_TURN = 512;
+const STEPS_PER_SLICE = 512;
 
 function* writeStateBuckets(state: StateMachine, sink: BucketSink): Sliced<void> {
   for (const [name, rows] of Object.entries(yield* stateBuckets(state))) {
@@ -94,10 +94,10 @@ function* writeStateBuckets(state: StateMachine, sink: BucketSink): Sliced<void>
 
 /** Versions of etcd keys in a view, in the order in which they were made. */
 export async function* versionPages(
-  view: ImageSnapshot,
+  view: CheckpointSnapshot,
   checker: Pick<StateMachine, 'checkRow'>,
 ): AsyncGenerator<readonly VersionRow<EtcdValue>[], void> {
-  for await (const page of imageRows(view, tableKey(ETCD.id))) {
+  for await (const page of checkpointRows(view, tableKey(ETCD.id))) {
     const rows = page.filter((row) => tableOf(row) === ETCD.id);
     yield rows.map(({ key, value }) => {
       checker.checkRow(key, value);
@@ -110,18 +110,18 @@ export async function* versionPages(
 const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table & 255);
 
 /** All but the versions of keys: a machine that holds the small tables of the view. */
-async function readState(view: ImageSnapshot, extension: Extension): Promise<StateMachine> {
+async function readState(view: CheckpointSnapshot, extension: Extension): Promise<StateMachine> {
   const state = emptyState(extension);
   const tables = new Set(extension.keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
   tables.add(BRIDGE_QUEUE.id);
-  const wanted = (row: ImageRow): boolean => {
+  const wanted = (row: CheckpointRow): boolean => {
     const table = tableOf(row);
     if (table !== Table.Keyspaces) return SYSTEM_TABLES.includes(table) || tables.has(table);
     const id = row.key[2]! * 256 + row.key[3]!;
     return id === ETCD.id || tables.has(id);
   };
   const load = async (from: Uint8Array, end: number): Promise<void> => {
-    for await (const page of imageRows(view, from)) {
+    for await (const page of checkpointRows(view, from)) {
       for (const row of page.filter(wanted)) state.load(row.key, row.value);
       if (page.some((row) => tableOf(row) >= end)) return;
     }

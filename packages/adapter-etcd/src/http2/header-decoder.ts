@@ -78,9 +78,9 @@ export class HeaderDecoder {
     const most = 2 ** bits - 1;
     let value = this.#byte() & most;
     if (value < most) return value;
-    for (let place = 0; place < INTEGER_BYTES_MAX; place++) {
+    for (let position = 0; position < INTEGER_BYTES_MAX; position++) {
       const byte = this.#byte();
-      value += (byte & 127) * 128 ** place;
+      value += (byte & 127) * 128 ** position;
       if (byte < 128) return value;
     }
     throw refused('a number without end');

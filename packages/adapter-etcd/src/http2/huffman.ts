@@ -40,9 +40,9 @@ export function decodeHuffman(source: Buffer, from: number, to: number, target: 
     for (let bit = 7; bit >= 0; bit--) {
       code = code * 2 + ((byte >> bit) & 1);
       length += 1;
-      const place = code - FIRST[length]!;
-      if (place >= COUNT[length]!) continue;
-      const symbol = SYMBOLS[START[length]! + place]!;
+      const offset = code - FIRST[length]!;
+      if (offset >= COUNT[length]!) continue;
+      const symbol = SYMBOLS[START[length]! + offset]!;
       if (symbol === END) return -1;
       target[size++] = symbol;
       code = 0;

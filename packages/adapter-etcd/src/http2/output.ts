@@ -13,10 +13,10 @@ export interface Sender {
 }
 
 /** One turn of a stream: a frame of data, headers and trailers. */
-const TURN_BYTES_MAX = 2 * HTTP2_LIMITS.frameBytesMax;
+const SHARE_BYTES_MAX = 2 * HTTP2_LIMITS.frameBytesMax;
 const { controlBytesMax, writeBytesMax, probeDelayMsMax, probeBytesMax } = HTTP2_LIMITS;
 /** Frames are put together here, and leave as a copy that is as long as they are. */
-const BUFFER = Buffer.allocUnsafeSlow(controlBytesMax + writeBytesMax + TURN_BYTES_MAX);
+const BUFFER = Buffer.allocUnsafeSlow(controlBytesMax + writeBytesMax + SHARE_BYTES_MAX);
 
 /**
  * The sending half of a connection: one write for all that a turn of the event loop brings, and
@@ -163,18 +163,18 @@ export class Output {
     // Only as many as the window is enough for: thousands may wait, and it may grow byte by byte.
     for (const sender of this.#blocked) {
       if (this.#window <= 0 || at - from > writeBytesMax) break;
-      at = this.#turn(this.#blocked, sender, at);
+      at = this.#sendShare(this.#blocked, sender, at);
     }
     // Whoever has more to send comes again, behind the others.
     for (const sender of this.#senders) {
       if (at - from > writeBytesMax) break;
-      at = this.#turn(this.#senders, sender, at);
+      at = this.#sendShare(this.#senders, sender, at);
     }
     return at;
   }
 
   /** Lets one send, and puts it where it waits for the next time; gives where its frames end. */
-  #turn(queue: Set<Sender>, sender: Sender, from: number): number {
+  #sendShare(queue: Set<Sender>, sender: Sender, from: number): number {
     queue.delete(sender);
     const before = sender.window;
     const at = sender.fill(BUFFER, from, this.#initialWindow, this.#window);

@@ -15,9 +15,9 @@ const CHECK_MS = 5000;
 
 /**
  * The leader's duty to drop etcd history beyond the last `etcd-auto-compaction-revisions` revisions
- * that changed an etcd key (other doors' revisions do not count), and what is older
+ * that changed an etcd key (other protocols' revisions do not count), and what is older
  * than `etcd-auto-compaction-period`. Whoever leads
- * proposes an ordinary compaction, whether or not its own etcd door is open. A hundredth more is
+ * proposes an ordinary compaction, whether or not its own etcd server is open. A hundredth more is
  * let gather first, so that compactions are few. Close it with the member.
  */
 export class AutoCompaction implements CommandWaiter {

@@ -1,6 +1,6 @@
 type Outcome = 'success' | 'error';
 
-/** How a check of `/livez` or `/readyz` has gone since the door was opened. */
+/** How a check of `/livez` or `/readyz` has gone since the server was opened. */
 interface CheckCount {
   readonly type: string;
   readonly name: string;

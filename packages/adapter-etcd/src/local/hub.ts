@@ -19,7 +19,7 @@ export interface Subscriber {
 }
 
 /**
- * Where the door's watchers hang on the ordered event stream. One subscription per door; each
+ * Where the server's watchers hang on the ordered event stream. One subscription per server; each
  * transaction finds only the subscribers concerned, by exact key (map) or range (interval tree).
  */
 export class WatchHub implements EventSink {

@@ -1,5 +1,5 @@
 import type { Timer } from '@lockstep/model';
-import type { Door } from './door.ts';
+import type { EtcdServer } from './server.ts';
 
 /** Election timeouts without a leader after which streams that asked for one are cut. */
 const TIMEOUTS_WITHOUT_LEADER = 3;
@@ -9,14 +9,14 @@ const TIMEOUTS_WITHOUT_LEADER = 3;
  * election timeouts: such a client would rather try another member than sit on silence.
  */
 export class LeaderMonitor {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #cuts = new Set<() => void>();
   readonly #stop: () => void;
   #timer: Timer | undefined;
 
-  constructor(door: Door) {
-    this.#door = door;
-    this.#stop = door.hub.onChanged(() => this.#look());
+  constructor(server: EtcdServer) {
+    this.#server = server;
+    this.#stop = server.hub.onChanged(() => this.#look());
   }
 
   /** Calls `cut` when the leader has been missing for too long; returns the undo. */
@@ -32,16 +32,16 @@ export class LeaderMonitor {
   }
 
   #look(): void {
-    if (this.#door.hasLeader) {
+    if (this.#server.hasLeader) {
       this.#timer?.cancel();
       this.#timer = undefined;
       return;
     }
     if (this.#timer !== undefined) return;
-    const delay = TIMEOUTS_WITHOUT_LEADER * this.#door.settings.electionTimeoutMs;
-    this.#timer = this.#door.ports.clock.setTimer(delay, () => {
+    const delay = TIMEOUTS_WITHOUT_LEADER * this.#server.settings.electionTimeoutMs;
+    this.#timer = this.#server.ports.clock.setTimer(delay, () => {
       this.#timer = undefined;
-      if (this.#door.hasLeader) return;
+      if (this.#server.hasLeader) return;
       for (const cut of [...this.#cuts]) cut();
       this.#cuts.clear();
     });

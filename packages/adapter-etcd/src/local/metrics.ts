@@ -55,20 +55,20 @@ const WRITES: ReadonlySet<string> = new Set(
   ].map(({ path }) => path),
 );
 
-/** The state of the door under the names that etcd's dashboards and alerts read. */
+/** The state of the server under the names that etcd's dashboards and alerts read. */
 export class EtcdMetrics {
-  readonly #door: Measured;
+  readonly #server: Measured;
   #leader = 0;
   #leaderChanges = 0;
 
-  constructor(door: Measured) {
-    this.#door = door;
+  constructor(server: Measured) {
+    this.#server = server;
     this.#lookForLeader();
-    door.hub.onChanged(() => this.#lookForLeader());
+    server.hub.onChanged(() => this.#lookForLeader());
   }
 
   #lookForLeader(): void {
-    const { leader } = this.#door.replica.status();
+    const { leader } = this.#server.replica.status();
     if (leader === 0 || leader === this.#leader) return;
     this.#leader = leader;
     this.#leaderChanges += 1;
@@ -100,17 +100,17 @@ export class EtcdMetrics {
   }
 
   #writeServer(write: Write): void {
-    const door = this.#door;
-    const { role, commitIndex, appliedIndex, pendingCommands, peers } = door.replica.status();
-    const { version } = door.settings;
+    const server = this.#server;
+    const { role, commitIndex, appliedIndex, pendingCommands, peers } = server.replica.status();
+    const { version } = server.settings;
     const cluster_version = version.split('.').slice(0, 2).join('.');
-    const failures = [...door.rpcCounts.values()]
+    const failures = [...server.rpcCounts.values()]
       .filter(({ rpc }) => WRITES.has(rpc.path))
       .reduce((sum, { failed }) => sum + failed, 0);
-    write('gauge', 'etcd_server_has_leader', [door.hasLeader ? 1 : 0]);
+    write('gauge', 'etcd_server_has_leader', [server.hasLeader ? 1 : 0]);
     write('gauge', 'etcd_server_is_leader', [role === 'leader' ? 1 : 0]);
-    write('gauge', 'etcd_server_is_learner', [door.isLearner ? 1 : 0]);
-    write('gauge', 'etcd_server_id', [1, { server_id: door.memberId.toString(16) }]);
+    write('gauge', 'etcd_server_is_learner', [server.isLearner ? 1 : 0]);
+    write('gauge', 'etcd_server_id', [1, { server_id: server.memberId.toString(16) }]);
     write('gauge', 'etcd_server_version', [1, { server_version: version }]);
     write('gauge', 'etcd_cluster_version', [1, { cluster_version }]);
     write('counter', 'etcd_server_leader_changes_seen_total', [this.#leaderChanges]);
@@ -118,8 +118,8 @@ export class EtcdMetrics {
     write('gauge', 'etcd_server_proposals_applied_total', [appliedIndex]);
     write('gauge', 'etcd_server_proposals_pending', [pendingCommands]);
     write('counter', 'etcd_server_proposals_failed_total', [failures]);
-    const Local = door.memberId.toString(16);
-    const records = door.replica.state.members();
+    const Local = server.memberId.toString(16);
+    const records = server.replica.state.members();
     const linked = peers.map(({ id, connected }): Sample => {
       const record = records.find((each) => each.id === id);
       return [connected ? 1 : 0, { Local, Remote: record?.etcdId.toString(16) ?? String(id) }];
@@ -128,7 +128,7 @@ export class EtcdMetrics {
   }
 
   #writeHealth(write: Write): void {
-    const { answers, checks } = this.#door.healthCounts;
+    const { answers, checks } = this.#server.healthCounts;
     write('counter', 'etcd_server_health_success', [answers.success]);
     write('counter', 'etcd_server_health_failures', [answers.error]);
     const last = checks.map(({ type, name, last }): Sample => {
@@ -142,7 +142,7 @@ export class EtcdMetrics {
   }
 
   #writeStore(write: Write): void {
-    const { replica, hub } = this.#door;
+    const { replica, hub } = this.#server;
     const { state } = replica;
     const used = Math.max(1, state.liveBytes);
     const total = Math.max(used, replica.status().imageBytes);
@@ -159,18 +159,18 @@ export class EtcdMetrics {
     write('gauge', 'etcd_debugging_mvcc_watch_stream_total', [this.#watchStreams()]);
     write('gauge', 'etcd_debugging_mvcc_watcher_total', [hub.size]);
     write('gauge', 'etcd_debugging_mvcc_slow_watcher_total', [hub.behind]);
-    write('gauge', 'etcd_debugging_auth_revision', [this.#door.identity.revision]);
+    write('gauge', 'etcd_debugging_auth_revision', [this.#server.identity.revision]);
   }
 
   /** Those open now, over gRPC. */
   #watchStreams(): number {
-    const count = this.#door.rpcCounts.get(api.WATCH.watch.path);
+    const count = this.#server.rpcCounts.get(api.WATCH.watch.path);
     if (count === undefined) return 0;
     return [...count.handled.values()].reduce((open, ended) => open - ended, count.started);
   }
 
   #writeRpcs(write: Write): void {
-    const counts = [...this.#door.rpcCounts.values()];
+    const counts = [...this.#server.rpcCounts.values()];
     const labelled = counts.map((count) => ({ count, labels: labelsOf(count.rpc) }));
     const started = labelled.map(({ count, labels }): Sample => [count.started, labels]);
     const handled = labelled.flatMap(({ count, labels }) =>
@@ -184,7 +184,7 @@ export class EtcdMetrics {
     write('counter', 'grpc_server_handled_total', ...handled);
     write('counter', 'etcd_network_client_grpc_received_bytes_total', [sum('receivedBytes')]);
     write('counter', 'etcd_network_client_grpc_sent_bytes_total', [sum('sentBytes')]);
-    const { callTimes } = this.#door;
+    const { callTimes } = this.#server;
     if (callTimes.size === 0) return;
     const timed = labelled.flatMap(({ count: { rpc }, labels }): Sample[] => {
       const times = callTimes.get(rpc.path);

@@ -1,7 +1,7 @@
 import { StatusCode } from '../wire/errors.ts';
 import type { Rpc } from '../wire/rpc.ts';
 
-/** What the door has seen of one RPC since it was opened. */
+/** What the server has seen of one RPC since it was opened. */
 export class RpcCount {
   readonly rpc: Rpc<unknown, unknown>;
   started = 0;

@@ -5,7 +5,7 @@ import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 export interface LeaseGrantArguments {
-  /** Never 0: the door chooses an id when the client did not. */
+  /** Never 0: the server chooses an id when the client did not. */
   readonly id: bigint;
   readonly ttlSeconds: number;
 }

@@ -29,7 +29,7 @@ function putsSomething({ success, failure }: TxnOperation): boolean {
   return success.some(puts) || failure.some(puts);
 }
 
-/** Every replicated step of the etcd door. */
+/** Every replicated step of the etcd server. */
 const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(putProcedure, () => true),
   heedingAlarms(deleteRangeProcedure, () => false),
@@ -47,7 +47,7 @@ const etcdProcedures: readonly AnyProcedure[] = [
   ...roleProcedures,
 ];
 
-/** What the etcd door contributes to the state machine. */
+/** What the etcd server contributes to the state machine. */
 export const etcdExtension: Extension = {
   name: 'etcd',
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],

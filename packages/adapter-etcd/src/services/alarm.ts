@@ -5,7 +5,7 @@ import {
   type AlarmResponse,
   AlarmType,
 } from '../gen/rpc.ts';
-import { CommandReply, type Door } from '../local/door.ts';
+import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { type AlarmResult, writeAlarm } from '../procedures/alarm.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import { raisedAlarms } from '../state/alarms.ts';
@@ -16,18 +16,18 @@ import type { Call, Done } from '../wire/call.ts';
  * whoever disarms it before is told so, and it stays, as etcd would raise it at the next write.
  */
 export function answerAlarm(
-  door: Door,
+  server: EtcdServer,
   request: AlarmRequest,
   call: Call,
   done: Done<AlarmResponse>,
 ): void {
   const answer = (alarms: AlarmMember[]): void =>
-    done(undefined, { header: door.header(), alarms });
+    done(undefined, { header: server.header(), alarms });
   const { action, alarm, memberID } = request;
-  const raised = (): AlarmMember[] => raisedAlarms(door.replica.state);
+  const raised = (): AlarmMember[] => raisedAlarms(server.replica.state);
   if (action === AlarmRequest_AlarmAction.GET) {
     const wanted = (each: AlarmMember): boolean => alarm === AlarmType.NONE || each.alarm === alarm;
-    door.barrier(() => answer(raised().filter(wanted)), done);
+    server.readIndex(() => answer(raised().filter(wanted)), done);
     return;
   }
   if (alarm !== AlarmType.NOSPACE && alarm !== AlarmType.CORRUPT) {
@@ -36,10 +36,10 @@ export function answerAlarm(
   }
   const change = { alarm, memberID, raised: action === AlarmRequest_AlarmAction.ACTIVATE };
   const before = raised().some((each) => each.alarm === alarm && each.memberID === memberID);
-  const writer = door.command(ProcedureId.Alarm, call);
+  const writer = server.command(ProcedureId.Alarm, call);
   writeAlarm(writer, change);
   const reply = new CommandReply<AlarmResult, AlarmResponse>(done, ({ found }) =>
     answer(found || before ? [{ alarm, memberID }] : []),
   );
-  door.submit(writer, reply, done);
+  server.submit(writer, reply, done);
 }

@@ -1,7 +1,7 @@
 import { protocolCaller } from '@lockstep/listener';
 import { memberName } from '@lockstep/replica';
 import { type AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { usersOf } from '../state/auth/keyspaces.ts';
 import { textOf } from '../state/auth/records.ts';
 import * as api from '../wire/api.ts';
@@ -49,15 +49,15 @@ const isUnknown = ({ message }: RpcError): boolean =>
   message.startsWith(ETCD_ERRORS.TIMED_OUT.message);
 
 /** The same route, with an audit record if it is administrative. Put it inside the guard. */
-export function audited(door: Door, route: Route): Route {
-  const { audit } = door.settings;
+export function audited(server: EtcdServer, route: Route): Route {
+  const { audit } = server.settings;
   const action = ACTIONS.get(route.rpc.path);
   if (audit === undefined || action === undefined || route.kind === 'bidi') return route;
   if (route.kind === 'server-stream') {
     return {
       ...route,
       handler: (request: unknown, call: Output<unknown>) => {
-        audit({ action, subject: '', caller: callerOf(door, call) });
+        audit({ action, subject: '', caller: callerOf(server, call) });
         route.handler(request, call);
       },
     };
@@ -69,8 +69,8 @@ export function audited(door: Door, route: Route): Route {
       // Taken first: the request may remove the member, or the caller's own user.
       const subject = isAlarm
         ? alarmOf(request as AlarmRequest)
-        : subjectOf(door, request as Named);
-      const caller = callerOf(door, call);
+        : subjectOf(server, request as Named);
+      const caller = callerOf(server, call);
       route.handler(request, call, (error, response) => {
         if (subject !== undefined && (error === undefined || isUnknown(error))) {
           audit({ action, subject, caller, outcome: error && 'unknown' });
@@ -81,13 +81,13 @@ export function audited(door: Door, route: Route): Route {
   };
 }
 
-function callerOf({ identity, replica }: Door, call: Call): string {
+function callerOf({ identity, replica }: EtcdServer, call: Call): string {
   const user = identity.enabled ? identity.userOf(call) : undefined;
   const entry = user && usersOf(replica.state).find(([, one]) => one.principal === user.principal);
   return protocolCaller('etcd', entry && textOf(entry[0]), call.origin);
 }
 
-function subjectOf({ replica: { state } }: Door, request: Named): string {
+function subjectOf({ replica: { state } }: EtcdServer, request: Named): string {
   const { ID, targetID, peerURLs = [], name, user, role, version } = request;
   const record = state.members().find(({ etcdId }) => etcdId === (ID ?? targetID));
   const member = record && memberName(state, record.id);

@@ -2,7 +2,7 @@ import type { BinaryWriter, ByteString } from '@lockstep/model';
 import { Permission_Type, type Permission as PermissionMessage } from '../gen/auth.ts';
 import type * as rpc from '../gen/rpc.ts';
 import type { Holder } from '../local/auth/tokens.ts';
-import { CommandReply, type Door } from '../local/door.ts';
+import { CommandReply, type EtcdServer } from '../local/server.ts';
 import type { AuthChanged } from '../procedures/auth-change.ts';
 import { writeGrant } from '../procedures/auth-roles.ts';
 import { writeCredentials } from '../procedures/auth-users.ts';
@@ -21,10 +21,10 @@ interface Changed {
 
 /** The Auth service. Changes are judged when they apply, reads after a barrier. */
 export class AuthService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: EtcdServer) {
+    this.#server = server;
   }
 
   // ---- on, off, logging in ----
@@ -39,10 +39,10 @@ export class AuthService {
 
   /** Anybody may ask: logging in tells as much. */
   status(_request: unknown, _call: Call, done: Done<rpc.AuthStatusResponse>): void {
-    const door = this.#door;
-    door.barrier(() => {
-      const { enabled, revision: authRevision } = door.identity;
-      done(undefined, { header: door.header(), enabled, authRevision });
+    const server = this.#server;
+    server.readIndex(() => {
+      const { enabled, revision: authRevision } = server.identity;
+      done(undefined, { header: server.header(), enabled, authRevision });
     }, done);
   }
 
@@ -51,11 +51,11 @@ export class AuthService {
     _call: Call,
     done: Done<rpc.AuthenticateResponse>,
   ): void {
-    this.#door.barrier(() => this.#logIn(request, done), done);
+    this.#server.readIndex(() => this.#logIn(request, done), done);
   }
 
   #logIn(request: rpc.AuthenticateRequest, done: Done<rpc.AuthenticateResponse>): void {
-    const { identity, passwords, replica } = this.#door;
+    const { identity, passwords, replica } = this.#server;
     if (!identity.enabled) {
       // Clients take this error to mean that they need no token.
       done(rpcError('AUTH_NOT_ENABLED'));
@@ -76,10 +76,10 @@ export class AuthService {
   }
 
   #issue(holder: Holder, done: Done<rpc.AuthenticateResponse>): void {
-    const door = this.#door;
-    door.identity.tokens.issue(holder, (error, token) => {
+    const server = this.#server;
+    server.identity.tokens.issue(holder, (error, token) => {
       if (error !== undefined) done(error);
-      else done(undefined, { header: door.header(), token: token! });
+      else done(undefined, { header: server.header(), token: token! });
     });
   }
 
@@ -114,7 +114,7 @@ export class AuthService {
 
   /** What a client calls a hash is not looked at: it could be anything. */
   #hash(password: string, failed: Done<never>, hashed: (hash: ByteString) => void): void {
-    this.#door.passwords.hash(password, (error, hash) => {
+    this.#server.passwords.hash(password, (error, hash) => {
       if (error !== undefined) failed(error);
       else hashed(hash!);
     });
@@ -134,23 +134,23 @@ export class AuthService {
 
   /** Everybody may look at himself. */
   userGet(request: rpc.AuthUserGetRequest, call: Call, done: Done<rpc.AuthUserGetResponse>): void {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     this.#read(done, () => {
       const user = userOf(replica.state, nameOf(request.name));
       const self = user !== undefined && user === identity.userOf(call);
       const error = self ? undefined : identity.accessOf(call).root();
       if (error !== undefined) return error;
       if (user === undefined) return 'USER_NOT_FOUND';
-      return { header: this.#door.header(), roles: user.roles.map(textOf) };
+      return { header: this.#server.header(), roles: user.roles.map(textOf) };
     });
   }
 
   userList(_request: unknown, call: Call, done: Done<rpc.AuthUserListResponse>): void {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     this.#read(done, () => {
       const error = identity.accessOf(call).root();
       const users = usersOf(replica.state).map(([name]) => textOf(name));
-      return error ?? { header: this.#door.header(), users };
+      return error ?? { header: this.#server.header(), users };
     });
   }
 
@@ -194,7 +194,7 @@ export class AuthService {
 
   /** Everybody may look at the roles he has. */
   roleGet(request: rpc.AuthRoleGetRequest, call: Call, done: Done<rpc.AuthRoleGetResponse>): void {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     const name = nameOf(request.role);
     this.#read(done, () => {
       const own = identity.userOf(call)?.roles.includes(name) === true;
@@ -203,16 +203,16 @@ export class AuthService {
       const role = roleOf(replica.state, name);
       if (role === undefined) return 'ROLE_NOT_FOUND';
       const permissions = name === ROOT ? [EVERYTHING] : role.permissions;
-      return { header: this.#door.header(), perm: permissions.map(permissionMessage) };
+      return { header: this.#server.header(), perm: permissions.map(permissionMessage) };
     });
   }
 
   roleList(_request: unknown, call: Call, done: Done<rpc.AuthRoleListResponse>): void {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     this.#read(done, () => {
       const error = identity.accessOf(call).root();
       const roles = rolesOf(replica.state).map(([name]) => textOf(name));
-      return error ?? { header: this.#door.header(), roles };
+      return error ?? { header: this.#server.header(), roles };
     });
   }
 
@@ -220,7 +220,7 @@ export class AuthService {
 
   /** Answers from state that is as new as the request. */
   #read<S>(done: Done<S>, answer: () => S | EtcdErrorName): void {
-    this.#door.barrier(() => {
+    this.#server.readIndex(() => {
       const response = answer();
       if (typeof response === 'string') done(rpcError(response as EtcdErrorName));
       else done(undefined, response as S);
@@ -239,13 +239,13 @@ export class AuthService {
     done: Done<Changed>,
     write?: (writer: BinaryWriter) => void,
   ): void {
-    const door = this.#door;
-    const writer = door.command(procedure, call);
+    const server = this.#server;
+    const writer = server.command(procedure, call);
     write?.(writer);
     const reply = new CommandReply<AuthChanged, Changed>(done, () =>
-      done(undefined, { header: door.header() }),
+      done(undefined, { header: server.header() }),
     );
-    door.submit(writer, reply, done);
+    server.submit(writer, reply, done);
   }
 }
 

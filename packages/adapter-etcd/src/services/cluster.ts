@@ -19,7 +19,7 @@ import type {
   MemberUpdateResponse,
   ResponseHeader,
 } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { memberMessage } from '../wire/member-message.ts';
@@ -51,25 +51,25 @@ interface MembersResponse {
 
 /** The Cluster service. Its headers carry no revision. */
 export class ClusterService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: EtcdServer) {
+    this.#server = server;
   }
 
   memberList(request: MemberListRequest, _call: Call, done: Done<MemberListResponse>): void {
     const answer = (): void => done(undefined, this.#members());
-    if (request.linearizable) this.#door.barrier(answer, done);
+    if (request.linearizable) this.#server.readIndex(answer, done);
     else answer();
   }
 
   memberAdd(request: MemberAddRequest, _call: Call, done: Done<MemberAddResponse>): void {
-    const peerAddress = peerAddressOf(request.peerURLs, this.#door.settings.peerScheme);
+    const peerAddress = peerAddressOf(request.peerURLs, this.#server.settings.peerScheme);
     if (peerAddress === undefined) {
       done(rpcError('BAD_MEMBER_URLS'));
       return;
     }
-    const etcdId = newEtcdId(this.#door.ports.random);
+    const etcdId = newEtcdId(this.#server.ports.random);
     const add = { kind: 'add', etcdId, peerAddress, learner: request.isLearner } as const;
     this.#change(add, done, (response) => ({
       ...response,
@@ -90,7 +90,7 @@ export class ClusterService {
   }
 
   memberUpdate(request: MemberUpdateRequest, _call: Call, done: Done<MemberUpdateResponse>): void {
-    const peerAddress = peerAddressOf(request.peerURLs, this.#door.settings.peerScheme);
+    const peerAddress = peerAddressOf(request.peerURLs, this.#server.settings.peerScheme);
     const change = (member: number): MembershipChange | undefined =>
       peerAddress === undefined ? undefined : { kind: 'update', member, peerAddress };
     this.#changeOne(request.ID, change, done);
@@ -106,14 +106,14 @@ export class ClusterService {
     done: Done<MembersResponse>,
   ): void {
     const find = (): void => {
-      const records = this.#door.replica.state.members();
+      const records = this.#server.replica.state.members();
       const record = records.find((each) => each.etcdId === etcdId);
       const change = record && changeOf(record.id);
       if (record === undefined) done(rpcError('MEMBER_NOT_FOUND'));
       else if (change === undefined) done(rpcError('BAD_MEMBER_URLS'));
       else this.#change(change, done, (response) => response);
     };
-    this.#door.barrier(find, done);
+    this.#server.readIndex(find, done);
   }
 
   #change<S>(
@@ -121,7 +121,7 @@ export class ClusterService {
     done: Done<S>,
     answer: (response: MembersResponse) => S,
   ): void {
-    const { replica, ports } = this.#door;
+    const { replica, ports } = this.#server;
     changeMembership(replica, ports.clock, change, (result) => {
       if (result.kind === 'failed') done(rpcError(etcdErrorOf(result.error)));
       else if (result.kind === 'refused') done(rpcError(REFUSALS[result.reason]));
@@ -130,10 +130,10 @@ export class ClusterService {
   }
 
   #members(): MembersResponse {
-    const records = [...this.#door.replica.state.members()];
+    const records = [...this.#server.replica.state.members()];
     records.sort((a, b) => (a.etcdId < b.etcdId ? -1 : 1));
-    const { peerScheme } = this.#door.settings;
+    const { peerScheme } = this.#server.settings;
     const members = records.map((record) => memberMessage(record, peerScheme));
-    return { header: this.#door.header(0), members };
+    return { header: this.#server.header(0), members };
   }
 }

@@ -10,22 +10,22 @@ import type {
   ResignRequest,
   ResignResponse,
 } from '../gen/v3election.ts';
-import type { Door } from '../local/door.ts';
 import type { Subscriber } from '../local/hub.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
 import { type Call, type Done, type Output, rpcError } from '../wire/call.ts';
 import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';
-import { Contest, ifCreatedAt, putOperation, submitTxn } from './contest.ts';
 import type { LeaseService } from './lease.ts';
+import { ifCreatedAt, putOperation, QueueEntry, submitTxn } from './queue-entry.ts';
 import { keyBytes, keyValue } from './replies.ts';
 
 /** The Election service: the election recipe run by the server. */
 export class ElectionService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #leases: LeaseService;
 
-  constructor(door: Door, leases: LeaseService) {
-    this.#door = door;
+  constructor(server: EtcdServer, leases: LeaseService) {
+    this.#server = server;
     this.#leases = leases;
   }
 
@@ -34,12 +34,12 @@ export class ElectionService {
     const name = request.name.toString('latin1');
     this.#leases.session(request.lease, call, done, (lease) => {
       const contender = { name, leaseId: lease, value, proclaims: true };
-      new Contest(this.#door, contender, call, (error, held) => {
+      new QueueEntry(this.#server, contender, call, (error, held) => {
         if (error !== undefined) return done(error);
         const { key, revision: rev, entered } = held!;
         const leader: LeaderKey = { name: request.name, key: keyBytes(key), rev, lease };
         // As in etcd, where the answer carries the header of the entry into the contest.
-        return done(undefined, { header: this.#door.header(entered), leader });
+        return done(undefined, { header: this.#server.header(entered), leader });
       });
     });
   }
@@ -52,9 +52,9 @@ export class ElectionService {
     }
     const key = leader.key.toString('latin1');
     const put = putOperation(key, value, leader.lease);
-    submitTxn(this.#door, call, ifCreatedAt(key, leader.rev, put), (error, result) => {
+    submitTxn(this.#server, call, ifCreatedAt(key, leader.rev, put), (error, result) => {
       if (error !== undefined) done(error);
-      else if (result!.succeeded) done(undefined, { header: this.#door.header() });
+      else if (result!.succeeded) done(undefined, { header: this.#server.header() });
       else done(rpcError('ELECTION_NOT_LEADER'));
     });
   }
@@ -69,32 +69,32 @@ export class ElectionService {
     const { key } = leader;
     const requestDeleteRange = { key, rangeEnd: Buffer.alloc(0), prevKv: false };
     const txn = ifCreatedAt(key.toString('latin1'), leader.rev, [{ requestDeleteRange }]);
-    submitTxn(this.#door, call, txn, (error) => {
+    submitTxn(this.#server, call, txn, (error) => {
       if (error !== undefined) done(error);
-      else done(undefined, { header: this.#door.header() });
+      else done(undefined, { header: this.#server.header() });
     });
   }
 
   leader(request: LeaderRequest, call: Call, done: Done<LeaderResponse>): void {
     const range = electionRange(request);
-    this.#door.barrier(() => {
-      const refusal = this.#door.identity.accessOf(call).read(range);
+    this.#server.readIndex(() => {
+      const refusal = this.#server.identity.accessOf(call).read(range);
       if (refusal !== undefined) return done(rpcError(refusal));
-      const leader = currentLeader(this.#door, range);
+      const leader = currentLeader(this.#server, range);
       if (leader === undefined) return done(rpcError('ELECTION_NO_LEADER'));
       const kv = keyValue(leader.key, leader.record);
-      return done(undefined, { header: this.#door.header(), kv });
+      return done(undefined, { header: this.#server.header(), kv });
     }, done);
   }
 
   observe(request: LeaderRequest, call: Output<LeaderResponse>): void {
     const range = electionRange(request);
     const observe = (): void => {
-      const refusal = this.#door.identity.accessOf(call).read(range);
-      if (refusal === undefined) new Observer(this.#door, range, call);
+      const refusal = this.#server.identity.accessOf(call).read(range);
+      if (refusal === undefined) new Observer(this.#server, range, call);
       else call.end(rpcError(refusal));
     };
-    this.#door.barrier(observe, (error) => call.end(error));
+    this.#server.readIndex(observe, (error) => call.end(error));
   }
 }
 
@@ -110,9 +110,9 @@ function electionRange(request: LeaderRequest): KeyRange {
 }
 
 /** The contender whose key is oldest. */
-function currentLeader(door: Door, range: KeyRange): Leader | undefined {
+function currentLeader(server: EtcdServer, range: KeyRange): Leader | undefined {
   let leader: Leader | undefined;
-  door.replica.state.range(ETCD, range.from, range.to, (key, record) => {
+  server.replica.state.range(ETCD, range.from, range.to, (key, record) => {
     if (leader === undefined || record.createRevision < leader.record.createRevision) {
       leader = { key, record };
     }
@@ -124,18 +124,18 @@ function currentLeader(door: Door, range: KeyRange): Leader | undefined {
 /** Sends each new leader and each new proclamation of the present one. */
 class Observer implements Subscriber {
   readonly range: KeyRange;
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #call: Output<LeaderResponse>;
   #seen: Revision = 0;
   #sending = false;
   #touched = false;
 
-  constructor(door: Door, range: KeyRange, call: Output<LeaderResponse>) {
-    this.#door = door;
+  constructor(server: EtcdServer, range: KeyRange, call: Output<LeaderResponse>) {
+    this.#server = server;
     this.range = range;
     this.#call = call;
-    door.hub.add(this);
-    call.onCancelled(() => door.hub.remove(this));
+    server.hub.add(this);
+    call.onCancelled(() => server.hub.remove(this));
     this.#look();
   }
 
@@ -157,12 +157,12 @@ class Observer implements Subscriber {
   /** One message at a time: a slow observer skips leaders and gets the newest. */
   #look(): void {
     if (this.#sending || this.#call.cancelled) return;
-    const leader = currentLeader(this.#door, this.range);
+    const leader = currentLeader(this.#server, this.range);
     if (leader === undefined || leader.record.modRevision === this.#seen) return;
     this.#seen = leader.record.modRevision;
     this.#sending = true;
     const kv = keyValue(leader.key, leader.record);
-    this.#call.send({ header: this.#door.header(), kv }, () => {
+    this.#call.send({ header: this.#server.header(), kv }, () => {
       this.#sending = false;
       this.#look();
     });

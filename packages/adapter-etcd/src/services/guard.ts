@@ -1,6 +1,6 @@
 import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import { type AlarmRequest, AlarmRequest_AlarmAction } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import type { Access } from '../state/auth/access.ts';
 import * as api from '../wire/api.ts';
 import {
@@ -76,7 +76,7 @@ const NOT_AN_ADMINISTRATOR: RpcError = {
  * With etcd's authentication off everybody is root, so another protocol's has to take its place.
  */
 function administrationGate(
-  { settings }: Door,
+  { settings }: EtcdServer,
   { rpc }: Route,
 ): (request: unknown, call: Call) => boolean {
   const needs = NEEDS.get(rpc.path) ?? 'root';
@@ -87,10 +87,10 @@ function administrationGate(
 }
 
 /** The route as callers meet it: its handler runs for who may ask for it. */
-export function guarded(door: Door, route: Route): Route {
-  const admit = gate(door, route);
-  const isAllowed = administrationGate(door, route);
-  const { identity } = door;
+export function guarded(server: EtcdServer, route: Route): Route {
+  const admit = gate(server, route);
+  const isAllowed = administrationGate(server, route);
+  const { identity } = server;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
       if (identity.enabled) admit(request, call, done, () => route.handler(request, call, done));
@@ -124,7 +124,7 @@ type Gate = (
   admitted: () => void,
 ) => void;
 
-function gate({ identity }: Door, { rpc }: Route): Gate {
+function gate({ identity }: EtcdServer, { rpc }: Route): Gate {
   const needs = NEEDS.get(rpc.path) ?? 'root';
   return (request, call, refused, admitted) => {
     const need = typeof needs === 'string' ? needs : needs(request);

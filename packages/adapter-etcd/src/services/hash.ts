@@ -1,9 +1,9 @@
-import { crc32c, type ImageSnapshot, type Revision, utf8Bytes } from '@lockstep/model';
+import { type CheckpointSnapshot, crc32c, type Revision, utf8Bytes } from '@lockstep/model';
 import type { StateReader, VersionRow } from '@lockstep/state-machine';
 import { revisionKey, revisionValue } from '../backup/revision-key.ts';
 import { type BucketSink, emptyState, versionPages, writeBuckets } from '../backup/view-buckets.ts';
 import type { HashKVRequest, HashKVResponse, HashRequest, HashResponse } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { etcdExtension } from '../procedures/procedures.ts';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
@@ -17,12 +17,12 @@ const NEVER_COMPACTED = -1;
  * on an etcd that holds the same versions.
  */
 export function answerHashKv(
-  door: Door,
+  server: EtcdServer,
   request: HashKVRequest,
   call: Call,
   done: Done<HashKVResponse>,
 ): void {
-  const { state } = door.replica;
+  const { state } = server.replica;
   const revision = request.revision > 0 ? request.revision : state.revision;
   if (revision > state.revision) {
     done(rpcError('FUTURE_REVISION'));
@@ -40,17 +40,17 @@ export function answerHashKv(
       else if (error !== undefined) done(error);
       else {
         const compactRevision = compacted === 0 ? NEVER_COMPACTED : compacted;
-        done(undefined, { header: door.header(), hash, compactRevision, hashRevision: revision });
+        done(undefined, { header: server.header(), hash, compactRevision, hashRevision: revision });
       }
     };
-    overView(door, call, finish, (view, turn) => hashVersions(view, turn, state, revision));
+    overView(server, call, finish, (view, pause) => hashVersions(view, pause, state, revision));
   };
   next();
 }
 
 async function hashVersions(
-  view: ImageSnapshot,
-  turn: () => Promise<void>,
+  view: CheckpointSnapshot,
+  pause: () => Promise<void>,
   state: StateReader,
   revision: Revision,
 ): Promise<number> {
@@ -65,7 +65,7 @@ async function hashVersions(
       hash = crc32c(revisionKey(row.revision, row.sub, row.record === undefined), hash);
       hash = crc32c(revisionValue(row.key, row.record), hash);
     }
-    await turn();
+    await pause();
   }
   return hash;
 }
@@ -84,8 +84,8 @@ function keptBy(
 
 function isLiveAt(state: StateReader, row: VersionRow<EtcdValue>, at: Revision): boolean {
   if (row.record === undefined) return false;
-  const standing = state.versionBefore(ETCD, row.key, at + 1);
-  return standing?.revision === row.revision && standing.sub === row.sub;
+  const current = state.versionBefore(ETCD, row.key, at + 1);
+  return current?.revision === row.revision && current.sub === row.sub;
 }
 
 /** Page by page: a range over the state would pass every deleted key in one go. */
@@ -102,18 +102,18 @@ async function hasKeysAt(
 
 /** A checksum over everything that a snapshot would hold, but for what differs between members. */
 export function answerHash(
-  door: Door,
+  server: EtcdServer,
   _request: HashRequest,
   call: Call,
   done: Done<HashResponse>,
 ): void {
   const finish: Done<number> = (error, hash = 0) => {
     if (error !== undefined) done(error);
-    else done(undefined, { header: door.header(), hash });
+    else done(undefined, { header: server.header(), hash });
   };
-  overView(door, call, finish, async (view, turn) => {
+  overView(server, call, finish, async (view, pause) => {
     const sink = new HashSink();
-    await writeBuckets(view, etcdExtension, sink, turn);
+    await writeBuckets(view, etcdExtension, sink, pause);
     return sink.hash;
   });
 }
@@ -137,20 +137,20 @@ class HashSink implements BucketSink {
 
 /** Runs a look at the whole image that ends when its client has gone. */
 function overView(
-  door: Door,
+  server: EtcdServer,
   call: Call,
   done: Done<number>,
-  look: (view: ImageSnapshot, turn: () => Promise<void>) => Promise<number>,
+  look: (view: CheckpointSnapshot, pause: () => Promise<void>) => Promise<number>,
 ): void {
-  const turn = async (): Promise<void> => {
+  const pause = async (): Promise<void> => {
     if (call.cancelled) throw new Error('the client disconnected');
   };
-  door.replica.viewImage((error, view) => {
+  server.replica.viewImage((error, view) => {
     if (error !== undefined) {
       done(rpcError(etcdErrorOf(error)));
       return;
     }
-    look(view, turn)
+    look(view, pause)
       .finally(() => view.close())
       .then(
         (hash) => done(undefined, hash),

@@ -3,19 +3,19 @@ import {
   type HealthCheckResponse,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from '../gen/health.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { type Call, type Done, type Output, rpcError } from '../wire/call.ts';
 
 /** The standard gRPC health service; etcd knows the empty service name only. */
 export class HealthService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: EtcdServer) {
+    this.#server = server;
   }
 
   get #status(): ServingStatus {
-    return this.#door.replica.serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING;
+    return this.#server.replica.serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING;
   }
 
   check(request: HealthCheckRequest, _call: Call, done: Done<HealthCheckResponse>): void {
@@ -34,7 +34,7 @@ export class HealthService {
     }
     let last: ServingStatus = this.#status;
     call.send({ status: last });
-    const stop = this.#door.hub.onChanged(() => {
+    const stop = this.#server.hub.onChanged(() => {
       if (this.#status === last) return;
       last = this.#status;
       call.send({ status: last });

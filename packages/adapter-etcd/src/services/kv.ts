@@ -13,7 +13,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../gen/rpc.ts';
-import { CommandReply, type Door } from '../local/door.ts';
+import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { type CompactResult, writeCompact } from '../procedures/compact.ts';
 import type { DeleteResult } from '../procedures/delete-range.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
@@ -54,15 +54,15 @@ const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canc
 
 /** The KV service: validate, then propose or read. Nothing here waits on a promise. */
 export class KvService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #workQueue: WorkQueue;
   /** Who wants one key does not wait for those who want thousands. */
   readonly #keyWorkQueue: WorkQueue;
 
-  constructor(door: Door) {
-    this.#door = door;
-    this.#workQueue = new WorkQueue(door.ports);
-    this.#keyWorkQueue = new WorkQueue(door.ports);
+  constructor(server: EtcdServer) {
+    this.#server = server;
+    this.#workQueue = new WorkQueue(server.ports);
+    this.#keyWorkQueue = new WorkQueue(server.ports);
   }
 
   range(request: RangeRequest, call: Call, done: Done<RangeResponse>): void {
@@ -75,8 +75,8 @@ export class KvService {
     const answer = (): void => {
       const selection = this.#select(operation, call, done);
       if (selection === undefined) return;
-      const header = this.#door.header();
-      withHistory(this.#door, [selection], done, () => {
+      const header = this.#server.header();
+      withHistory(this.#server, [selection], done, () => {
         if (isLarge(selection)) this.#answerLarge(new LargeRange(header, selection), call, done);
         else done(undefined, rangeResponse(header, selection));
       });
@@ -87,7 +87,7 @@ export class KvService {
 
   /** One slice in each turn of the event loop. */
   #answerLarge(answer: LargeRange, call: Call, done: Done<RangeResponse>): void {
-    const { scheduler } = this.#door.ports;
+    const { scheduler } = this.#server.ports;
     const next = (): void => {
       if (call.cancelled) done(CANCELLED);
       else if (answer.encodeSlice()) scheduler.post(() => this.#workQueue.run(next));
@@ -107,10 +107,10 @@ export class KvService {
     this.#read(request.serializable, call, failed, () => {
       const selection = this.#select(operation, call, failed);
       if (selection === undefined) return;
-      const stream = (): void => void new RangeStream(this.#door, selection, call);
+      const stream = (): void => void new RangeStream(this.#server, selection, call);
       // Rows in the order of their keys are read part by part; others must all be there first.
       if (operation.sortTarget === SortTarget.Key) stream();
-      else withHistory(this.#door, [selection], failed, stream);
+      else withHistory(this.#server, [selection], failed, stream);
     });
   }
 
@@ -122,14 +122,14 @@ export class KvService {
     answer: () => void,
     workQueue = this.#workQueue,
   ): void {
-    const inTurn = (): void =>
+    const enqueue = (): void =>
       workQueue.run(() => {
         if (call.cancelled) failed(CANCELLED);
         else answer();
       });
-    if (serializable) this.#door.replica.attend?.();
-    if (!serializable) this.#door.barrier(inTurn, failed);
-    else if (this.#door.replica.serving) inTurn();
+    if (serializable) this.#server.replica.attend?.();
+    if (!serializable) this.#server.readIndex(enqueue, failed);
+    else if (this.#server.replica.serving) enqueue();
     else failed(rpcError('NO_LEADER'));
   }
 
@@ -139,7 +139,7 @@ export class KvService {
     call: Call,
     failed: (error: RpcError) => void,
   ): Selection | undefined {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     const refusal = identity.accessOf(call).read(keyRange(operation.key, operation.rangeEnd));
     if (refusal !== undefined) {
       failed(rpcError(refusal));
@@ -164,13 +164,13 @@ export class KvService {
       done(rpcError(error));
       return;
     }
-    const door = this.#door;
-    const writer = door.command(ProcedureId.Put, call);
+    const server = this.#server;
+    const writer = server.command(ProcedureId.Put, call);
     writePut(writer, request);
     const key = request.prevKv ? request.key.toString('latin1') : '';
     const answer = (result: PutResult): void =>
-      done(undefined, putResponse(door.header(), key, result));
-    door.submit(writer, new CommandReply<PutResult, PutResponse>(done, answer), done);
+      done(undefined, putResponse(server.header(), key, result));
+    server.submit(writer, new CommandReply<PutResult, PutResponse>(done, answer), done);
   }
 
   deleteRange(request: DeleteRangeRequest, call: Call, done: Done<DeleteRangeResponse>): void {
@@ -179,17 +179,17 @@ export class KvService {
       done(rpcError(error));
       return;
     }
-    const door = this.#door;
-    const writer = door.command(ProcedureId.DeleteRange, call);
+    const server = this.#server;
+    const writer = server.command(ProcedureId.DeleteRange, call);
     writeDelete(writer, request);
     const reply = new CommandReply<DeleteResult, DeleteRangeResponse>(done, (result) =>
-      done(undefined, deleteResponse(door.header(), result)),
+      done(undefined, deleteResponse(server.header(), result)),
     );
-    door.submit(writer, reply, done);
+    server.submit(writer, reply, done);
   }
 
   txn(request: TxnRequest, call: Call, done: Done<TxnResponse>): void {
-    const error = checkTxn(request, this.#door.settings.txnOperationsMax);
+    const error = checkTxn(request, this.#server.settings.txnOperationsMax);
     if (error !== undefined) {
       done(rpcError(error));
       return;
@@ -198,13 +198,13 @@ export class KvService {
       this.#readTxn(request, call, done);
       return;
     }
-    const door = this.#door;
-    const writer = door.command(ProcedureId.Txn, call);
+    const server = this.#server;
+    const writer = server.command(ProcedureId.Txn, call);
     writeTxn(writer, request);
     const reply = new CommandReply<TxnResult, TxnResponse>(done, (result) =>
-      answerTxn(door, result, done),
+      answerTxn(server, result, done),
     );
-    door.submit(writer, reply, done, joinsLongQueue(door.replica.state, request));
+    server.submit(writer, reply, done, joinsLongQueue(server.replica.state, request));
   }
 
   /** A transaction that cannot write is answered from local state and never enters the log. */
@@ -213,24 +213,25 @@ export class KvService {
     writeTxn(writer, request);
     const operation = readTxn(new BinaryReader(writer.take()));
     this.#read(isSerializable(request), call, done, () => {
-      const access = this.#door.identity.accessOf(call);
-      const result = readTransaction(this.#door.replica.state, operation, access);
+      const access = this.#server.identity.accessOf(call);
+      const result = readTransaction(this.#server.replica.state, operation, access);
       if (result.kind === 'failure') done(rpcError(result.error));
-      else answerTxn(this.#door, result, done);
+      else answerTxn(this.#server, result, done);
     });
   }
 
   /** Once applied the history cannot be read any more; `physical` waits until it is gone, too. */
   compact(request: CompactionRequest, call: Call, done: Done<CompactionResponse>): void {
-    const door = this.#door;
+    const server = this.#server;
     const answer = (): void => {
-      const isWaiting = request.physical && door.replica.state.compacting(ETCD) && !call.cancelled;
-      if (isWaiting) door.ports.clock.setTimer(REMOVAL_CHECK_MS, answer);
-      else done(undefined, { header: door.header() });
+      const isWaiting =
+        request.physical && server.replica.state.compacting(ETCD) && !call.cancelled;
+      if (isWaiting) server.ports.clock.setTimer(REMOVAL_CHECK_MS, answer);
+      else done(undefined, { header: server.header() });
     };
-    const writer = door.command(ProcedureId.Compact, call);
+    const writer = server.command(ProcedureId.Compact, call);
     writeCompact(writer, request.revision);
     const reply = new CommandReply<CompactResult, CompactionResponse>(done, answer);
-    door.submit(writer, reply, done);
+    server.submit(writer, reply, done);
   }
 }

@@ -19,7 +19,7 @@ import {
   type LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../gen/rpc.ts';
-import { CommandReply, type Door } from '../local/door.ts';
+import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { type LeaseResult, writeLeaseGrant, writeLeaseRevoke } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { Access } from '../state/auth/access.ts';
@@ -39,19 +39,19 @@ const SESSION_TTL = 60;
 const KEEP_ALIVES_MAX = 1000;
 
 export class LeaseService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #workQueue: WorkQueue;
   readonly #slicer: TimeSlicer;
 
-  constructor(door: Door) {
-    this.#door = door;
-    this.#workQueue = new WorkQueue(door.ports);
-    this.#slicer = new TimeSlicer(door.ports);
+  constructor(server: EtcdServer) {
+    this.#server = server;
+    this.#workQueue = new WorkQueue(server.ports);
+    this.#slicer = new TimeSlicer(server.ports);
   }
 
   /** Smallest TTL granted, in seconds: a holder must be able to renew across an election. */
   get ttlMin(): number {
-    return Math.ceil((1.5 * this.#door.settings.electionTimeoutMs) / 1000);
+    return Math.ceil((1.5 * this.#server.settings.electionTimeoutMs) / 1000);
   }
 
   grant(request: LeaseGrantRequest, call: Call, done: Done<LeaseGrantResponse>): void {
@@ -59,15 +59,15 @@ export class LeaseService {
       done(rpcError('LEASE_TTL_TOO_LARGE'));
       return;
     }
-    const door = this.#door;
+    const server = this.#server;
     const ID = request.ID === 0n ? this.newId() : request.ID;
     const TTL = Math.max(request.TTL, this.ttlMin);
-    const writer = door.command(ProcedureId.LeaseGrant, call);
+    const writer = server.command(ProcedureId.LeaseGrant, call);
     writeLeaseGrant(writer, ID, TTL);
     const reply = new CommandReply<LeaseResult, LeaseGrantResponse>(done, () =>
-      done(undefined, { header: door.header(), ID, TTL, error: '' }),
+      done(undefined, { header: server.header(), ID, TTL, error: '' }),
     );
-    door.submit(writer, reply, done);
+    server.submit(writer, reply, done);
   }
 
   /** The lease of a recipe run by the server: the one given, or one of its own. */
@@ -84,27 +84,27 @@ export class LeaseService {
 
   /** A random positive id that is free here; the procedure refuses one taken meanwhile. */
   newId(): bigint {
-    const { random } = this.#door.ports;
+    const { random } = this.#server.ports;
     for (;;) {
       const high = BigInt(random.u32() & 0x7fffffff);
       const id = (high << 32n) | BigInt(random.u32());
-      const { state } = this.#door.replica;
+      const { state } = this.#server.replica;
       if (id !== 0n && state.leaseById(LeaseKind.Etcd, id) === undefined) return id;
     }
   }
 
   revoke(request: LeaseRevokeRequest, call: Call, done: Done<LeaseRevokeResponse>): void {
-    const door = this.#door;
-    const writer = door.command(ProcedureId.LeaseRevoke, call);
+    const server = this.#server;
+    const writer = server.command(ProcedureId.LeaseRevoke, call);
     writeLeaseRevoke(writer, request.ID);
     const reply = new CommandReply<LeaseResult, LeaseRevokeResponse>(done, () =>
-      done(undefined, { header: door.header() }),
+      done(undefined, { header: server.header() }),
     );
-    door.submit(writer, reply, done);
+    server.submit(writer, reply, done);
   }
 
   keepAlive(call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
-    new KeepAliveStream(this.#door, call, this.#workQueue);
+    new KeepAliveStream(this.#server, call, this.#workQueue);
   }
 
   /** The leader's cluster time tells what is left; an unknown lease is no error but TTL -1. */
@@ -113,14 +113,14 @@ export class LeaseService {
     call: Call,
     done: Done<LeaseTimeToLiveResponse>,
   ): void {
-    const door = this.#door;
+    const server = this.#server;
     const { ID } = request;
-    door.barrier(({ clusterMs }) => {
-      const { state } = door.replica;
-      const access = door.identity.accessOf(call);
+    server.readIndex(({ clusterMs }) => {
+      const { state } = server.replica;
+      const access = server.identity.accessOf(call);
       const refusal = access.any();
       if (refusal !== undefined) return done(rpcError(refusal));
-      const header = door.header();
+      const header = server.header();
       const lease = state.leaseById(LeaseKind.Etcd, ID);
       if (lease === undefined) {
         return done(undefined, { header, ID, TTL: -1, grantedTTL: 0, keys: [] });
@@ -135,8 +135,8 @@ export class LeaseService {
 
   /** Whoever may not read each key that hangs on a lease gets no list at all, as in etcd. */
   leases(_request: LeaseLeasesRequest, call: Call, done: Done<LeaseLeasesResponse>): void {
-    const door = this.#door;
-    const work = allLeases(door.replica.state, door.identity.accessOf(call), door.header());
+    const server = this.#server;
+    const work = allLeases(server.replica.state, server.identity.accessOf(call), server.header());
     this.#answer(work, call, done);
   }
 
@@ -204,7 +204,7 @@ interface Slot {
 
 /** Keep-alives of one stream are answered in the order asked, each after its renewal applied. */
 class KeepAliveStream {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   #slots: Slot[] = [];
   #halfClosed = false;
@@ -212,11 +212,11 @@ class KeepAliveStream {
 
   /** `workQueue`: permissions are checked for each key of a lease, and there may be many. */
   constructor(
-    door: Door,
+    server: EtcdServer,
     call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
     workQueue: WorkQueue,
   ) {
-    this.#door = door;
+    this.#server = server;
     this.#call = call;
     call.onRequest(({ ID }) => this.#request(ID, workQueue));
     call.onHalfClose(() => {
@@ -230,7 +230,7 @@ class KeepAliveStream {
   }
 
   #request(id: bigint, workQueue: WorkQueue): void {
-    this.#door.settings.meter?.count();
+    this.#server.settings.meter?.count();
     const slot: Slot = { answer: undefined };
     this.#slots.push(slot);
     if (this.#slots.length >= KEEP_ALIVES_MAX) this.#call.pause();
@@ -240,7 +240,7 @@ class KeepAliveStream {
   }
 
   #renew(id: bigint, slot: Slot): void {
-    const header = this.#door.header();
+    const header = this.#server.header();
     const answer = (TTL: number): void => {
       slot.answer = { header, ID: id, TTL };
       this.#flush();
@@ -248,13 +248,13 @@ class KeepAliveStream {
     const fail = (error: RpcError): void => this.#fail(error);
     if (this.#renewKnown(id, answer, fail)) return;
     // Another member may have granted it a moment ago: look again once this one has caught up.
-    this.#door.barrier(() => {
+    this.#server.readIndex(() => {
       if (!this.#renewKnown(id, answer, fail)) answer(0);
     }, fail);
   }
 
   #renewKnown(id: bigint, answer: (TTL: number) => void, fail: (error: RpcError) => void): boolean {
-    const { identity, replica } = this.#door;
+    const { identity, replica } = this.#server;
     const access = identity.accessOf(this.#call);
     const refusal = refuseLeaseKeys(access, 'write', replica.state, id, UNCOUNTED);
     if (refusal !== undefined) {

@@ -1,19 +1,19 @@
 import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from '../gen/v3lock.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
-import { Contest } from './contest.ts';
 import type { KvService } from './kv.ts';
 import type { LeaseService } from './lease.ts';
+import { QueueEntry } from './queue-entry.ts';
 import { keyBytes } from './replies.ts';
 
 /** The Lock service: a mutex for clients that have no recipe of their own. */
 export class LockService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #kv: KvService;
   readonly #leases: LeaseService;
 
-  constructor(door: Door, kv: KvService, leases: LeaseService) {
-    this.#door = door;
+  constructor(server: EtcdServer, kv: KvService, leases: LeaseService) {
+    this.#server = server;
     this.#kv = kv;
     this.#leases = leases;
   }
@@ -22,9 +22,9 @@ export class LockService {
     const name = request.name.toString('latin1');
     this.#leases.session(request.lease, call, done, (leaseId) => {
       const contender = { name, leaseId, value: Buffer.alloc(0), proclaims: false };
-      new Contest(this.#door, contender, call, (error, held) => {
+      new QueueEntry(this.#server, contender, call, (error, held) => {
         if (error !== undefined) done(error);
-        else done(undefined, { header: this.#door.header(), key: keyBytes(held!.key) });
+        else done(undefined, { header: this.#server.header(), key: keyBytes(held!.key) });
       });
     });
   }

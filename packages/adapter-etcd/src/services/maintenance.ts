@@ -9,7 +9,7 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
 import { downgradeTarget } from '../state/options.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
@@ -18,25 +18,25 @@ import { storageVersion } from './snapshot.ts';
 
 /** The Maintenance service: what operators ask of one member. */
 export class MaintenanceService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: EtcdServer) {
+    this.#server = server;
   }
 
   /** Local: answers without a quorum. */
   status(_request: StatusRequest, _call: Call, done: Done<StatusResponse>): void {
-    const door = this.#door;
-    const status = door.replica.status();
-    const { state } = door.replica;
+    const server = this.#server;
+    const status = server.replica.status();
+    const { state } = server.replica;
     const leader = state.members().find((record) => record.id === status.leader);
-    const { version } = door.settings;
+    const { version } = server.settings;
     const target = state.option(downgradeTarget);
     const alarms = raisedAlarms(state).map(
       ({ memberID, alarm }) => `memberID:${memberID} alarm:${ALARM_NAMES[alarm]} `,
     );
     done(undefined, {
-      header: { ...door.header(), raftTerm: status.term },
+      header: { ...server.header(), raftTerm: status.term },
       version,
       // Clients divide by it, so an empty store has a byte.
       dbSize: Math.max(1, status.imageBytes, state.liveBytes),
@@ -46,7 +46,7 @@ export class MaintenanceService {
       raftAppliedIndex: status.appliedIndex,
       errors: [...(leader === undefined ? [ETCD_ERRORS.NO_LEADER.message] : []), ...alarms],
       dbSizeInUse: Math.max(1, state.liveBytes),
-      isLearner: door.isLearner,
+      isLearner: server.isLearner,
       storageVersion: storageVersion(version),
       dbSizeQuota: state.option(QUOTA_OPTION),
       downgradeInfo: { enabled: target !== '', targetVersion: target },
@@ -59,7 +59,7 @@ export class MaintenanceService {
   }
 
   moveLeader(request: MoveLeaderRequest, _call: Call, done: Done<MoveLeaderResponse>): void {
-    const { replica } = this.#door;
+    const { replica } = this.#server;
     if (replica.status().role !== 'leader') {
       done(rpcError('NOT_LEADER'));
       return;
@@ -84,21 +84,21 @@ export class MaintenanceService {
    * for it: that it is under way is all that changes, and Status shows it.
    */
   downgrade(request: DowngradeRequest, _call: Call, done: Done<DowngradeResponse>): void {
-    const door = this.#door;
+    const server = this.#server;
     const { action } = request;
     if (!DOWNGRADE_ACTIONS.includes(action)) {
       done(rpcError('UNKNOWN_METHOD'));
       return;
     }
-    const version = minorOf(door.settings.version);
-    const answer = (): void => done(undefined, { header: door.header(), version });
+    const version = minorOf(server.settings.version);
+    const answer = (): void => done(undefined, { header: server.header(), version });
     const set = (target: string): void =>
-      void door.replica.submit(encodeSetOption(downgradeTarget.name, target), {
+      void server.replica.submit(encodeSetOption(downgradeTarget.name, target), {
         applied: answer,
         failed: (error) => done(rpcError(etcdErrorOf(error))),
       });
-    door.barrier(() => {
-      const present = door.replica.state.option(downgradeTarget);
+    server.readIndex(() => {
+      const present = server.replica.state.option(downgradeTarget);
       if (action === CANCEL) {
         if (present === '') answer();
         else set('');

@@ -1,5 +1,5 @@
 import { hasJoined } from '@lockstep/replica';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import * as api from '../wire/api.ts';
 import type { RpcError, ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
 import type { Route } from '../wire/route.ts';
@@ -9,13 +9,13 @@ import { holdStream } from './held-stream.ts';
  * The same route, held back until a new member has caught up, as in etcd. Its empty state would
  * report revision 1, and that authentication is off.
  */
-export function onceJoined(door: Door, route: Route): Route {
-  const { replica } = door;
+export function onceJoined(server: EtcdServer, route: Route): Route {
+  const { replica } = server;
   if (route.always && route.rpc !== api.MAINTENANCE.status) return route;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
       if (hasJoined(replica)) route.handler(request, call, done);
-      else door.barrier(() => route.handler(request, call, done), done);
+      else server.readIndex(() => route.handler(request, call, done), done);
     };
     return { ...route, handler };
   }
@@ -23,13 +23,13 @@ export function onceJoined(door: Door, route: Route): Route {
     const handler: ServerStreamHandler<unknown, unknown> = (request, call) => {
       const failed = (error: RpcError): void => call.end(error);
       if (hasJoined(replica)) route.handler(request, call);
-      else door.barrier(() => route.handler(request, call), failed);
+      else server.readIndex(() => route.handler(request, call), failed);
     };
     return { ...route, handler };
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
     if (hasJoined(replica)) route.handler(call);
-    else door.barrier(holdStream(call, route.handler), (error) => call.end(error));
+    else server.readIndex(holdStream(call, route.handler), (error) => call.end(error));
   };
   return { ...route, handler };
 }

@@ -1,5 +1,5 @@
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { type EtcdRecord, valueBytes } from '../state/keyspace.ts';
 import { SortOrder, SortTarget } from '../state/operation.ts';
 import type { Selection } from '../state/selection.ts';
@@ -36,7 +36,7 @@ export function checkStream(request: RangeRequest): EtcdErrorName | undefined {
  * are the answer that Range gives, whose header, count and `more` come with the last.
  */
 export class RangeStream {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #call: Output<RangeStreamResponse>;
   readonly #header: ResponseHeader;
   readonly #selection: Selection;
@@ -44,10 +44,10 @@ export class RangeStream {
   #read = 0;
   #rowsMax = FIRST_ROWS;
 
-  constructor(door: Door, selection: Selection, call: Output<RangeStreamResponse>) {
-    this.#door = door;
+  constructor(server: EtcdServer, selection: Selection, call: Output<RangeStreamResponse>) {
+    this.#server = server;
     this.#call = call;
-    this.#header = door.header();
+    this.#header = server.header();
     this.#selection = selection;
     const { limit } = selection.operation;
     if (limit > 0 && selection.rows.length > limit) {
@@ -61,7 +61,7 @@ export class RangeStream {
     if (this.#call.cancelled) return;
     const part = this.#part();
     withHistory(
-      this.#door,
+      this.#server,
       [part],
       (error) => this.#call.end(error),
       () => this.#send(part),

@@ -11,7 +11,7 @@ export class ReflectionService {
   readonly #rpcs: () => readonly Rpc<unknown, unknown>[];
   #descriptors: Descriptors | undefined;
 
-  /** `rpcs`: what the door answers, asked for when somebody wants to know. */
+  /** `rpcs`: what the server answers, asked for when somebody wants to know. */
   constructor(rpcs: () => readonly Rpc<unknown, unknown>[]) {
     this.#rpcs = rpcs;
   }

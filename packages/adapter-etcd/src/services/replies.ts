@@ -8,7 +8,7 @@ import type {
   ResponseOp,
   TxnResponse,
 } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import type { DeleteResult } from '../procedures/delete-range.ts';
 import type { PutResult } from '../procedures/put.ts';
 import type { OperationResult, TxnResult } from '../procedures/txn.ts';
@@ -118,7 +118,7 @@ function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
 
 /** Reads what the selections lack from history, then goes on (at once when they lack nothing). */
 export function withHistory<S>(
-  door: Door,
+  server: EtcdServer,
   selections: readonly Selection[],
   done: Done<S>,
   next: () => void,
@@ -129,7 +129,7 @@ export function withHistory<S>(
     return;
   }
   const references = lacking.flatMap((selection) => selection.missing);
-  door.replica.readHistory(references, (error, records) => {
+  server.replica.readHistory(references, (error, records) => {
     if (error !== undefined) return done(rpcError(etcdErrorOf(error)));
     let at = 0;
     for (const selection of lacking) {
@@ -142,7 +142,7 @@ export function withHistory<S>(
 }
 
 /** A transaction's answer once its reads of old revisions are filled in. */
-export function answerTxn(door: Door, result: TxnResult, done: Done<TxnResponse>): void {
-  const header = door.header();
-  withHistory(door, incomplete(result), done, () => done(undefined, txnResponse(header, result)));
+export function answerTxn(server: EtcdServer, result: TxnResult, done: Done<TxnResponse>): void {
+  const header = server.header();
+  withHistory(server, incomplete(result), done, () => done(undefined, txnResponse(header, result)));
 }

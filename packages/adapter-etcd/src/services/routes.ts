@@ -1,5 +1,5 @@
 import type { RangeRequest } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import * as api from '../wire/api.ts';
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
 import { StatusCode } from '../wire/errors.ts';
@@ -64,27 +64,27 @@ function recipe<Q, S>(rpc: Rpc<Q, S>, handler: UnaryHandler<Q, S>): Route {
   );
 }
 
-/** Every RPC of the door and what answers it: an answer, etcd's own error, or Unimplemented. Who
+/** Every RPC of the server and what answers it: an answer, etcd's own error, or Unimplemented. Who
  * may ask stands in `guard.ts`. */
-export function routes(door: Door): Route[] {
-  const kv = new KvService(door);
-  const leases = new LeaseService(door);
+export function routes(server: EtcdServer): Route[] {
+  const kv = new KvService(server);
+  const leases = new LeaseService(server);
   const all: Route[] = [
     ...kvRoutes(kv),
     ...leaseRoutes(leases),
-    bidi(api.WATCH.watch, (call) => new WatchService(door).watch(call)),
-    ...lockRoutes(new LockService(door, kv, leases), new ElectionService(door, leases)),
-    ...clusterRoutes(new ClusterService(door)),
-    ...maintenanceRoutes(door, new MaintenanceService(door)),
-    ...authRoutes(new AuthService(door)),
-    ...healthRoutes(new HealthService(door)),
+    bidi(api.WATCH.watch, (call) => new WatchService(server).watch(call)),
+    ...lockRoutes(new LockService(server, kv, leases), new ElectionService(server, leases)),
+    ...clusterRoutes(new ClusterService(server)),
+    ...maintenanceRoutes(server, new MaintenanceService(server)),
+    ...authRoutes(new AuthService(server)),
+    ...healthRoutes(new HealthService(server)),
   ];
   const reflection = new ReflectionService(() => all.map(({ rpc }) => rpc));
   for (const rpc of Object.values(api.REFLECTION)) {
     all.push(bidi(rpc, (call) => reflection.inform(call), always));
   }
   return all.map((route) =>
-    metered(onceJoined(door, guarded(door, audited(door, route))), door.settings.meter),
+    metered(onceJoined(server, guarded(server, audited(server, route))), server.settings.meter),
   );
 }
 
@@ -137,21 +137,21 @@ function clusterRoutes(cluster: ClusterService): Route[] {
   ];
 }
 
-function maintenanceRoutes(door: Door, service: MaintenanceService): Route[] {
+function maintenanceRoutes(server: EtcdServer, service: MaintenanceService): Route[] {
   const { status, alarm, defragment, moveLeader, downgrade, snapshot, hash, hashKV } =
     api.MAINTENANCE;
   return [
     unary(status, (request, call, done) => service.status(request, call, done), always),
-    unary(alarm, (request, call, done) => answerAlarm(door, request, call, done)),
+    unary(alarm, (request, call, done) => answerAlarm(server, request, call, done)),
     unary(defragment, (request, call, done) => service.defragment(request, call, done)),
     unary(moveLeader, (request, call, done) => service.moveLeader(request, call, done)),
     unary(downgrade, (request, call, done) => service.downgrade(request, call, done)),
-    unary(hash, (request, call, done) => answerHash(door, request, call, done)),
-    unary(hashKV, (request, call, done) => answerHashKv(door, request, call, done)),
+    unary(hash, (request, call, done) => answerHash(server, request, call, done)),
+    unary(hashKV, (request, call, done) => answerHashKv(server, request, call, done)),
     // Also of a learner, but not of a member that has yet to replay its log.
     serverStream(
       snapshot,
-      (request, call) => streamSnapshot(door, request, call),
+      (request, call) => streamSnapshot(server, request, call),
       () => true,
     ),
   ];

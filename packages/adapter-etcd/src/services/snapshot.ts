@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { ImageSnapshot } from '@lockstep/model';
+import type { CheckpointSnapshot } from '@lockstep/model';
 import { PAGE_BYTES } from '../backup/bolt-page.ts';
 import { BoltWriter, type PageSink } from '../backup/bolt-writer.ts';
 import { writeBuckets } from '../backup/view-buckets.ts';
 import type { SnapshotRequest, SnapshotResponse } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { etcdExtension } from '../procedures/procedures.ts';
 import { type Output, rpcError } from '../wire/call.ts';
 import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
@@ -18,22 +18,22 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
  * it was asked for, or, without a majority, what this member has.
  */
 export function streamSnapshot(
-  door: Door,
+  server: EtcdServer,
   _request: SnapshotRequest,
   call: Output<SnapshotResponse>,
 ): void {
-  const stream = (): void => streamImage(door, call);
-  if (door.hasLeader) door.barrier(stream, stream);
+  const stream = (): void => streamCheckpoint(server, call);
+  if (server.hasLeader) server.readIndex(stream, stream);
   else stream();
 }
 
-function streamImage(door: Door, call: Output<SnapshotResponse>): void {
-  door.replica.viewImage((error, view) => {
+function streamCheckpoint(server: EtcdServer, call: Output<SnapshotResponse>): void {
+  server.replica.viewImage((error, view) => {
     if (error !== undefined) {
       call.end(rpcError(etcdErrorOf(error)));
       return;
     }
-    new SnapshotStream(call, view, storageVersion(door.settings.version)).run().then(
+    new SnapshotStream(call, view, storageVersion(server.settings.version)).run().then(
       () => call.end(),
       (reason: Error) => call.end({ code: StatusCode.Unavailable, message: reason.message }),
     );
@@ -47,7 +47,7 @@ export function storageVersion(version: string): string {
 
 class SnapshotStream {
   readonly #call: Output<SnapshotResponse>;
-  readonly #view: ImageSnapshot;
+  readonly #view: CheckpointSnapshot;
   readonly #version: string;
   readonly #hash = createHash('sha256');
   #blob: Buffer[] = [];
@@ -56,7 +56,7 @@ class SnapshotStream {
   #unsentBytes = 0;
   #drained: (() => void) | undefined;
 
-  constructor(call: Output<SnapshotResponse>, view: ImageSnapshot, version: string) {
+  constructor(call: Output<SnapshotResponse>, view: CheckpointSnapshot, version: string) {
     this.#call = call;
     this.#view = view;
     this.#version = version;
@@ -78,7 +78,7 @@ class SnapshotStream {
 
   async #write(pages: number, sink: PageSink): Promise<number> {
     const file = new BoltWriter(sink, pages);
-    await writeBuckets(this.#view, etcdExtension, file, () => this.#turn());
+    await writeBuckets(this.#view, etcdExtension, file, () => this.#pause());
     return file.finish();
   }
 
@@ -115,7 +115,7 @@ class SnapshotStream {
   }
 
   /** Between pages of the image: waits for a client that is behind, ends with one that is gone. */
-  async #turn(): Promise<void> {
+  async #pause(): Promise<void> {
     if (this.#unsentBytes > UNSENT_BYTES_MAX && !this.#call.cancelled) {
       await new Promise<void>((resolve) => {
         this.#drained = resolve;

@@ -1,7 +1,7 @@
 import { LIMITS, type Revision, type Timer } from '@lockstep/model';
 import type { Event } from '../gen/kv.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import type { StreamCall } from '../wire/call.ts';
 import { ETCD_ERRORS, rpcErrorText, WATCH_REASONS } from '../wire/errors.ts';
 import { fragments } from './watch/fragment.ts';
@@ -16,14 +16,14 @@ let last: WatchResponse | undefined;
 
 /** The Watch service: each stream is a `WatchStream`. */
 export class WatchService {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: EtcdServer) {
+    this.#server = server;
   }
 
   watch(call: StreamCall<WatchRequest, WatchResponse>): void {
-    new WatchStream(this.#door, call);
+    new WatchStream(this.#server, call);
   }
 }
 
@@ -33,7 +33,7 @@ export class WatchService {
  * progress answer can never overtake an event.
  */
 class WatchStream {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #call: StreamCall<WatchRequest, WatchResponse>;
   readonly #watchers = new Map<bigint, Watcher>();
   /** Those that were to begin at a later revision, unless that was seen to be reached. */
@@ -44,10 +44,10 @@ class WatchStream {
   #nextId = 0n;
   #progressTimer: Timer | undefined;
 
-  constructor(door: Door, call: StreamCall<WatchRequest, WatchResponse>) {
-    this.#door = door;
+  constructor(server: EtcdServer, call: StreamCall<WatchRequest, WatchResponse>) {
+    this.#server = server;
     this.#call = call;
-    this.#reader = new HistoryReader(door, this);
+    this.#reader = new HistoryReader(server, this);
     call.onRequest((request) => this.#request(request));
     call.onCancelled(() => this.#close());
   }
@@ -70,7 +70,7 @@ class WatchStream {
 
   #response(watchId: bigint, fields: Partial<WatchResponse>): WatchResponse {
     return {
-      header: this.#door.header(),
+      header: this.#server.header(),
       watchId,
       created: false,
       canceled: false,
@@ -87,15 +87,15 @@ class WatchStream {
       // The first watcher of each stream has the same id.
       let response = last;
       if (response?.events !== events || response.watchId !== watcher.id) {
-        response = this.#response(watcher.id, { header: this.#door.header(revision), events });
+        response = this.#response(watcher.id, { header: this.#server.header(revision), events });
         if (events.length === 1) last = response;
       }
       this.#send(response);
       return;
     }
-    const header = this.#door.header(revision);
+    const header = this.#server.header(revision);
     // The limit that cuts is that of a request's frame: the request limit and 512 KiB.
-    const parts = fragments(events, this.#door.settings.requestBytesMax + 512 * 1024);
+    const parts = fragments(events, this.#server.settings.requestBytesMax + 512 * 1024);
     parts.forEach((part, at) => {
       const fragment = at < parts.length - 1;
       this.#send(this.#response(watcher.id, { header, events: part, fragment }));
@@ -108,7 +108,7 @@ class WatchStream {
 
   compacted(watcher: Watcher, compactRevision: Revision): void {
     this.#remove(watcher);
-    const header = this.#door.header(0);
+    const header = this.#server.header(0);
     this.#send(this.#response(watcher.id, { header, canceled: true, compactRevision }));
   }
 
@@ -131,7 +131,7 @@ class WatchStream {
       this.#refuse(ETCD_ERRORS.COMPACTED.message);
       return;
     }
-    const refusal = this.#door.identity.accessOf(this.#call).read(options.range);
+    const refusal = this.#server.identity.accessOf(this.#call).read(options.range);
     if (refusal !== undefined) {
       this.#refuse(rpcErrorText(refusal));
       return;
@@ -143,11 +143,11 @@ class WatchStream {
       }
     }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId;
-    const present = this.#door.replica.state.revision;
+    const present = this.#server.replica.state.revision;
     const watcher = new Watcher(id, options, present, this);
     this.#watchers.set(id, watcher);
     if (options.startRevision > present) this.#early.add(watcher);
-    this.#door.hub.add(watcher);
+    this.#server.hub.add(watcher);
     this.#send(this.#response(id, { created: true }));
     if (!watcher.live) this.#reader.add(watcher);
     if (options.progressNotify) this.#startProgressTimer();
@@ -178,7 +178,7 @@ class WatchStream {
    */
   #answerProgress(): void {
     if (this.#watchers.size === 0 || !this.#reader.idle) return;
-    const { revision } = this.#door.replica.state;
+    const { revision } = this.#server.replica.state;
     for (const watcher of this.#early) {
       if (watcher.options.startRevision > revision) return;
       this.#early.delete(watcher);
@@ -188,8 +188,8 @@ class WatchStream {
 
   #startProgressTimer(): void {
     if (this.#progressTimer !== undefined) return;
-    const { clock, random } = this.#door.ports;
-    const interval = Math.max(100, this.#door.settings.watchProgressIntervalMs);
+    const { clock, random } = this.#server.ports;
+    const interval = Math.max(100, this.#server.settings.watchProgressIntervalMs);
     // Up to a tenth more, so that the streams of many clients do not tick together.
     const delay = interval * (1 + (random.u32() / 2 ** 32) * 0.1);
     this.#progressTimer = clock.setTimer(delay, () => {
@@ -201,7 +201,7 @@ class WatchStream {
   }
 
   #tickProgress(): void {
-    const { revision } = this.#door.replica.state;
+    const { revision } = this.#server.replica.state;
     for (const watcher of this.#watchers.values()) {
       const { progressNotify, startRevision } = watcher.options;
       const due = progressNotify && watcher.live && !watcher.active && startRevision <= revision;
@@ -216,7 +216,7 @@ class WatchStream {
     watcher.closed = true;
     this.#watchers.delete(watcher.id);
     this.#early.delete(watcher);
-    this.#door.hub.remove(watcher);
+    this.#server.hub.remove(watcher);
     this.#reader.remove(watcher);
   }
 

@@ -1,4 +1,4 @@
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { type RpcError, rpcError } from '../wire/call.ts';
 import type { Route } from '../wire/route.ts';
 
@@ -7,16 +7,16 @@ import type { Route } from '../wire/route.ts';
  * learner answer, must there be a leader. Undefined when it may pass.
  */
 export function refusal(
-  door: Door,
+  server: EtcdServer,
   route: Route,
   wantsLeader: boolean,
   request: unknown,
 ): RpcError | undefined {
-  if (!door.replica.serving && !route.always) {
+  if (!server.replica.serving && !route.always) {
     // clientv3 ends its watches for good at "no leader"; at any other word it goes elsewhere.
     return rpcError(route.kind === 'bidi' ? 'SERVER_STOPPED' : 'NO_LEADER');
   }
-  if (door.isLearner && !route.onLearner(request)) return rpcError('NOT_SUPPORTED_FOR_LEARNER');
-  if (wantsLeader && door.isLeaderless) return rpcError('NO_LEADER');
+  if (server.isLearner && !route.onLearner(request)) return rpcError('NOT_SUPPORTED_FOR_LEARNER');
+  if (wantsLeader && server.isLeaderless) return rpcError('NO_LEADER');
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
 import { AggregatorRegistry } from 'prom-client';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 import type { Gateway } from './gateway/gateway.ts';
@@ -31,12 +31,12 @@ const ORIGIN = 'http://localhost';
 /** The plain HTTP side of the client port: the JSON gateway (if there is one), health, version and
  * metrics. */
 export function createHttpServer(
-  door: Door,
+  server: EtcdServer,
   gateway: Gateway | undefined,
   metrics: MetricsSource | undefined,
 ): Server {
-  const rules = new HttpRules(door.settings);
-  const server = createServer(LIMITS, (request, response) => {
+  const rules = new HttpRules(server.settings);
+  const http = createServer(LIMITS, (request, response) => {
     // Collectors of metrics ask by address.
     if (gateway !== undefined && !rules.knowsHost(request)) {
       return text(response, 421, UNKNOWN_HOST);
@@ -60,23 +60,23 @@ export function createHttpServer(
       response.setHeader('Allow', 'GET');
       return text(response, 405, 'Method Not Allowed\n');
     }
-    if (handler !== undefined) return handler({ door, metrics, url, request, response });
-    if (!answerProbe(door, url, response)) text(response, 404, NOT_FOUND);
+    if (handler !== undefined) return handler({ server, metrics, url, request, response });
+    if (!answerProbe(server, url, response)) text(response, 404, NOT_FOUND);
     return undefined;
   });
-  // It gets its connections from the door, and watches over their time-outs only when it believes
+  // It gets its connections from the server, and watches over their time-outs only when it believes
   // that it listens.
-  server.emit('listening');
+  http.emit('listening');
   // Bytes that are neither HTTP/2 nor HTTP/1: say so if that is possible, then close.
-  server.on('clientError', (_error, socket) => {
+  http.on('clientError', (_error, socket) => {
     if (!socket.writable) return void socket.destroy();
     socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
   });
-  return server;
+  return http;
 }
 
 interface Exchange {
-  readonly door: Door;
+  readonly server: EtcdServer;
   readonly metrics: MetricsSource | undefined;
   readonly url: URL;
   readonly request: IncomingMessage;
@@ -94,49 +94,49 @@ function text(response: ServerResponse, code: number, body: string): void {
   response.end(body);
 }
 
-function version({ door, response }: Exchange): void {
-  const { version: etcdserver } = door.settings;
+function version({ server, response }: Exchange): void {
+  const { version: etcdserver } = server.settings;
   const minor = `${etcdserver.split('.').slice(0, 2).join('.')}.0`;
   response.writeHead(200, { 'Content-Type': 'application/json' });
   response.end(JSON.stringify({ etcdserver, etcdcluster: minor, storage: minor }));
 }
 
-function health({ door, url, response }: Exchange): void {
+function health({ server, url, response }: Exchange): void {
   const answer = (reason: string): void => {
     const isHealthy = reason === '';
-    door.healthCounts.answers[isHealthy ? 'success' : 'error'] += 1;
+    server.healthCounts.answers[isHealthy ? 'success' : 'error'] += 1;
     const body = JSON.stringify({ health: String(isHealthy), reason });
     text(response, isHealthy ? 200 : 503, isHealthy ? body : `${body}\n`);
   };
   const excluded = url.searchParams.getAll('exclude');
-  const alarms = raisedAlarms(door.replica.state).map(({ alarm }) => ALARM_NAMES[alarm]);
+  const alarms = raisedAlarms(server.replica.state).map(({ alarm }) => ALARM_NAMES[alarm]);
   const alarm = alarms.find((name) => !excluded.includes(name));
   if (alarm !== undefined) answer(`ALARM ${alarm}`);
-  else if (door.replica.status().diskFull) answer('no space left on the disk');
-  else check(door, url.searchParams.get('serializable') === 'true', answer);
+  else if (server.replica.status().diskFull) answer('no space left on the disk');
+  else check(server, url.searchParams.get('serializable') === 'true', answer);
 }
 
 /** Empty when a read would be answered, else why not, in etcd's words. */
-function check(door: Door, serializable: boolean, done: (reason: string) => void): void {
+function check(server: EtcdServer, serializable: boolean, done: (reason: string) => void): void {
   const noLeader = `RANGE ERROR:${ETCD_ERRORS.NO_LEADER.message}`;
   if (serializable) {
-    done(door.replica.serving ? '' : noLeader);
+    done(server.replica.serving ? '' : noLeader);
     return;
   }
-  if (!door.hasLeader) {
+  if (!server.hasLeader) {
     done('RAFT NO LEADER');
     return;
   }
-  door.barrier(
+  server.readIndex(
     () => {
-      const { stalledMs = 0, health } = door.replica.status();
+      const { stalledMs = 0, health } = server.replica.status();
       done(stalledMs === 0 ? '' : health);
     },
     (error) => done(`RANGE ERROR:${error.message}`),
   );
 }
 
-function metricsText({ door, metrics, response }: Exchange): void {
+function metricsText({ server, metrics, response }: Exchange): void {
   if (metrics === undefined) {
     text(response, 404, NOT_FOUND);
     return;
@@ -144,7 +144,7 @@ function metricsText({ door, metrics, response }: Exchange): void {
   metrics((error, others) => {
     if (error !== undefined) return text(response, 500, `${error.message}\n`);
     // `aggregate` is prom-client's way to make a registry of values that were counted elsewhere.
-    const registry = AggregatorRegistry.aggregate([door.metrics.families()]);
+    const registry = AggregatorRegistry.aggregate([server.metrics.families()]);
     void registry.metrics().then(
       (own) => response.writeHead(200, { 'Content-Type': registry.contentType }).end(own + others),
       (failure: Error) => text(response, 500, `${failure.message}\n`),

@@ -1,6 +1,6 @@
-import type { Door } from '../local/door.ts';
 import type { LeaderMonitor } from '../local/leader-monitor.ts';
 import type { RpcCount } from '../local/rpc-counts.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
 import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
 import { StatusCode } from '../wire/errors.ts';
@@ -30,10 +30,10 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
   readonly #carrier: Carrier;
   readonly #count: RpcCount;
   readonly #pressure: BackPressure;
-  readonly #open: Door['streams'];
+  readonly #open: EtcdServer['streams'];
   #ended = false;
 
-  constructor(carrier: Carrier, count: RpcCount, open: Door['streams']) {
+  constructor(carrier: Carrier, count: RpcCount, open: EtcdServer['streams']) {
     this.#carrier = carrier;
     this.#count = count;
     count.started += 1;

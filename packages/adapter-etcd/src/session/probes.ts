@@ -1,26 +1,26 @@
 import type { ServerResponse } from 'node:http';
 import { AlarmType } from '../gen/rpc.ts';
-import type { Door } from '../local/door.ts';
+import type { EtcdServer } from '../local/server.ts';
 import { raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 
 /** Tells why a member is not as it should be, in etcd's words; undefined when it is. */
-type Check = (door: Door, done: (failure: string | undefined) => void) => void;
+type Check = (server: EtcdServer, done: (failure: string | undefined) => void) => void;
 
 const CHECKS: Readonly<Record<string, Check>> = {
-  serializable_read: (door, done) =>
-    done(door.replica.serving ? undefined : ETCD_ERRORS.NO_LEADER.message),
-  linearizable_read: (door, done) => {
-    if (door.replica.status().diskFull) return done('no space left on the disk');
-    if (!door.hasLeader) return done(ETCD_ERRORS.NO_LEADER.message);
-    return door.barrier(
+  serializable_read: (server, done) =>
+    done(server.replica.serving ? undefined : ETCD_ERRORS.NO_LEADER.message),
+  linearizable_read: (server, done) => {
+    if (server.replica.status().diskFull) return done('no space left on the disk');
+    if (!server.hasLeader) return done(ETCD_ERRORS.NO_LEADER.message);
+    return server.readIndex(
       () => done(undefined),
       (error) => done(error.message),
     );
   },
-  non_learner: (door, done) => done(door.isLearner ? 'not supported for learner' : undefined),
-  data_corruption: (door, done) => {
-    const { replica } = door;
+  non_learner: (server, done) => done(server.isLearner ? 'not supported for learner' : undefined),
+  data_corruption: (server, done) => {
+    const { replica } = server;
     const { health } = replica.status();
     const isRaised = raisedAlarms(replica.state).some(({ alarm }) => alarm === AlarmType.CORRUPT);
     if (isRaised) done('alarm activated: CORRUPT');
@@ -39,7 +39,7 @@ const PROBES: Readonly<Record<string, readonly string[]>> = {
  * Kubernetes asks for them: `exclude` leaves a check out, `verbose` lists them all. False when the
  * path is none of theirs.
  */
-export function answerProbe(door: Door, url: URL, response: ServerResponse): boolean {
+export function answerProbe(server: EtcdServer, url: URL, response: ServerResponse): boolean {
   const [, probe = '', only, ...rest] = url.pathname.split('/');
   const checks = PROBES[probe];
   if (checks === undefined || rest.length > 0) return false;
@@ -55,9 +55,9 @@ export function answerProbe(door: Door, url: URL, response: ServerResponse): boo
     else response.end(url.searchParams.has('verbose') ? `${listed}ok\n` : 'ok\n');
   };
   for (const name of names) {
-    CHECKS[name]!(door, (failure) => {
+    CHECKS[name]!(server, (failure) => {
       failed ||= failure !== undefined;
-      door.healthCounts.checked(probe, name, failure === undefined ? 'success' : 'error');
+      server.healthCounts.checked(probe, name, failure === undefined ? 'success' : 'error');
       lines.set(name, failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);
       if (lines.size === names.length) finish();
     });

@@ -44,7 +44,7 @@ const LEASED = 1;
 /** A Buffer, and the lease id beside it. A change needs a new feature level. */
 const VALUE_MEMORY = 120;
 
-/** The keyspace of the etcd door: any bytes as key, every version until compaction. */
+/** The keyspace of the etcd server: any bytes as key, every version until compaction. */
 export const ETCD: KeyspaceDefinition<EtcdValue> = {
   id: 16,
   name: 'etcd',

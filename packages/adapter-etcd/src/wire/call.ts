@@ -51,7 +51,7 @@ export type UnaryHandler<Q, S> = (request: Q, call: Call, done: Done<S>) => void
 export type StreamHandler<Q, S> = (call: StreamCall<Q, S>) => void;
 export type ServerStreamHandler<Q, S> = (request: Q, call: Output<S>) => void;
 
-export interface DoorPorts {
+export interface EtcdPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;

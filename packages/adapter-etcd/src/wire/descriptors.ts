@@ -91,7 +91,7 @@ function olderGeneration(file: FileDescriptorProto): FileDescriptorProto {
   return older;
 }
 
-/** The proto files here know messages only; services are the tables that the door runs on. */
+/** The proto files here know messages only; services are the tables that the server runs on. */
 function addServices(
   files: readonly FileDescriptorProto[],
   rpcs: readonly Rpc<unknown, unknown>[],

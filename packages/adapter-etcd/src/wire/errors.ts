@@ -29,7 +29,7 @@ const { Unknown, InvalidArgument, NotFound, FailedPrecondition, OutOfRange, Unav
   StatusCode;
 const { PermissionDenied, Unauthenticated } = StatusCode;
 
-/** Every error the etcd door answers: code and exact text of the etcd v3 API. */
+/** Every error the etcd server answers: code and exact text of the etcd v3 API. */
 export const ETCD_ERRORS = {
   KEY_NOT_PROVIDED: { code: InvalidArgument, message: 'etcdserver: key is not provided' },
   KEY_NOT_FOUND: { code: InvalidArgument, message: 'etcdserver: key not found' },

@@ -1,6 +1,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { readIndex } from '@lockstep/replica';
 import { authOf, userOf } from '../../state/auth/keyspaces.ts';
 import { nameOf, textOf } from '../../state/auth/records.ts';
 import { type Done, rpcError } from '../../wire/call.ts';
@@ -92,7 +93,7 @@ export class JwtTokens implements Tokens {
   /** Issued by a member that knows of changes which have yet to apply here. */
   #catchUp({ revision }: Claims, settled: () => void): boolean {
     if (revision <= authOf(this.#replica.state).settings.revision) return false;
-    this.#replica.barrier({ reached: () => settled(), failed: () => settled() });
+    readIndex(this.#replica, { reached: () => settled(), failed: () => settled() });
     return true;
   }
 

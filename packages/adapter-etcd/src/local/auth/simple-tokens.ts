@@ -1,13 +1,14 @@
 import { createHash } from 'node:crypto';
 import { type ByteString, type Principal, toByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { readIndex } from '@lockstep/replica';
 import {
   encodeTokenIssue,
   encodeTokenRenewal,
   type TokenIssued,
 } from '../../procedures/auth-tokens.ts';
 import { authOf, TOKENS } from '../../state/auth/keyspaces.ts';
-import type { Done, DoorPorts } from '../../wire/call.ts';
+import type { Done, EtcdPorts } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import { CommandReply } from '../command-reply.ts';
 import type { Holder, Tokens } from './tokens.ts';
@@ -29,11 +30,11 @@ interface Seen {
  */
 export class SimpleTokens implements Tokens {
   readonly #replica: Replica;
-  readonly #ports: DoorPorts;
+  readonly #ports: EtcdPorts;
   readonly #ttlMs: number;
   readonly #seen = new Map<string, Seen>();
 
-  constructor(replica: Replica, ports: DoorPorts, ttlMs: number) {
+  constructor(replica: Replica, ports: EtcdPorts, ttlMs: number) {
     this.#replica = replica;
     this.#ports = ports;
     this.#ttlMs = ttlMs;
@@ -66,7 +67,7 @@ export class SimpleTokens implements Tokens {
   settle(token: string, settled: () => void): boolean {
     const index = Number(token.slice(token.indexOf('.') + 1));
     if (!(index > this.#replica.state.appliedIndex)) return false;
-    this.#replica.barrier({ reached: settled, failed: settled });
+    readIndex(this.#replica, { reached: settled, failed: settled });
     return true;
   }
 

@@ -1,6 +1,6 @@
 import type { Revision } from '@lockstep/model';
 import type { Event } from '../../gen/kv.ts';
-import type { Door } from '../../local/door.ts';
+import type { EtcdServer } from '../../local/server.ts';
 import { ETCD } from '../../state/keyspace.ts';
 import { readStretch, type Stretch, stretchEvents } from './catch-up.ts';
 import { eventBytes } from './fragment.ts';
@@ -28,7 +28,7 @@ export interface CatchUpOutput {
  * nothing lies between its last page and its first live event.
  */
 export class HistoryReader {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #output: CatchUpOutput;
   readonly #queue = new Set<Watcher>();
   #running = false;
@@ -37,8 +37,8 @@ export class HistoryReader {
   #pageBytes = 0;
   #pageRevisions = 0;
 
-  constructor(door: Door, output: CatchUpOutput) {
-    this.#door = door;
+  constructor(server: EtcdServer, output: CatchUpOutput) {
+    this.#server = server;
     this.#output = output;
   }
 
@@ -60,7 +60,7 @@ export class HistoryReader {
   wake(): void {
     if (this.#running || this.idle) return;
     this.#running = true;
-    this.#door.ports.scheduler.post(() => this.#step());
+    this.#server.ports.scheduler.post(() => this.#step());
   }
 
   #step(): void {
@@ -73,7 +73,7 @@ export class HistoryReader {
       this.#clearPage();
       this.#pageOwner = watcher;
     }
-    const { state } = this.#door.replica;
+    const { state } = this.#server.replica;
     const compacted = state.compactedRevision(ETCD);
     if (watcher.next < compacted) {
       this.#endCompacted(watcher, compacted);
@@ -85,7 +85,7 @@ export class HistoryReader {
       this.#append(watcher, stretch, []);
       return;
     }
-    this.#door.replica.readHistory(stretch.missing, (error, records) => {
+    this.#server.replica.readHistory(stretch.missing, (error, records) => {
       if (error === undefined) this.#append(watcher, stretch, records);
       else if (error.code === 'COMPACTED') this.#again();
       else this.#running = false;
@@ -93,7 +93,7 @@ export class HistoryReader {
   }
 
   #again(): void {
-    this.#door.ports.scheduler.post(() => this.#step());
+    this.#server.ports.scheduler.post(() => this.#step());
   }
 
   #endCompacted(watcher: Watcher, compacted: Revision): void {
@@ -114,7 +114,7 @@ export class HistoryReader {
       this.#pageRevisions += 1;
     }
     watcher.next = stretch.next;
-    const { revision } = this.#door.replica.state;
+    const { revision } = this.#server.replica.state;
     const caughtUp = watcher.next > revision;
     const full = this.#pageBytes >= PAGE_BYTES_MAX || this.#pageRevisions >= PAGE_REVISIONS_MAX;
     if (caughtUp || full) this.#sendPage(watcher);
@@ -130,7 +130,7 @@ export class HistoryReader {
     this.#clearPage();
     if (events.length === 0) return;
     watcher.active = true;
-    this.#output.events(watcher, this.#door.replica.state.revision, events);
+    this.#output.events(watcher, this.#server.replica.state.revision, events);
   }
 
   #clearPage(): void {

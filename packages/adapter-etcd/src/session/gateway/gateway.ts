@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as unescapeUrl } from 'node:querystring';
-import type { Door } from '../../local/door.ts';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
+import type { EtcdServer } from '../../local/server.ts';
 import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
@@ -30,15 +30,15 @@ const BODY_TIMEOUT_MS = 60_000;
  * every client without gRPC come in here.
  */
 export class Gateway {
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #monitor: LeaderMonitor;
   readonly #endpoints = new Map<string, Endpoint>();
 
-  constructor(door: Door, monitor: LeaderMonitor, routes: readonly Route[]) {
+  constructor(server: EtcdServer, monitor: LeaderMonitor, routes: readonly Route[]) {
     this.#monitor = monitor;
-    const bytesMax = requestBytesMax(door);
-    this.#door = door;
-    const valuesMax = partsMax(door.settings.txnOperationsMax);
+    const bytesMax = requestBytesMax(server);
+    this.#server = server;
+    const valuesMax = partsMax(server.settings.txnOperationsMax);
     const byPath = new Map(routes.map((route) => [route.rpc.path, route]));
     for (const [path, rpcPath, stem] of PATHS) {
       const packageName = rpcPath.slice(1, rpcPath.lastIndexOf('.'));
@@ -57,7 +57,7 @@ export class Gateway {
 
   /** Has a stream ended when the member stops, or loses its leader if the client requires one. */
   track(stream: Output<object>): void {
-    const { streams } = this.#door;
+    const { streams } = this.#server;
     streams.add(stream);
     stream.onCancelled(() => streams.delete(stream));
     if (stream.metadata('hasleader') !== 'true') return;
@@ -90,7 +90,7 @@ export class Gateway {
     const reader: RequestReader = new RequestReader(
       endpoint.requests,
       http,
-      this.#door.ports.scheduler,
+      this.#server.ports.scheduler,
       {
         request: (first) => {
           request = first;
@@ -148,7 +148,7 @@ export class Gateway {
       if (route.kind === 'bidi') route.handler(opened);
       return opened;
     };
-    const reader: RequestReader = new RequestReader(requests, http, this.#door.ports.scheduler, {
+    const reader: RequestReader = new RequestReader(requests, http, this.#server.ports.scheduler, {
       request: (request) => {
         stream ??= begin();
         stream?.deliver(request);
@@ -172,7 +172,7 @@ export class Gateway {
   }
 
   #refusal({ route }: Endpoint, http: IncomingMessage, request: unknown): RpcError | undefined {
-    return refusal(this.#door, route, metadataOf(http, 'hasleader') === 'true', request);
+    return refusal(this.#server, route, metadataOf(http, 'hasleader') === 'true', request);
   }
 }
 

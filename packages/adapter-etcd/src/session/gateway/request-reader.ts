@@ -20,7 +20,7 @@ export interface RequestListener {
 }
 
 /** One chunk may hold thousands of requests; then other clients have a turn. */
-const REQUESTS_PER_TURN = 100;
+const REQUESTS_PER_SLICE = 100;
 
 /** Reads the JSON requests of an HTTP body or a WebSocket, each as soon as it is complete. */
 export class RequestReader implements RequestFlow {
@@ -86,7 +86,7 @@ export class RequestReader implements RequestFlow {
 
   #read(): void {
     for (let count = 0; !this.#isPaused && !this.#isScheduled && !this.#isStopped; count++) {
-      if (count === REQUESTS_PER_TURN) {
+      if (count === REQUESTS_PER_SLICE) {
         this.#readLater();
         return;
       }

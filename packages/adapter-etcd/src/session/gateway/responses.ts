@@ -1,5 +1,5 @@
 import { type ServerResponse, STATUS_CODES } from 'node:http';
-import type { Door } from '../../local/door.ts';
+import type { EtcdServer } from '../../local/server.ts';
 import type { RpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 
@@ -19,7 +19,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 };
 
 /** Base64 makes a third more of a request's bytes, and names come on top. */
-export function requestBytesMax({ settings }: Door): number {
+export function requestBytesMax({ settings }: EtcdServer): number {
   return 2 * (settings.requestBytesMax + 512 * 1024);
 }
 

@@ -9,7 +9,7 @@ import {
 } from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { WebSocket, WebSocketServer } from 'ws';
-import type { Door } from '../../local/door.ts';
+import type { EtcdServer } from '../../local/server.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
 import type { RpcError, StreamCall } from '../../wire/call.ts';
 import { refusal } from '../admission.ts';
@@ -29,14 +29,14 @@ import {
 const TOKEN_PROTOCOL = 'Bearer';
 
 /** Lets a server take WebSockets on the gateway's paths, as etcd does. */
-export function acceptWebSockets(server: Server, door: Door, gateway: Gateway): void {
+export function acceptWebSockets(http: Server, server: EtcdServer, gateway: Gateway): void {
   const sockets = new WebSocketServer({
     noServer: true,
-    maxPayload: requestBytesMax(door),
+    maxPayload: requestBytesMax(server),
     handleProtocols: (offered) => offered.has(TOKEN_PROTOCOL) && TOKEN_PROTOCOL,
   });
-  const rules = new HttpRules(door.settings);
-  server.on('upgrade', (request: IncomingMessage, connection: Duplex, head: Buffer) => {
+  const rules = new HttpRules(server.settings);
+  http.on('upgrade', (request: IncomingMessage, connection: Duplex, head: Buffer) => {
     const refuse = (status: string, text: string): void => {
       // The HTTP server no longer listens for errors on an upgraded connection.
       connection.on('error', () => undefined);
@@ -50,17 +50,17 @@ export function acceptWebSockets(server: Server, door: Door, gateway: Gateway): 
     sockets.handleUpgrade(request, connection, head, (socket) => {
       // A frame that breaks the protocol: `ws` closes the connection itself.
       socket.on('error', () => undefined);
-      const call = new SocketCall(socket, request, endpoint, door.ports.scheduler);
+      const call = new SocketCall(socket, request, endpoint, server.ports.scheduler);
       gateway.track(call);
-      answer(door, endpoint, call);
+      answer(server, endpoint, call);
     });
   });
 }
 
-function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
+function answer(server: EtcdServer, { route }: Endpoint, call: SocketCall): void {
   const wantsLeader = call.metadata('hasleader') === 'true';
   if (route.kind === 'bidi') {
-    const refused = refusal(door, route, wantsLeader, undefined);
+    const refused = refusal(server, route, wantsLeader, undefined);
     if (refused === undefined) route.handler(call);
     else call.end(refused);
     return;
@@ -70,7 +70,7 @@ function answer(door: Door, { route }: Endpoint, call: SocketCall): void {
     // Whatever comes behind the one request has no meaning.
     if (asked) return;
     asked = true;
-    const refused = refusal(door, route, wantsLeader, request);
+    const refused = refusal(server, route, wantsLeader, request);
     if (refused !== undefined) call.end(refused);
     else if (route.kind === 'server-stream') route.handler(request, call);
     else route.handler(request, call, (error, response) => call.finish(error, response as object));

@@ -29,7 +29,7 @@ export interface CallContext {
   readonly memory: ConnectionMemory;
 }
 
-const REQUESTS_PER_TURN = 100;
+const REQUESTS_PER_SLICE = 100;
 /** Longer status messages exceed the header limits of clients. */
 const DETAILS_LENGTH_MAX = 1000;
 
@@ -79,19 +79,19 @@ export class GrpcJsCall implements MethodCall {
   runBidi(stream: ServerDuplexStream<Buffer, Buffer>): void {
     this.#stream = stream;
     this.#requests = stream;
-    this.#inTurn(() => this.#method.run(this, undefined));
+    this.#enqueue(() => this.#method.run(this, undefined));
     stream.on('readable', () => this.#scheduleRead());
     stream.on('end', () => this.#scheduleRead());
   }
 
   #runWith(bytes: Buffer): void {
-    this.#inTurn(() => this.#decode(bytes, (request) => this.#method.run(this, request)));
+    this.#enqueue(() => this.#decode(bytes, (request) => this.#method.run(this, request)));
   }
 
   #scheduleRead(): void {
     if (this.#isReadScheduled) return;
     this.#isReadScheduled = true;
-    this.#inTurn(() => {
+    this.#enqueue(() => {
       this.#isReadScheduled = false;
       this.#read();
     });
@@ -101,7 +101,7 @@ export class GrpcJsCall implements MethodCall {
   #read(): void {
     const requests = this.#requests;
     for (let count = 0; requests !== undefined && !this.#isPaused && !this.cancelled; count++) {
-      if (count === REQUESTS_PER_TURN) {
+      if (count === REQUESTS_PER_SLICE) {
         this.#context.peer.shared.scheduler.post(() => this.#scheduleRead());
         return;
       }
@@ -133,7 +133,7 @@ export class GrpcJsCall implements MethodCall {
   }
 
   /** Runs in order, in time slices that all connections share, unless the call has ended. */
-  #inTurn(work: () => void): void {
+  #enqueue(work: () => void): void {
     this.#context.peer.shared.workQueue.run(() => {
       if (this.cancelled) return;
       try {

@@ -22,7 +22,7 @@ export const refusing = (error: RpcError): Method => ({
 
 /** One frame may hold thousands of requests; then others have a turn. A compressed one takes a turn
  * for itself: few bytes may stand for the largest request there is. */
-const REQUESTS_PER_TURN = 100;
+const REQUESTS_PER_SLICE = 100;
 const REFUSED = Symbol('refused');
 
 /** One gRPC call, from its headers to its status, whatever kind it is. */
@@ -222,7 +222,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
         this.#readOn();
         return;
       }
-      if (count >= (this.#reader.isCompressed ? 1 : REQUESTS_PER_TURN)) {
+      if (count >= (this.#reader.isCompressed ? 1 : REQUESTS_PER_SLICE)) {
         this.#peer.shared.scheduler.post(() => this.ready());
         return;
       }

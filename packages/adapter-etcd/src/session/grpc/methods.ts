@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
-import type { Door } from '../../local/door.ts';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import { RpcCount } from '../../local/rpc-counts.ts';
+import type { EtcdServer } from '../../local/server.ts';
 import { type Call, type RpcError, rpcError } from '../../wire/call.ts';
 import type { Route } from '../../wire/route.ts';
 import {
@@ -57,14 +57,14 @@ export class GrpcMethods {
   readonly requestBytesMax: number;
   /** Set by the transport; new streams are then refused. */
   isDraining = false;
-  readonly #door: Door;
+  readonly #server: EtcdServer;
   readonly #monitor: LeaderMonitor;
   readonly #byPath = new Map<string, { readonly route: Route; readonly method: Method }>();
 
-  constructor(door: Door, monitor: LeaderMonitor, routes: readonly Route[]) {
-    this.#door = door;
+  constructor(server: EtcdServer, monitor: LeaderMonitor, routes: readonly Route[]) {
+    this.#server = server;
     this.#monitor = monitor;
-    this.requestBytesMax = door.settings.requestBytesMax + 512 * 1024;
+    this.requestBytesMax = server.settings.requestBytesMax + 512 * 1024;
     for (const route of routes) {
       this.#byPath.set(route.rpc.path, { route, method: this.#method(route) });
     }
@@ -80,9 +80,9 @@ export class GrpcMethods {
 
   #method(route: Route): Method {
     const { rpc } = route;
-    const { txnOperationsMax } = this.#door.settings;
+    const { txnOperationsMax } = this.#server.settings;
     const count = new RpcCount(rpc);
-    this.#door.rpcCounts.set(rpc.path, count);
+    this.#server.rpcCounts.set(rpc.path, count);
     const decode = (bytes: Buffer): unknown => {
       count.receivedBytes += bytes.length;
       return decodeRequest(rpc.request, bytes, partsMax(txnOperationsMax));
@@ -106,7 +106,7 @@ export class GrpcMethods {
       const refused =
         request instanceof NotRead
           ? request.error
-          : refusal(this.#door, route, wantsLeader(call), request);
+          : refusal(this.#server, route, wantsLeader(call), request);
       if (refused === undefined) route.handler(request, call, done);
       else done(refused);
     };
@@ -115,10 +115,10 @@ export class GrpcMethods {
   #stream(route: Exclude<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
     return (call, request) => {
       call.open();
-      const stream = new MessageStream(call, count, this.#door.streams);
+      const stream = new MessageStream(call, count, this.#server.streams);
       const refused = this.isDraining
         ? rpcError('SERVER_STOPPED')
-        : refusal(this.#door, route, wantsLeader(call), request);
+        : refusal(this.#server, route, wantsLeader(call), request);
       if (refused !== undefined) return stream.end(refused);
       if (wantsLeader(call)) stream.cutWithoutLeader(this.#monitor);
       if (route.kind === 'bidi') return route.handler(stream);

@@ -9,9 +9,9 @@ import {
 } from '@lockstep/listener';
 import type { Scheduler } from '@lockstep/model';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
-import type { DoorPorts } from '../../wire/call.ts';
+import type { EtcdPorts } from '../../wire/call.ts';
 
-/** What all connections of a door share. */
+/** What all connections of a server share. */
 export interface Shared {
   /** Requests are begun in slices: thousands fit into what comes at once. */
   readonly workQueue: WorkQueue;
@@ -21,7 +21,7 @@ export interface Shared {
   readonly unread: MemoryBudget;
 }
 
-export function createShared(ports: DoorPorts): Shared {
+export function createShared(ports: EtcdPorts): Shared {
   return {
     scheduler: ports.scheduler,
     workQueue: new WorkQueue(ports),

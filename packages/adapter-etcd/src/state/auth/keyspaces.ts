@@ -5,7 +5,7 @@ import type { Access } from './access.ts';
 import { AuthIndex } from './auth-index.ts';
 import { type AuthRecord, authCodec, type Role, roleKey, type User, userKey } from './records.ts';
 
-/** Users, roles and settings of the etcd door. Their changes take no revision. */
+/** Users, roles and settings of the etcd server. Their changes take no revision. */
 export const AUTH: KeyspaceDefinition<AuthRecord> = {
   id: 17,
   name: 'etcd/auth',

@@ -1,8 +1,8 @@
 import { BinaryWriter, type ByteString, type Revision, writeCommandHead } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
 import { Compare_CompareResult, Compare_CompareTarget, type TxnRequest } from '../gen/rpc.ts';
-import { CommandReply, type Door } from '../local/door.ts';
 import type { Subscriber } from '../local/hub.ts';
+import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
 import { MEMBER } from '../state/auth/records.ts';
@@ -23,7 +23,7 @@ export interface Held {
   readonly entered: Revision;
 }
 
-export interface ContestRequest {
+export interface QueueRequest {
   /** Keys of contenders are `name/` and their lease id in hex. */
   readonly name: ByteString;
   readonly leaseId: bigint;
@@ -64,15 +64,15 @@ export function putOperation(key: ByteString, value: Buffer, lease: bigint): Txn
 
 /** Proposes a transaction of the server's own, in the name of who calls. */
 export function submitTxn(
-  door: Door,
+  server: EtcdServer,
   call: Call,
   request: TxnRequest,
   done: (error: RpcError | undefined, result?: TxnResult) => void,
 ): void {
-  const writer = door.command(ProcedureId.Txn, call);
+  const writer = server.command(ProcedureId.Txn, call);
   writeTxn(writer, request);
   const reply = new CommandReply<TxnResult, TxnResult>(done, (result) => done(undefined, result));
-  door.submit(writer, reply, done);
+  server.submit(writer, reply, done);
 }
 
 /** Calls back once when a key is deleted or events were skipped. */
@@ -106,9 +106,9 @@ class DeletionWatch implements Subscriber {
  * is there, then wait for the deletion of the one key created last before it, and look again.
  * Each waiter watches its predecessor only, so a release wakes one.
  */
-export class Contest {
-  readonly #door: Door;
-  readonly #request: ContestRequest;
+export class QueueEntry {
+  readonly #server: EtcdServer;
+  readonly #request: QueueRequest;
   readonly #call: Call;
   readonly #done: (error: RpcError | undefined, held?: Held) => void;
   readonly key: ByteString;
@@ -121,12 +121,12 @@ export class Contest {
   #watches: DeletionWatch[] = [];
 
   constructor(
-    door: Door,
-    request: ContestRequest,
+    server: EtcdServer,
+    request: QueueRequest,
     call: Call,
     done: (error: RpcError | undefined, held?: Held) => void,
   ) {
-    this.#door = door;
+    this.#server = server;
     this.#request = request;
     this.#call = call;
     this.#done = done;
@@ -140,16 +140,16 @@ export class Contest {
     const { value, leaseId } = this.#request;
     // To wait for others is to see their keys.
     const others = keyRange(this.#prefix, prefixEnd(this.#prefix));
-    const refusal = this.#door.identity.accessOf(this.#call).read(others);
+    const refusal = this.#server.identity.accessOf(this.#call).read(others);
     if (refusal !== undefined) {
       this.#finish(rpcError(refusal));
       return;
     }
     const put = putOperation(this.key, value, leaseId);
-    submitTxn(this.#door, this.#call, ifCreatedAt(this.key, 0, put), (error, result) => {
+    submitTxn(this.#server, this.#call, ifCreatedAt(this.key, 0, put), (error, result) => {
       if (error !== undefined) return this.#finish(error);
       const record = this.#own();
-      this.#entered = this.#door.replica.state.revision;
+      this.#entered = this.#server.replica.state.revision;
       this.#created = result!.succeeded;
       this.#revision = record?.createRevision ?? 0;
       if (this.#call.cancelled) return this.#giveUp();
@@ -158,7 +158,7 @@ export class Contest {
   }
 
   #own(): EtcdRecord | undefined {
-    return this.#door.replica.state.get(ETCD, this.key);
+    return this.#server.replica.state.get(ETCD, this.key);
   }
 
   #proclaimIfNeeded(record: EtcdRecord | undefined): void {
@@ -169,7 +169,7 @@ export class Contest {
       return;
     }
     const put = putOperation(this.key, value, leaseId);
-    submitTxn(this.#door, this.#call, ifCreatedAt(this.key, this.#revision, put), (error) => {
+    submitTxn(this.#server, this.#call, ifCreatedAt(this.key, this.#revision, put), (error) => {
       if (error !== undefined) this.#finish(error);
       else this.#look();
     });
@@ -197,14 +197,14 @@ export class Contest {
     const look = (): void => this.#look();
     // The own key goes with its lease: then there is nothing left to wait for.
     this.#watches = [new DeletionWatch(predecessor, look), new DeletionWatch(this.key, look)];
-    for (const watch of this.#watches) this.#door.hub.add(watch);
+    for (const watch of this.#watches) this.#server.hub.add(watch);
   }
 
   #predecessor(): ByteString | undefined {
     let key: ByteString | undefined;
     let newest = 0;
     const range = keyRange(this.#prefix, prefixEnd(this.#prefix));
-    this.#door.replica.state.range(ETCD, range.from, range.to, (other, record) => {
+    this.#server.replica.state.range(ETCD, range.from, range.to, (other, record) => {
       const { createRevision } = record;
       if (createRevision < this.#revision && createRevision > newest) {
         newest = createRevision;
@@ -216,7 +216,7 @@ export class Contest {
   }
 
   #unwatch(): void {
-    for (const watch of this.#watches) this.#door.hub.remove(watch);
+    for (const watch of this.#watches) this.#server.hub.remove(watch);
     this.#watches = [];
   }
 
@@ -238,6 +238,6 @@ export class Contest {
     const writer = writeCommandHead(new BinaryWriter(64), ProcedureId.DeleteRange, 1, MEMBER);
     const rangeEnd = Buffer.alloc(0);
     writeDelete(writer, { key: keyBytes(this.key), rangeEnd, prevKv: false });
-    this.#door.replica.submit(writer.take());
+    this.#server.replica.submit(writer.take());
   }
 }

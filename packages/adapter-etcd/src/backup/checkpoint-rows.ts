@@ -1,6 +1,6 @@
-import type { FileError, ImageSnapshot } from '@lockstep/model';
+import type { CheckpointSnapshot, FileError } from '@lockstep/model';
 
-export interface ImageRow {
+export interface CheckpointRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -9,13 +9,13 @@ export interface ImageRow {
 const PAGE_BYTES = 32 * 1024;
 
 /** Pages of a view from `key` on. Throws when the image cannot be read. */
-export async function* imageRows(
-  view: ImageSnapshot,
+export async function* checkpointRows(
+  view: CheckpointSnapshot,
   key: Uint8Array,
-): AsyncGenerator<readonly ImageRow[], void> {
+): AsyncGenerator<readonly CheckpointRow[], void> {
   view.seek(key);
   for (;;) {
-    const page = await new Promise<readonly ImageRow[]>((resolve, reject) => {
+    const page = await new Promise<readonly CheckpointRow[]>((resolve, reject) => {
       view.next(PAGE_BYTES, (error: FileError | undefined, records) => {
         if (error === undefined) resolve(records);
         else reject(new Error(error.message));
@@ -27,4 +27,4 @@ export async function* imageRows(
 }
 
 /** Number of the image table that a row belongs to. */
-export const tableOf = ({ key }: ImageRow): number => key[0]! * 256 + key[1]!;
+export const tableOf = ({ key }: CheckpointRow): number => key[0]! * 256 + key[1]!;

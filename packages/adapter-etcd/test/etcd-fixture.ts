@@ -7,13 +7,13 @@ import {
 } from '@grpc/grpc-js';
 import type { Credentials } from '@lockstep/listener';
 import type { Clock, Random } from '@lockstep/model';
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, encodeHello } from '@lockstep/state-machine';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
 import type { WatchCreateRequest, WatchRequest } from '../src/gen/rpc.ts';
-import { type EtcdDoorHandle, etcdExtension, startEtcdDoor } from '../src/index.ts';
+import { type EtcdServerHandle, etcdExtension, startEtcdServer } from '../src/index.ts';
 import type { JwtOptions } from '../src/local/auth/jwt-tokens.ts';
-import type { EtcdDoorSettings } from '../src/local/door.ts';
+import type { EtcdServerSettings } from '../src/local/server.ts';
 import type { MetricsSource } from '../src/session/http.ts';
 import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
 
@@ -45,26 +45,26 @@ class TestClock implements Clock {
 /** The gRPC server of the fixtures that are opened next; `grpc-js.test.ts` changes it. */
 export const transport: { grpc: 'builtin' | 'grpc-js' } = { grpc: 'builtin' };
 
-/** One member without a log, its etcd door on a free port, and a client of the same messages. */
-export class DoorFixture {
-  readonly image: LocalImage;
+/** One member without a log, its etcd server on a free port, and a client of the same messages. */
+export class EtcdFixture {
+  readonly checkpoint: LocalCheckpoint;
   readonly replica: LocalReplica;
-  readonly handle: EtcdDoorHandle;
+  readonly handle: EtcdServerHandle;
   readonly client: Client;
   readonly clock: TestClock;
 
   private constructor(
-    image: LocalImage,
+    checkpoint: LocalCheckpoint,
     replica: LocalReplica,
-    handle: EtcdDoorHandle,
+    handle: EtcdServerHandle,
     clock: TestClock,
   ) {
     this.clock = clock;
-    this.image = image;
+    this.checkpoint = checkpoint;
     this.replica = replica;
     this.handle = handle;
     this.client = new Client(`127.0.0.1:${handle.port}`, credentials.createInsecure(), {
-      // A port may be one that a door before had: what was known of that one says nothing.
+      // A port may be one that a server before had: what was known of that one says nothing.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.max_send_message_length': -1,
       'grpc.max_receive_message_length': -1,
@@ -74,15 +74,15 @@ export class DoorFixture {
   static open(
     options: {
       address?: string;
-      settings?: Partial<EtcdDoorSettings>;
+      settings?: Partial<EtcdServerSettings>;
       metrics?: MetricsSource;
       credentials?: Credentials;
       /** What its hello knows; the cluster is at 1 until that is raised. */
       featureLevel?: number;
       jwt?: JwtOptions;
     } = {},
-  ): Promise<DoorFixture> {
-    const image = new LocalImage();
+  ): Promise<EtcdFixture> {
+    const image = new LocalCheckpoint();
     const stateMachine = createStateMachine({
       extensions: [etcdExtension],
       image,
@@ -107,9 +107,9 @@ export class DoorFixture {
     });
     const replica = createLocalReplica({ stateMachine, image, hello, ...ports });
     return new Promise((resolve, reject) => {
-      startEtcdDoor({ replica, ports, ...transport, ...options, address }, (error, handle) => {
+      startEtcdServer({ replica, ports, ...transport, ...options, address }, (error, handle) => {
         if (error !== undefined) reject(error);
-        else resolve(new DoorFixture(image, replica, handle!, clock));
+        else resolve(new EtcdFixture(image, replica, handle!, clock));
       });
     });
   }

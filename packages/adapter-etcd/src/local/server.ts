@@ -1,9 +1,10 @@
 import type { Audit, IsProtected } from '@lockstep/listener';
 import { ANONYMOUS, BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
-import type { BarrierWaiter, CommandWaiter, Replica, RequestMeter } from '@lockstep/replica';
+import type { CommandWaiter, ReadIndexWaiter, Replica, RequestMeter } from '@lockstep/replica';
+import { readIndex } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { ResponseHeader } from '../gen/rpc.ts';
-import { type Call, type Done, type DoorPorts, type RpcError, rpcError } from '../wire/call.ts';
+import { type Call, type Done, type EtcdPorts, type RpcError, rpcError } from '../wire/call.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
 import { Identity } from './auth/identity.ts';
 import { Passwords } from './auth/passwords.ts';
@@ -18,7 +19,7 @@ import type { RpcCount } from './rpc-counts.ts';
 export { CommandReply } from './command-reply.ts';
 
 /** What etcd sets by flags and a client can notice; defaults are those of etcd 3.6. */
-export interface EtcdDoorSettings {
+export interface EtcdServerSettings {
   /** Reported by Status and /version; clients switch features on by it. */
   readonly version: string;
   readonly requestBytesMax: number;
@@ -45,7 +46,7 @@ export interface EtcdDoorSettings {
   readonly meter?: RequestMeter | undefined;
 }
 
-export const DEFAULT_SETTINGS: EtcdDoorSettings = {
+export const DEFAULT_SETTINGS: EtcdServerSettings = {
   version: '3.6.14',
   requestBytesMax: LIMITS.commandBytesMaxEtcd,
   txnOperationsMax: 128,
@@ -60,11 +61,11 @@ export const DEFAULT_SETTINGS: EtcdDoorSettings = {
   hosts: ['*'],
 };
 
-/** What the services of one member's etcd door share. */
-export class Door {
+/** What the services of one member's etcd server share. */
+export class EtcdServer {
   readonly replica: Replica;
-  readonly ports: DoorPorts;
-  readonly settings: EtcdDoorSettings;
+  readonly ports: EtcdPorts;
+  readonly settings: EtcdServerSettings;
   readonly hub: WatchHub;
   /** By path; gRPC only. */
   readonly rpcCounts = new Map<string, RpcCount>();
@@ -85,8 +86,8 @@ export class Door {
 
   constructor(
     replica: Replica,
-    ports: DoorPorts,
-    settings: EtcdDoorSettings,
+    ports: EtcdPorts,
+    settings: EtcdServerSettings,
     hub: WatchHub,
     tokens: Tokens = new SimpleTokens(replica, ports, settings.authTokenTtlMs),
   ) {
@@ -177,14 +178,19 @@ export class Door {
   }
 
   /** Runs `reached` once local state holds all that was committed before this call. */
-  barrier(
+  readIndex(
     reached: (times: { readonly clusterMs: number; readonly wallMs: number }) => void,
     failed: (error: RpcError) => void,
   ): void {
-    const waiter: BarrierWaiter = {
+    const waiter: ReadIndexWaiter = {
       reached,
       failed: (error) => failed(rpcError(etcdErrorOf(error))),
     };
-    this.replica.barrier(waiter);
+    readIndex(this.replica, waiter);
+  }
+
+  /** @deprecated Use `readIndex`. */
+  barrier(...args: Parameters<EtcdServer['readIndex']>): void {
+    this.readIndex(...args);
   }
 }
