@@ -8,7 +8,7 @@ import { HttpFront } from './session/http.ts';
 export interface ConsulOptions extends ConsulApiOptions, AccessOptions {
   /** `host:port`; port 0 takes a free one. */
   readonly address: string;
-  /** Left out: plain HTTP. */
+  /** Default: plain HTTP. */
   readonly credentials?: Credentials | undefined;
   readonly meter?: RequestMeter;
   /** How long a client may take to send a request. Defaults to a minute. */
@@ -24,11 +24,11 @@ function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOpti
     requestTimeout: receiveTimeoutMs,
     headersTimeout: receiveTimeoutMs,
     connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
-    // A client cannot tell whether a write on a connection that closes just then was applied.
+    // Never close an idle connection: a client could not tell if a racing write was applied.
     keepAliveTimeout: 0,
     keepAlive: true,
     keepAliveInitialDelay: 300_000,
-    // The longest key, with every byte escaped.
+    // Fits the longest key, with every byte escaped.
     maxHeaderSize: 32 * 1024,
   };
 }

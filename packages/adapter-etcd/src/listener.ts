@@ -27,47 +27,50 @@ export interface EtcdServerOptions {
   readonly ports: EtcdPorts;
   /** `host:port`, where port 0 takes a free one, or `unix://PATH`. */
   readonly address: string;
-  /** Left out: plain TCP. */
+  /** Default: plain TCP. */
   readonly credentials?: Credentials | undefined;
   /** More addresses of the same server. */
   readonly others?: readonly EtcdAddress[];
-  /** Where metrics and health are answered, and nothing else. */
+  /** Addresses that serve only metrics and health. */
   readonly metricsAddresses?: readonly EtcdAddress[];
   readonly settings?: Partial<EtcdServerSettings>;
-  /** The server behind gRPC; default: `builtin`. */
+  /** The gRPC implementation. Default: `builtin`. */
   readonly grpc?: 'builtin' | 'grpc-js' | undefined;
   /** Signed tokens instead of simple ones. */
   readonly jwt?: JwtOptions | undefined;
-  /** Text of /metrics; left out, the path is not found. */
+  /** The source of /metrics. Without it, that path returns 404. */
   readonly metrics?: MetricsSource;
 }
 
 export interface EtcdServerHandle {
-  /** The port listened on. */
   readonly port: number;
   counts?(): ClientCounts;
-  /** Takes nothing new, ends streams with etcd's word for a member that stops, and answers what is
-   * in flight; done when the last connection is gone. */
+  /**
+   * Refuses new calls, ends streams with etcd's "server stopped", and answers calls in flight.
+   * Calls `done` when the last connection has closed.
+   */
   drain(done: () => void): void;
-  /** Ends every connection and calls back once nothing of the server is left. */
+  /** Closes every connection, and calls `done` when the server has stopped. */
   close(done: () => void): void;
 }
 
-/** A client that has not shown by then which protocol it speaks is cut off. As long as
- * in etcd, because proxies and pools connect ahead of their first request. */
+/**
+ * A client that sends nothing for this long is disconnected. It is as long as in etcd, because
+ * proxies and pools connect ahead of their first request.
+ */
 const FIRST_BYTES_TIMEOUT_MS = 300_000;
 const IDLE_CHECK_MS = 50;
 /**
- * How a connection begins that is not plain HTTP/1. Gateway paths take POST only: whoever asks for
- * one with GET wants a WebSocket. Node lets no server have a say in which upgrades it takes, and
- * clients offer others (Java's HTTP/2 over plain text), so these connections have their own.
+ * The first bytes of connections that are not plain HTTP/1. Gateway paths take only POST, so a GET
+ * asks for a WebSocket. WebSockets get their own server, because a Node.js server cannot decline an
+ * upgrade, and clients offer other upgrades (Java's HTTP/2 over plain text).
  */
 const BEGINNINGS = { http2: 'PRI', webSocket: 'GET /v3' } as const;
 type Protocol = keyof typeof BEGINNINGS | 'http';
 
 /**
- * Opens the etcd port of one member: gRPC and HTTP/1 on one port, told apart by the first bytes of
- * a connection, as etcd does. Fails with ADDRESS_IN_USE.
+ * Serves gRPC and HTTP/1 on one port. As in etcd, the first bytes of a connection select the
+ * protocol. Fails with ADDRESS_IN_USE.
  */
 export function startEtcdServer(
   options: EtcdServerOptions,
@@ -77,7 +80,7 @@ export function startEtcdServer(
     start(options, GrpcServer, done);
     return;
   }
-  // Loaded only when selected. The callback leaves the promise, so that its errors are thrown.
+  // Loaded only when selected. `start` runs outside the promise, so that its errors are thrown.
   import('./session/grpc-js/server.ts').then(
     ({ GrpcJsServer }) => queueMicrotask(() => start(options, GrpcJsServer, done)),
     (error: Error) =>
@@ -129,13 +132,13 @@ function start(
 }
 
 /**
- * What a TLS client may speak, ours first: gRPC clients offer HTTP/2 only, and whoever offers both
- * (curl, browsers) comes for what is served over HTTP/1.
+ * ALPN protocols in order of preference. gRPC clients offer only HTTP/2. Clients that offer both
+ * (curl, browsers) want the paths that are served over HTTP/1.
  */
 const TLS_PROTOCOLS = ['http/1.1', 'h2'];
 
 interface HttpServers extends Readonly<Record<Exclude<Protocol, 'http2'>, HttpServer>> {
-  /** Knows metrics and health only. */
+  /** Serves only metrics and health. */
   readonly bare: HttpServer;
 }
 
@@ -219,7 +222,7 @@ class Connections {
   }
 }
 
-/** Looks at the first bytes without consuming them; answers once, or the socket goes. */
+/** Peeks at the first bytes. Calls `answer` once, unless the socket fails or times out. */
 function detectProtocol(socket: Socket, answer: (protocol: Protocol) => void): void {
   const giveUp = (): void => void socket.destroy();
   socket.on('error', giveUp);

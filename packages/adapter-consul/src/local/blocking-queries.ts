@@ -31,9 +31,8 @@ export interface Read extends Watch {
   /** ENTRIES or SESSIONS. */
   readonly keyspace: AnyKeyspace;
   indexes(state: StateView): Indexes;
-  /** The reply to it, with these headers. */
   answer(state: StateView, headers: readonly string[]): Reply;
-  /** Called each time that it begins to wait. */
+  /** Called each time the read begins to wait. */
   waits?(): void;
 }
 
@@ -51,7 +50,7 @@ export class BlockingQueries {
   readonly #ports: Ports;
   readonly #slicer: TimeSlicer;
   readonly #open = new Set<Waiting>();
-  /** Those of `#open` that no change has woken. */
+  /** The queries in `#open` that no change has woken. */
   readonly #asleep = new Map<AnyKeyspace, WatchIndex<Waiting>>([
     [ENTRIES, new WatchIndex()],
     [SESSIONS, new WatchIndex()],
@@ -142,7 +141,7 @@ export class BlockingQueries {
     this.#asleep.get(query.read.keyspace)!.delete(query);
   }
 
-  /** "No change" needs a quorum too: a client with short waits would never learn of its loss. */
+  /** A timeout needs a quorum too, or a client with short waits would never notice its loss. */
   #timeOut(query: Waiting): void {
     this.#end(query);
     const answer = (): void => this.#slicer.run(this.#answerNow(query), () => {});
@@ -162,7 +161,7 @@ export class BlockingQueries {
     }
   }
 
-  /** Apply does not wait for the replies. */
+  /** Replies are sent later, so that apply does not wait for them. */
   readonly #wake = (query: Waiting): void => {
     this.#asleep.get(query.read.keyspace)!.delete(query);
     this.#woken.add(query);

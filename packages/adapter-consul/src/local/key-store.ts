@@ -56,7 +56,7 @@ export const consulKeyStore: KeyStore = {
     if (fault === undefined) return 'changed';
     if (fault === 'mirror') return { refused: 'the key shows the holder of a bridged lock' };
     if (fault === 'no-space') return { refused: 'the store is full' };
-    // Of a delete, only the `get` has failed.
+    // A delete of an absent key fails only in its `get`.
     const isDelete = results.at(-1)?.length === 0;
     return fault === 'absent' && isDelete && failures.length === 1 ? 'absent' : 'conflict';
   },

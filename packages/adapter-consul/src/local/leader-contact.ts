@@ -4,7 +4,7 @@ import type { ReadOptions } from '../wire/read-options.ts';
 
 const IN_CONTACT: readonly string[] = ['X-Consul-KnownLeader', 'true', 'X-Consul-LastContact', '0'];
 
-/** Tells the clients of stale reads how old their result may be. */
+/** Reports to clients of stale reads how old their result may be. */
 export class LeaderContact {
   readonly #replica: Replica;
   readonly #clock: Clock;

@@ -19,7 +19,7 @@ import type { ReadOptions } from '../wire/read-options.ts';
  */
 export class TurnRequests {
   readonly #replica: Replica;
-  /** Keys with a request under way. */
+  /** Keys with a request in flight. */
   readonly #asked = new Set<ByteString>();
 
   constructor(replica: Replica) {
@@ -46,7 +46,7 @@ export class TurnRequests {
     const binding = spotAtKey(state, ...holdPlaceOf(key));
     const hold = binding && holdOf(state, key)?.value;
     if (!binding || !hold) return false;
-    // That is how the holder of a Go lock watches its own key.
+    // The holder of a Go lock watches its own key with consistent reads.
     if (consistency === 'consistent' && hold.session !== MIRROR_SESSION) return false;
     if (hasStrictBindings(state) && useLeftMs(state, binding) < (3 / 4) * useLastsMs(state))
       return true;

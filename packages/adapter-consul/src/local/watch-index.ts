@@ -8,7 +8,7 @@ export interface Watch {
 /** Finds the watches of a changed key without looking at any other. */
 export class WatchIndex<W extends Watch> {
   readonly #keys = new Map<ByteString, Set<W>>();
-  /** By the length of the prefix. */
+  /** Grouped by the length of the prefix. */
   readonly #prefixes = new Map<number, Map<ByteString, Set<W>>>();
 
   add(watch: W): void {

@@ -20,7 +20,7 @@ import { type Operation, readOperation, writeOperation } from '../state/operatio
 import { type Evaluation, evaluate } from '../state/verbs.ts';
 import { ProcedureId } from './ids.ts';
 
-/** How far the submitting member had applied the log. */
+/** The applied state of the member that submitted the command. */
 export interface Seen {
   /** 0: the command is never outdated. */
   readonly revision: Revision;
@@ -38,7 +38,7 @@ export interface Txn {
 /** `outdated`: nothing was written. The member submits it again if its client still waits. */
 export type TxnResult = Evaluation | 'outdated';
 
-/** A command that took longer to reach the log may have been given up and repeated elsewhere. */
+/** After this long, the client may have abandoned the command and retried it elsewhere. */
 const LATE_MS = 1000;
 
 export function encodeTxn({ seen, operations }: Txn): Uint8Array {
@@ -53,12 +53,13 @@ export function encodeTxn({ seen, operations }: Txn): Uint8Array {
 }
 
 /**
- * Consul's requests have no numbers, so only its member knows whether a command is still wanted. A
- * release or delete must not end a later acquire, nor a late write undo a newer one.
+ * Consul's requests have no sequence numbers, so only the submitting member knows if a command is
+ * still wanted. A release or delete must not end a later acquire, and a late write must not undo a
+ * newer one.
  */
 function isOutdated(tx: Transaction, seen: Seen, draft: Draft): boolean {
   if (seen.revision === 0) return false;
-  // Cluster time stands still without a leader.
+  // Cluster time does not advance without a leader, so the term is checked too.
   const isLate = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
   for (const key of draft.changedKeys) {
     if (draft.endsHold(key) && holdOf(tx, key)!.modRevision > seen.revision) return true;
@@ -67,7 +68,6 @@ function isOutdated(tx: Transaction, seen: Seen, draft: Draft): boolean {
   return false;
 }
 
-/** What the bridge refuses of a transaction, if anything. */
 function refusalOf(
   tx: Transaction,
   operations: readonly Operation[],
@@ -75,7 +75,7 @@ function refusalOf(
 ): UnservedClaim | undefined {
   const unserved = unservedOperation(tx, operations);
   const failure = failures.find(({ fault }) => fault === 'mirror' || fault === 'evades-bridge');
-  // Below the strict level these fail already, as part of the result.
+  // Below the strict level, these failures are only part of the result.
   if (unserved !== undefined || failure === undefined || !tx.bridge?.isStrict) return unserved;
   const { verb, key } = operations[failure.at]!;
   if (failure.fault !== 'mirror') return claimOn(tx, key, Unserved.Suffix);

@@ -4,21 +4,21 @@ import { FOREIGN_ORIGIN, HttpRules, type Secrets, UNKNOWN_HOST } from '@lockstep
 import { type Query, type Reply, TOKEN_HEADER, textReply } from '../wire/call.ts';
 
 export interface AccessOptions {
-  /** Grants all keys and sessions of this port. Left out: none is needed, and any is ignored. */
+  /** Grants access to all keys and sessions. Without it, clients' tokens are ignored. */
   readonly token?: string | Secrets | undefined;
   readonly corsOrigins?: readonly string[];
-  /** Host names accepted over plain HTTP. Left out: all. */
+  /** Host names accepted over plain HTTP. Default: all. */
   readonly hosts?: readonly string[];
 }
 
-/** Digests have one length, so the comparison does not show that of the token either. */
+/** Digests have a fixed length, so comparing them does not reveal the length of the token. */
 const digestOf = (token: string): Buffer => createHash('sha256').update(token, 'latin1').digest();
 
 const EXPOSED = `X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, ${TOKEN_HEADER}`;
 const OPEN_PATHS = /^\/v1\/(status\/|catalog\/datacenters$)/;
 const NO_HEADERS: readonly string[] = [];
 
-/** Who may use the port. No request on it affects the whole cluster. */
+/** Authenticates requests. No request on this port affects the whole cluster. */
 export class Access {
   readonly #rules: HttpRules;
   readonly #tokens: Secrets | undefined;
@@ -38,7 +38,7 @@ export class Access {
     if (this.#tokens === undefined || isOpen) return undefined;
     const token = tokenOf(request, query);
     if (token === '') return textReply(403, 'Permission denied');
-    // Only a request with an unknown token pays for a look at the file.
+    // Only an unknown token causes a check of the token file.
     if (this.#isAmong(this.#tokens.latest, token)) return undefined;
     return this.#isAmong(this.#tokens.value, token) ? undefined : textReply(403, 'ACL not found');
   }

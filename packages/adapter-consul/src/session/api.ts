@@ -22,10 +22,10 @@ import { putTxn } from './txn.ts';
 type Endpoint = (context: Context, call: Call, rest: ByteString) => void;
 
 interface Route {
-  /** With a final slash, every path that begins so. */
+  /** A path with a final slash matches as a prefix. */
   readonly path: string;
   readonly methods: Readonly<Record<string, Endpoint>>;
-  /** It uses no keys or sessions, and so works at any feature level. */
+  /** The route uses no keys or sessions, so it works at any feature level. */
   readonly isStatus?: true;
 }
 

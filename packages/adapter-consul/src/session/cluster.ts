@@ -1,4 +1,4 @@
-// What clients ask about the cluster before they use keys. A member is a server and its own agent.
+// Status endpoints. A member acts as both a Consul server and its own agent.
 import { type Call, jsonReply } from '../wire/call.ts';
 import { type Context, nodeName } from './context.ts';
 

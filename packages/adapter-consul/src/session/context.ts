@@ -2,7 +2,6 @@ import type { Replica } from '@lockstep/replica';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
 import type { TurnRequests } from '../local/turn-requests.ts';
 
-/** What the endpoints of one member share. */
 export interface Context {
   readonly replica: Replica;
   readonly ports: Ports;
@@ -12,7 +11,7 @@ export interface Context {
   readonly turns: TurnRequests;
 }
 
-/** The member's name stands for the name of Consul's node. */
+/** Consul's node name is the member's name. */
 export function nodeName({ replica }: Context): string {
   return replica.state.members().find(({ id }) => id === replica.member)?.name ?? '';
 }

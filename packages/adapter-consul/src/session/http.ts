@@ -12,7 +12,7 @@ import { Sender } from './send.ts';
 
 /** For the headers and bodies of all requests that are not answered yet. */
 export const REQUESTS_BYTES_MAX = 64 * 1024 * 1024;
-/** Locks and sessions have smaller requests, and pass whatever others send. */
+/** Requests up to this size are always admitted, so that locks and sessions keep working. */
 const SMALL_BYTES = 4096;
 /** Each piece of a body costs a Buffer, however short it is. */
 const CHUNK_BYTES = 256;
@@ -21,14 +21,13 @@ const PIPELINED_MAX = 128;
 
 const BUSY = textReply(429, 'This member is receiving too many large requests. Retry later.');
 
-/** One request, from its headers to its reply. */
 class HttpCall implements Call {
   readonly method: string;
   path = '';
   query: Query = NO_QUERY;
   body = EMPTY_BYTES;
   onAbandoned: (() => void) | undefined = undefined;
-  /** What it takes of REQUESTS_BYTES_MAX. */
+  /** This call's share of REQUESTS_BYTES_MAX. */
   heldBytes = 0;
   begun = NOT_TIMED;
   isAnswered = false;
@@ -54,7 +53,7 @@ class HttpCall implements Call {
 
 /** Turns the requests of a Node.js server into calls, within bounds. */
 export class HttpFront {
-  /** Each reply then closes its connection. */
+  /** While draining, each reply closes its connection. */
   isDraining = false;
   readonly #api: ConsulApi;
   readonly #access: Access;

@@ -4,13 +4,13 @@ import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
 import { chunksOf } from '@lockstep/model';
 import type { Reply } from '../wire/call.ts';
 
-/** A client that reads nothing of a reply for so long is disconnected. */
+/** A client that reads nothing of a reply for this long is disconnected. */
 const STALL_MS = 60_000;
 /** Beyond this, the connection that has waited longest for its client is closed. */
 export const UNREAD_BYTES_MAX = 256 * 1024 * 1024;
 /** A socket's own buffer takes a shorter reply at once. */
 const SHORT_BYTES = 16 * 1024;
-/** What a listed key takes in memory until its piece of the reply is made. */
+/** The memory of a listed key until its piece of the reply is encoded. */
 const ITEM_BYTES = 80;
 
 /** Sends replies, and bounds the memory of those that clients have not read yet. */
@@ -18,7 +18,7 @@ export class Sender {
   readonly #unread = new MemoryBudget(UNREAD_BYTES_MAX);
   readonly #holders = new WeakMap<Socket, BudgetHolder>();
 
-  /** Of a long reply, only the next chunks are in memory, and other work runs between them. */
+  /** A long reply keeps only its next chunks in memory, and other work runs between them. */
   send(response: ServerResponse, reply: Reply, more: readonly string[]): void {
     const { status, body, items = 0 } = reply;
     const headers = [...reply.headers, ...more];
@@ -52,7 +52,6 @@ export class Sender {
     write(first);
   }
 
-  /** The connection is closed. */
   forget(socket: Socket): void {
     const holder = this.#holders.get(socket);
     if (holder !== undefined) this.#unread.hold(holder, 0);

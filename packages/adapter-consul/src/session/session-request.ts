@@ -6,7 +6,7 @@ import { bytesOf, JsonFields, parseJson } from '../wire/json.ts';
 const SECOND = 1_000_000_000n;
 const TTL_NS_MAX = 86_400n * SECOND;
 const LOCK_DELAY_NS_DEFAULT = 15n * SECOND;
-/** A smaller number is a lock-delay in seconds, any other in nanoseconds. */
+/** A lock-delay below this is in seconds, and any other in nanoseconds. */
 const SECONDS_BELOW = 1000n;
 
 /** The only check. It always passes: there is no agent on the client's machine. */

@@ -29,7 +29,7 @@ function sessionJson([id, { value: session, createRevision }]: Listed): string {
   );
 }
 
-/** The version digit keeps it apart from the session of a mirror. */
+/** The UUID version digit ensures that an id never equals MIRROR_SESSION. */
 function newId(random: Random): string {
   const bytes = Buffer.alloc(16);
   random.fill(bytes);
@@ -74,7 +74,7 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
       });
     }
   };
-  // Another member may have created it just now.
+  // The session may be new and not yet applied here, so look again after a read index.
   renew(() =>
     readIndex(replica, {
       reached: () => renew(notFound),

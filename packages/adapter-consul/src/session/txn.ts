@@ -30,7 +30,7 @@ interface OperationError {
   readonly What: string;
 }
 
-/** What a reply has besides its results or errors. Each field begins with a comma. */
+/** Extra headers and JSON fields of a reply. Each field begins with a comma. */
 interface Meta {
   readonly headers: readonly string[];
   readonly fields: string;
@@ -84,7 +84,7 @@ function parseOperations(body: Uint8Array): Operation[] {
   }
 }
 
-/** Its verb is not checked yet. */
+/** The verb is checked later, in `mistakeIn`. */
 function parseOperation(item: unknown): Operation {
   const kinds = new JsonFields(item, 'an operation');
   const other = ['Node', 'Service', 'Check', 'Session'].find((kind) => kinds.get(kind));

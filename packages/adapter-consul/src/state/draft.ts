@@ -5,10 +5,10 @@ import { pairsUnder } from './indexes.ts';
 import { ENTRIES, type Entry, type EntryRecord, leaseOfSession, type Pair } from './keyspaces.ts';
 import { holdPlaceOf } from './locks/recognize.ts';
 
-/** The keys as a transaction's operations have left them so far. Only `commit` writes. */
+/** A transaction's uncommitted view of the keys. Only `commit` writes to the state. */
 export class Draft {
   readonly reader: StateReader;
-  /** Keys that prefixes have been compared with. */
+  /** The number of keys that prefix scans have visited. */
   scanned = 0;
   readonly #revision: Revision;
   /** In the order of the operations. Undefined: deleted. */
@@ -65,7 +65,7 @@ export class Draft {
     if (this.get(key) !== undefined) this.#changes.set(key, undefined);
   }
 
-  /** Whether the key has a holder now, whose grant the commit ends. */
+  /** True if the commit ends the grant of the key's current holder. */
   endsHold(key: ByteString): boolean {
     if (!this.reader.get(ENTRIES, key)?.value.session) return false;
     return !this.get(key)?.value.session || this.#acquired?.get(key) === 'granted';

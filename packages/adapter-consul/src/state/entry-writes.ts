@@ -4,14 +4,14 @@ import { FORGOTTEN } from './indexes.ts';
 import { ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
 import { holdOf, holdPlaceOf } from './locks/recognize.ts';
 
-/** Dropping them all at once wakes a blocking query needlessly at most once per so many deletes. */
+/** Dropping all tombstones wakes queries needlessly, at most once per this many deletes. */
 export const TOMBSTONES_MAX = 10_000;
 
 export function putEntry(tx: Transaction, key: ByteString, entry: Entry): void {
   if (tx.put(ENTRIES, key, entry).version === 1) tx.delete(TOMBSTONES, key);
 }
 
-/** The keys exist. A full store keeps no tombstones, so that a delete always frees space. */
+/** The keys must exist. A full store keeps no tombstones, so a delete always frees space. */
 export function deleteEntries(tx: Transaction, keys: readonly ByteString[]): void {
   if (keys.length === 0) return;
   for (const key of keys) tx.delete(ENTRIES, key);
@@ -21,13 +21,13 @@ export function deleteEntries(tx: Transaction, keys: readonly ByteString[]): voi
   } else for (const key of keys) tx.put(TOMBSTONES, key, tx.revision);
 }
 
-/** Shows held keys as free, or deletes them. Their holds are the caller's to end. */
+/** Marks held keys as free, or deletes them. The caller must end their holds. */
 export function vacate(tx: Transaction, keys: readonly ByteString[], deletes: boolean): void {
   if (deletes) deleteEntries(tx, keys);
   else for (const key of keys) putEntry(tx, key, { ...tx.get(ENTRIES, key)!.value, session: '' });
 }
 
-/** Ends a holder's hold as the end of its session would, or a mirror or a lock-delay, at once. */
+/** Ends a hold, mirror or lock-delay at once. The key is treated as when its session ends. */
 export function breakHold(tx: Transaction, key: ByteString): void {
   const hold = holdOf(tx, key)?.value;
   if (hold === undefined) return;

@@ -3,11 +3,11 @@ import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyspaceDefinition, LiveRecord, StateReader } from '@lockstep/state-machine';
 import { ENTRIES, type Pair, TOMBSTONES } from './keyspaces.ts';
 
-/** The tombstone that stands for all that were dropped. */
+/** The key of the tombstone that replaces all dropped tombstones. */
 export const FORGOTTEN = '';
 
 export interface Indexes {
-  /** What the client is told. Clients reject 0. */
+  /** The index reported to the client. Clients reject 0. */
   readonly index: Revision;
   /** The result has not changed after this revision. */
   readonly changedAt: Revision;

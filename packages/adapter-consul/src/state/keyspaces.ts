@@ -73,7 +73,7 @@ export const TOMBSTONES: KeyspaceDefinition<Revision> = {
   },
 };
 
-/** Its texts are UTF-8, as the client gave them. */
+/** Texts are UTF-8, as the client sent them. */
 export interface Session {
   readonly name: ByteString;
   readonly node: ByteString;
@@ -117,14 +117,14 @@ export function leaseOfSession(reader: StateReader, id: ByteString): LeaseHandle
 }
 
 /**
- * Exists while a key cannot be acquired, so its record's token is the fencing token. A holder's is
- * attached to the session's lease, and a lock-delay has a deadline.
+ * A hold exists while a key cannot be acquired, so its record's token is the fencing token. A
+ * holder's hold is attached to the session's lease. A lock-delay has a deadline instead.
  */
 export interface Hold {
   /** Empty during a lock-delay. */
   readonly session: ByteString;
   readonly since: ClusterTimeMs;
-  /** Of a bridge's mirror: the key did not exist before, and ends with the mirror. */
+  /** For a bridge's mirror: the mirror created the key, so the key is deleted with it. */
   readonly ownsEntry: boolean;
 }
 
@@ -157,7 +157,7 @@ const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
 export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds');
 export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds');
 
-/** Never written. A restore counts as a change of every keyspace, so its last revision is that. */
+/** Never written. A restore touches every keyspace, so this one records the last restore. */
 export const RESTORES: KeyspaceDefinition<undefined> = {
   ...TABLE,
   id: FIRST_TABLE + 5,

@@ -6,7 +6,7 @@ import {
   EMPTY_BYTES,
 } from '@lockstep/model';
 
-/** A verb's position is stored in the log. Those from `get` on write nothing. */
+/** The log stores a verb's position. The verbs from `get` on write nothing. */
 export const VERBS = [
   'set',
   'cas',

@@ -4,7 +4,7 @@ import { type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.t
 import { evadesBridge, holdOf, MIRROR_SESSION } from './locks/recognize.ts';
 import type { Operation } from './operation.ts';
 
-/** A transaction may begin no further scan of a prefix after so many keys. */
+/** After scanning this many keys, a transaction may begin no further prefix scan. */
 export const SCANNED_KEYS_MAX = 100_000;
 
 export type Fault =
@@ -30,7 +30,7 @@ export interface Failure {
   readonly found: EntryRecord | undefined;
 }
 
-/** With any failure, nothing is to be written. */
+/** If any operation failed, nothing may be written. */
 export interface Evaluation {
   /** One list for each operation that succeeded. */
   readonly results: readonly (readonly Pair[])[];
@@ -96,7 +96,7 @@ function run(draft: Draft, one: Operation, found: EntryRecord | undefined): Resu
 const grows = ({ value }: Operation, found: EntryRecord | undefined): boolean =>
   found === undefined || value.length > found.value.value.length;
 
-/** Locks are advisory: the holder stays. As in Consul, `lockIndex` starts again. */
+/** Locks are advisory, so the holder stays. As in Consul, `lockIndex` is reset. */
 function set(draft: Draft, one: Operation, found: EntryRecord | undefined): Result {
   const { key, value, flags } = one;
   const session = found?.value.session ?? '';

@@ -2,28 +2,27 @@ import { jsonArray } from './json.ts';
 
 export type Query = ReadonlyMap<string, string>;
 
-/** One HTTP request whose body has arrived, whatever carries it. */
+/** A complete HTTP request, independent of the transport. */
 export interface Call {
   readonly method: string;
   /** Decoded, one character for each byte. */
   readonly path: string;
   readonly query: Query;
   readonly body: Uint8Array;
-  /** The client has closed its connection. */
   readonly isAbandoned: boolean;
   /** Called if the client closes its connection before the reply. */
   onAbandoned: (() => void) | undefined;
-  /** At most once. */
+  /** Call at most once. */
   reply(reply: Reply): void;
 }
 
 export interface Reply {
   readonly status: number;
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly headers: readonly string[];
-  /** Pieces are made as the client reads them. */
+  /** An iterable body is encoded piece by piece, as the client reads it. */
   readonly body: string | Uint8Array | Iterable<string>;
-  /** How many keys or sessions such pieces keep in memory. */
+  /** The number of keys or sessions that an iterable body keeps in memory. */
   readonly items?: number;
 }
 

@@ -11,7 +11,7 @@ const NANOSECONDS: Readonly<Record<string, bigint>> = {
 
 const LENGTH_MAX = 100;
 
-/** A Go duration such as `1m30s` or `9.5s`, in nanoseconds. Undefined if it is none. */
+/** Parses a Go duration such as `1m30s` or `9.5s` into nanoseconds. Undefined if invalid. */
 export function parseDuration(text: string): bigint | undefined {
   const unsigned = text.replace(/^[+-]/, '');
   if (unsigned === '0') return 0n;

@@ -7,7 +7,7 @@ import {
 } from '@lockstep/model';
 
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
-/** The only field of an object that stands for an integer too long for a double. */
+/** An integer too long for a double is wrapped in an object with only this field. */
 const DIGITS = '\0digits';
 
 /** Keeps long integers exact for `JsonFields.integer`. Throws SyntaxError. */
@@ -38,7 +38,7 @@ export class JsonFields {
     return this.#fields.get(name.toLowerCase());
   }
 
-  /** Refuses any field but these, which are in lower case. */
+  /** Refuses fields that are not in `names`, which must be lower case. */
   allowOnly(names: readonly string[]): void {
     const unknown = [...this.#fields.keys()].find((name) => !names.includes(name));
     if (unknown !== undefined) throw new SyntaxError(`unknown field ${JSON.stringify(unknown)}`);
@@ -68,14 +68,13 @@ export class JsonFields {
 
 const NOT_ASCII = /[\u0080-\uffff]/;
 
-/** The UTF-8 of a text. */
+/** Encodes as UTF-8. */
 export const bytesOf = (text: string): ByteString =>
   NOT_ASCII.test(text) ? toByteString(utf8Bytes(text)) : text;
 
 export const textOf = (bytes: ByteString): string =>
   NOT_ASCII.test(bytes) ? utf8Text(fromByteString(bytes)) : bytes;
 
-/** Bytes in quotation marks, for a message. */
 export const quoted = (bytes: ByteString): string => JSON.stringify(textOf(bytes));
 
 const NEEDS_NO_ESCAPE = /^[ !#-%'-;=?-[\]-~]*$/;
@@ -94,7 +93,6 @@ export function jsonString(bytes: ByteString): string {
   return bytesOf(text) === bytes ? json : json.replace(/\ufffd/g, escaped);
 }
 
-/** A JSON array in pieces. */
 export function* jsonArray<T>(items: Iterable<T>, json: (item: T) => string): Iterable<string> {
   let separator = '';
   yield '[';

@@ -2,7 +2,7 @@ import { JSON_TYPE, type Reply } from './call.ts';
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^"[\]{},:]+/g;
 
-/** The reply as `?pretty` asks for it. Parsing its JSON would round the flags. */
+/** Indents a reply for `?pretty`. Parsing its JSON would round the flags. */
 export function pretty(reply: Reply): Reply {
   const { headers, body } = reply;
   if (headers[1] !== JSON_TYPE[1] || body instanceof Uint8Array) return reply;

@@ -17,7 +17,7 @@ export function parseTarget(target: string): { path: ByteString; query: Query } 
   return { path, query: mark < 0 ? NO_QUERY : parseQuery(target.slice(mark + 1)) };
 }
 
-/** Values are bytes, like keys. Of a repeated name, the first value counts. */
+/** Values are bytes, like keys. If a name is repeated, its first value is used. */
 function parseQuery(text: string): Query {
   const query = new Map<string, string>();
   for (const pair of text.replaceAll('+', ' ').split('&')) {

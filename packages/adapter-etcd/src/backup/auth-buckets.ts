@@ -18,13 +18,13 @@ import type { BucketRow } from './bolt-page.ts';
 import type { BoltReader } from './bolt-reader.ts';
 
 /**
- * Users, roles and whether they count, as etcd keeps them: authpb.User is name 1, bcrypt hash 2,
- * roles 3 and options 4 (no password 1); authpb.Role is name 1 and permissions 2.
+ * Users, roles and auth settings in etcd's format. Fields of authpb.User: name 1, bcrypt hash 2,
+ * roles 3, options 4 (no password 1). Fields of authpb.Role: name 1, permissions 2.
  */
 export function authBuckets(
   state: StateReader,
 ): Record<'auth' | 'authRoles' | 'authUsers', readonly BucketRow[]> {
-  // The record, not the index made of it: a state read out of a view has no indexes.
+  // Read the record: a state loaded from a checkpoint view has no indexes.
   const settings = state.get(AUTH, SETTINGS_KEY)?.value as AuthSettings | undefined;
   const { enabled, revision } = settings ?? INITIAL_SETTINGS;
   const revisionBytes = Buffer.alloc(8);
@@ -61,13 +61,13 @@ function encodeRole(name: ByteString, { permissions }: Role): Uint8Array {
   return writer.finish();
 }
 
-/** The records that an etcd database's users and roles become. */
+/** Converts the users and roles of an etcd database to records. */
 export function authRecords(file: BoltReader): ImportedRecord<AuthRecord>[] {
   const records: [ByteString, AuthRecord][] = [];
   let { lastPrincipal } = INITIAL_SETTINGS;
   for (const [name, value] of file.rows('authUsers')) {
     const fields = fieldsOf(value);
-    // An empty hash is that of a user without a password.
+    // A user without a password has an empty hash.
     const password = toByteString(fields.find(([field]) => field === 2)?.[1] ?? new Uint8Array(0));
     const roles = fields.filter(([field]) => field === 3).map(([, role]) => toByteString(role));
     const principal = ++lastPrincipal;
@@ -95,7 +95,7 @@ export function authRecords(file: BoltReader): ImportedRecord<AuthRecord>[] {
   return records.map(([key, value]) => ({ key, sub: 0, record: { ...FIRST, value } }));
 }
 
-/** Their keyspace counts no revisions. */
+/** The auth keyspace has no revisions. */
 const FIRST = { createRevision: 1, modRevision: 1, version: 1, lease: 0 };
 
 function permissionOf(bytes: Uint8Array): Permission {
@@ -103,7 +103,7 @@ function permissionOf(bytes: Uint8Array): Permission {
   return { type: permType, key: toByteString(key), rangeEnd: toByteString(rangeEnd) };
 }
 
-/** Fields of a message that are bytes, with their numbers. */
+/** The length-delimited fields of a protobuf message, with their numbers. */
 function fieldsOf(message: Uint8Array): [number, Uint8Array][] {
   const reader = new BinaryReader(message);
   const fields: [number, Uint8Array][] = [];

@@ -1,7 +1,7 @@
 /**
- * Pages of a bbolt file, the format in which etcd keeps and hands out its data: little-endian, a
- * header of 16 bytes (number u64, flags u16, count u16, further pages u32), then one element of 16
- * bytes per entry, then their keys and values.
+ * Pages of a bbolt file, etcd's storage and snapshot format. Numbers are little-endian. A page has
+ * a 16-byte header (number u64, flags u16, count u16, overflow pages u32), then one 16-byte element
+ * per entry, then the keys and values.
  */
 export const PAGE_BYTES = 4096;
 export const HEADER_BYTES = 16;
@@ -9,21 +9,21 @@ export const ELEMENT_BYTES = 16;
 
 export const PageFlag = { Branch: 1, Leaf: 2, Meta: 4, Freelist: 16 } as const;
 
-/** Flag of a leaf element whose value says where a bucket's own tree is. */
+/** Flags a leaf element whose value is the header of a bucket. */
 export const BUCKET_ELEMENT = 1;
 
 export const MAGIC = 0xed0cdaed;
 export const VERSION = 2;
-/** Where the fields of a meta page begin, and its checksum over all before it. */
+/** Offset of the checksum within a meta page's fields. It covers the fields before it. */
 export const META_CHECKSUM_AT = 56;
 
-/** Metas 0 and 1, then the list of free pages, which is empty. Trees begin behind them. */
+/** Pages 0 and 1 are the meta pages, and page 2 is the empty freelist. */
 export const FIRST_TREE_PAGE = 3;
 
 export interface Element {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Of a branch: the page below. */
+  /** In a branch: the child page. */
   readonly page: number;
   readonly isBucket: boolean;
 }
@@ -35,7 +35,7 @@ export function pagesFor(bytes: number): number {
   return Math.ceil(bytes / PAGE_BYTES);
 }
 
-/** One page, or several in a row when an element is larger than one. */
+/** One page, with overflow pages if an element does not fit. */
 export function treePage(
   number: number,
   isLeaf: boolean,
@@ -49,7 +49,7 @@ export function treePage(
   elements.forEach((element, i) => {
     const at = HEADER_BYTES + i * ELEMENT_BYTES;
     const { key, value } = element;
-    // Where the key is, counted from the element itself.
+    // The key's offset is relative to its element.
     const position = data - at;
     if (isLeaf) {
       page.writeUInt32LE(element.isBucket ? BUCKET_ELEMENT : 0, at);
@@ -68,7 +68,7 @@ export function treePage(
   return page;
 }
 
-/** The pages before the trees of a file of `pages` pages whose top bucket is at `root`. */
+/** The meta and freelist pages of a file with `pages` pages and its top bucket at `root`. */
 export function headPages(pages: number, root: number): Buffer {
   const head = Buffer.alloc(FIRST_TREE_PAGE * PAGE_BYTES);
   for (const number of [0, 1]) {
@@ -81,7 +81,7 @@ export function headPages(pages: number, root: number): Buffer {
     writeU64(meta, root, 16);
     writeU64(meta, FIRST_TREE_PAGE - 1, 32);
     writeU64(meta, pages, 40);
-    // The transaction that wrote it; the higher of the two counts.
+    // The transaction id. Readers use the meta page with the higher one.
     writeU64(meta, number, 48);
     meta.writeBigUInt64LE(fnv64(meta.subarray(0, META_CHECKSUM_AT)), META_CHECKSUM_AT);
   }

@@ -12,7 +12,7 @@ import {
 /** Reads `length` bytes of a file at `offset`; fewer at its end. */
 export type ReadAt = (offset: number, length: number) => Buffer;
 
-/** A file that is no bbolt database, or a damaged one. */
+/** The file is damaged, or is not a bbolt database. */
 export class BoltFormatError extends Error {
   override name = 'BoltFormatError';
 }
@@ -20,20 +20,19 @@ export class BoltFormatError extends Error {
 export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 const META_BYTES = META_CHECKSUM_AT + 8;
-/** Pages of other machines are larger: the second meta page is looked for at each of these. */
+/** The page size varies by machine, so the second meta page is tried at each of these offsets. */
 const PAGE_SIZES = Array.from({ length: 8 }, (_, i) => 1024 << i);
-/** No tree is higher. */
 const HEIGHT_MAX = 32;
 
 interface Meta {
   readonly pageBytes: number;
   readonly root: number;
-  /** All of the file. */
+  /** The number of pages in the file. */
   readonly pages: number;
   readonly transaction: bigint;
 }
 
-/** Reads the buckets of a bbolt file row by row. Whatever does not fit throws BoltFormatError. */
+/** Reads the buckets of a bbolt file row by row. Throws BoltFormatError on malformed data. */
 export class BoltReader {
   readonly #read: ReadAt;
   readonly #meta: Meta;
@@ -47,18 +46,18 @@ export class BoltReader {
     this.#meta = newest;
   }
 
-  /** Rows of a top bucket in order of their keys, none when there is no such bucket. */
+  /** The rows of a top-level bucket in key order. A missing bucket has none. */
   *rows(bucket: string): Generator<BoltRow> {
     for (const { key, value, isBucket } of this.#tree(this.#meta.root)) {
       if (!isBucket || key.toString('latin1') !== bucket) continue;
       const root = toNumber(value, 0);
-      // A small bucket is written into its own place.
+      // A small bucket is stored inline, after its header.
       yield* ascending(root === 0 ? elements(value.subarray(16)) : this.#tree(root));
       return;
     }
   }
 
-  /** A damaged tree may name pages again and again: it is read no further than the file is long. */
+  /** A damaged tree may have cycles, so no more pages are read than the file has. */
   #tree(root: number): Generator<LeafElement> {
     return this.#below(root, 0, { pages: this.#meta.pages });
   }
@@ -94,7 +93,7 @@ export class BoltReader {
   }
 }
 
-/** Rows in the order in which a bucket has them: none twice. */
+/** Checks that keys are strictly ascending. */
 function* ascending(found: Iterable<LeafElement>): Generator<BoltRow> {
   let last: Buffer | undefined;
   for (const { key, value } of found) {

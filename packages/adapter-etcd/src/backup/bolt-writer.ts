@@ -10,25 +10,25 @@ import {
   treePage,
 } from './bolt-page.ts';
 
-/** Takes the pages of a file in their order; `bytes` makes them, for those who want them. */
+/** Receives the pages of a file in order. A page is encoded only if the sink calls `bytes`. */
 export type PageSink = (bytes: () => Buffer) => void;
 
 /**
- * Writes a bbolt file from front to back, bucket after bucket, each in ascending order of its keys.
- * The first page says how many pages there are, so that a file is written twice: once to count.
+ * Writes a bbolt file sequentially, bucket by bucket, with keys in ascending order. The first page
+ * holds the page count, so a file takes two passes: the first only counts.
  */
 export class BoltWriter {
   readonly #sink: PageSink;
   readonly #buckets: { readonly name: string; readonly root: number }[] = [];
   #next = FIRST_TREE_PAGE;
 
-  /** `pages` is what `finish` of the count gave; 0 while counting. */
+  /** `pages` is the result of `finish` in the counting pass, and 0 during that pass. */
   constructor(sink: PageSink, pages: number) {
     this.#sink = sink;
     sink(() => headPages(pages, pages - 1));
   }
 
-  /** Begins a bucket; it is there once its tree is finished. */
+  /** The bucket is added to the file when its tree is finished. */
   bucket(name: string): BoltTree {
     return new BoltTree(this, (root) => this.#buckets.push({ name, root }));
   }
@@ -45,7 +45,7 @@ export class BoltWriter {
     return this.#next;
   }
 
-  /** Returns the number that the page got. */
+  /** Returns the page's number. */
   page(isLeaf: boolean, elements: readonly Element[], bytes: number): number {
     const number = this.#next;
     this.#next += pagesFor(bytes);
@@ -98,7 +98,7 @@ class BoltTree {
     return page;
   }
 
-  /** The lowest level that has one page ends the tree. */
+  /** The root is the lowest level that has a single page. */
   finish(): void {
     for (let height = 0; ; height++) {
       const root = this.#flush(height);

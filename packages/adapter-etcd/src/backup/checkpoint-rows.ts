@@ -5,10 +5,10 @@ export interface CheckpointRow {
   readonly value: Uint8Array;
 }
 
-/** Read in one go: a few milliseconds of work between turns of the member. */
+/** One page takes a few milliseconds to process, so other work is not delayed. */
 const PAGE_BYTES = 32 * 1024;
 
-/** Pages of a view from `key` on. Throws when the image cannot be read. */
+/** Yields pages of rows from `key` on. Throws if the checkpoint cannot be read. */
 export async function* checkpointRows(
   view: CheckpointSnapshot,
   key: Uint8Array,
@@ -26,5 +26,4 @@ export async function* checkpointRows(
   }
 }
 
-/** Number of the image table that a row belongs to. */
 export const tableOf = ({ key }: CheckpointRow): number => key[0]! * 256 + key[1]!;

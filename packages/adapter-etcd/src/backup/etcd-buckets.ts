@@ -7,14 +7,14 @@ import { authBuckets } from './auth-buckets.ts';
 import type { BucketRow } from './bolt-page.ts';
 import { revisionKey } from './revision-key.ts';
 
-/** Every bucket of an etcd file but `key`, as the state has them; rows in no order. */
+/** Every bucket of an etcd file except `key`. Rows are unordered. */
 export function* stateBuckets(
   state: StateView,
 ): Sliced<Readonly<Record<string, readonly BucketRow[]>>> {
   return {
     alarm: [],
     ...authBuckets(state),
-    // Whoever restores it decides the cluster's version anew.
+    // The restoring cluster decides its own version.
     cluster: [],
     lease: yield* leaseRows(state),
     members: state.members().map(memberRow),
@@ -33,14 +33,14 @@ function metaRows(state: StateView): BucketRow[] {
   const compacted = state.compactedRevision(ETCD);
   if (compacted === 0) return rows;
   rows.push([utf8Bytes('scheduledCompactRev'), revisionKey(compacted, 0)]);
-  // While versions are still being removed, whoever restores the file goes on with that.
+  // If a compaction is still running, the restoring server finishes it.
   if (!state.compacting(ETCD)) {
     rows.push([utf8Bytes('finishedCompactRev'), revisionKey(compacted, 0)]);
   }
   return rows;
 }
 
-/** Seconds are rounded up: never early. */
+/** Seconds are rounded up, so that no lease ends early. */
 function leaseRows(state: StateView): Sliced<BucketRow[]> {
   return mapSliced(state.eachLease(LeaseKind.Etcd), ({ id, ttlMs, deadline }): BucketRow => {
     const left = Math.max(1, Math.ceil((deadline - state.time) / 1000));
@@ -62,7 +62,7 @@ function memberRow(member: MemberRecord): BucketRow {
     name,
     clientURLs,
   });
-  // An id can be larger than a number that JSON.stringify writes.
+  // JSON.stringify cannot write a 64-bit id exactly.
   return [utf8Bytes(ID.toString(16)), utf8Bytes(`{"id":${ID},${text.slice(1)}`)];
 }
 

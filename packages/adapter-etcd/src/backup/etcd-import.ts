@@ -23,14 +23,13 @@ import { ETCD, type EtcdValue, etcdValue } from '../state/keyspace.ts';
 import { authRecords } from './auth-buckets.ts';
 import type { BoltReader } from './bolt-reader.ts';
 
-/** What an etcd database holds, in numbers. */
 export interface EtcdContents {
   readonly revision: Revision;
   readonly keys: number;
   readonly leases: number;
 }
 
-/** Where the newest version of each live key stands among all versions. */
+/** The positions, among all versions, of the newest version of each live key. */
 interface Newest {
   readonly positions: ReadonlySet<number>;
   readonly revision: Revision;
@@ -51,7 +50,7 @@ function findNewest(file: BoltReader): Newest {
   for (const [version, value] of file.rows('key')) {
     revision = Math.max(revision, readRevision(version));
     const key = toByteString(KeyValue.decode(value).key);
-    // The empty key marks a revision, in files of ours and of etcdutl's `--bump-revision`.
+    // The empty key only marks a revision. Lockstep and etcdutl's `--bump-revision` write it.
     if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
     else newest.set(key, position);
     position++;
@@ -79,15 +78,15 @@ function readRevision(bytes: Buffer): Revision {
 }
 
 /**
- * Commands that bring leases and live keys of an etcd database into a fresh state, to be applied
- * one after the other. Revisions and versions stay; a lease gets its full time again, as in etcd.
- * Whoever logged in must do so again.
+ * Commands that import the leases and live keys of an etcd database into a fresh state, in order.
+ * Revisions and versions are kept. As in etcd, each lease gets its full TTL again. Clients must
+ * authenticate again.
  */
 export function* importCommands(file: BoltReader, state: StateReader): Generator<Uint8Array> {
   yield encodeImport(AUTH, authRecords(file));
   for (const [, lease] of file.rows('lease')) {
     const { id, ttlSeconds } = readLease(lease);
-    // Users count from the first command on: then nobody else may do this.
+    // The first command may have enabled authentication, so grant as the member.
     const writer = writeCommandHead(new BinaryWriter(32), ProcedureId.LeaseGrant, 1, MEMBER);
     writeLeaseGrant(writer, id, ttlSeconds);
     yield writer.take();

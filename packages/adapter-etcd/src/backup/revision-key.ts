@@ -7,7 +7,7 @@ import { encodeMessage } from '../wire/rpc.ts';
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
 
-/** A key of etcd's bucket `key`: revision, underscore, place in it, and a `t` when it deletes. */
+/** A key in etcd's bucket `key`: revision, underscore, sub-revision, and `t` for a delete. */
 export function revisionKey(revision: Revision, sub: number, isTombstone = false): Buffer {
   const key = Buffer.alloc(isTombstone ? 18 : 17);
   key.writeBigUInt64BE(BigInt(revision));
@@ -17,7 +17,7 @@ export function revisionKey(revision: Revision, sub: number, isTombstone = false
   return key;
 }
 
-/** What stands under it: a whole KeyValue, of a tombstone the key alone. */
+/** A value in etcd's bucket `key`: a KeyValue, which has only the key for a tombstone. */
 export function revisionValue(
   key: ByteString,
   record: LiveRecord<EtcdValue> | undefined,

@@ -22,7 +22,7 @@ import { type CheckpointRow, checkpointRows, tableOf } from './checkpoint-rows.t
 import { stateBuckets } from './etcd-buckets.ts';
 import { revisionKey, revisionValue } from './revision-key.ts';
 
-/** Tables of the machine's own that hold something of what etcd keeps. */
+/** The system tables that an etcd snapshot needs. */
 const SYSTEM_TABLES: readonly number[] = [
   Table.Meta,
   Table.Keyspaces,
@@ -32,15 +32,14 @@ const SYSTEM_TABLES: readonly number[] = [
   Table.RemovedMembers,
 ];
 
-/** Takes buckets one after the other, each in ascending order of its keys. */
+/** Receives buckets in sequence, each with its keys in ascending order. */
 export interface BucketSink {
   bucket(name: string): { add(key: Uint8Array, value: Uint8Array): void; finish(): void };
 }
 
 /**
- * Gives a view of the image as etcd would keep it: every version of every key, and what
- * `stateBuckets` names. Reads the view row by row, so that memory does not grow with the store;
- * `pause` is waited for in between.
+ * Writes a checkpoint view as etcd's buckets: every version of every key, and `stateBuckets`. Reads
+ * row by row, so that memory does not grow with the store. Awaits `pause` between pages.
  */
 export async function writeBuckets(
   view: CheckpointSnapshot,
@@ -65,8 +64,8 @@ export async function writeBuckets(
     }
     await pause();
   }
-  // etcd goes on behind the last revision it finds. Where other protocols have written since, a
-  // deletion of the empty key, which cannot exist, says how far this store is.
+  // etcd resumes after the last revision that it finds. If other protocols have written since,
+  // record the current revision as a deletion of the empty key, which cannot exist.
   if (newest < state.revision) {
     keys.add(revisionKey(state.revision, 0, true), revisionValue('', undefined));
   }
@@ -92,7 +91,7 @@ function* writeStateBuckets(state: StateMachine, sink: BucketSink): Sliced<void>
   }
 }
 
-/** Versions of etcd keys in a view, in the order in which they were made. */
+/** The versions of etcd keys in a view, in revision order. */
 export async function* versionPages(
   view: CheckpointSnapshot,
   checker: Pick<StateMachine, 'checkRow'>,
@@ -109,7 +108,7 @@ export async function* versionPages(
 
 const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table & 255);
 
-/** All but the versions of keys: a machine that holds the small tables of the view. */
+/** Loads the view's small tables into a state machine, without the versions of keys. */
 async function readState(view: CheckpointSnapshot, extension: Extension): Promise<StateMachine> {
   const state = emptyState(extension);
   const tables = new Set(extension.keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
@@ -132,7 +131,7 @@ async function readState(view: CheckpointSnapshot, extension: Extension): Promis
   return state;
 }
 
-/** Enough to verify rows. */
+/** A state machine that is sufficient to verify rows. */
 export function emptyState(extension: Extension): StateMachine {
   return createStateMachine({
     extensions: [extension],

@@ -1,18 +1,17 @@
-/** How often a client may still do what costs it little and a member much. */
+/** A token bucket for actions that are cheap for a client and expensive for the member. */
 export class Allowance {
   readonly #max: number;
   readonly #perSecond: number;
   #left: number;
   #atMs = performance.now();
 
-  /** So many at once, and so many more each second. */
   constructor(max: number, perSecond: number) {
     this.#max = max;
     this.#perSecond = perSecond;
     this.#left = max;
   }
 
-  /** False when it was one too many. */
+  /** False if the limit is exceeded. */
   take(): boolean {
     const nowMs = performance.now();
     const more = ((nowMs - this.#atMs) * this.#perSecond) / 1000;

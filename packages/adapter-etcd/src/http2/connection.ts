@@ -25,15 +25,15 @@ const { protocolError, frameSizeError, flowControlError, enhanceYourCalm } = Err
 const EMPTY = Buffer.alloc(0);
 const SETTING_BYTES = 6;
 const PING_BYTES = 8;
-/** Of a stream's priority, which nobody asks for. */
+/** The length of a stream's priority, which is ignored. */
 const PRIORITY_BYTES = 5;
-/** The ping between the two farewells of a connection. */
+/** The ping between the two GOAWAY frames of a graceful shutdown. */
 const DRAINING = Buffer.from('draining');
 /** The ping with which grpc-go measures bandwidth, to size its windows. */
 const PROBE = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
 const PROBE_ANSWER = frame(FrameType.ping, Flag.ack, 0, PROBE);
 
-/** Bodies that have one length only. */
+/** Frame types whose body has a fixed length. */
 const LENGTHS: Readonly<Record<number, number>> = {
   [FrameType.priority]: PRIORITY_BYTES,
   [FrameType.reset]: 4,
@@ -41,7 +41,7 @@ const LENGTHS: Readonly<Record<number, number>> = {
   [FrameType.windowUpdate]: 4,
 };
 
-/** A header block whose frames have not all come. */
+/** A header block that still waits for CONTINUATION frames. */
 interface OpenBlock {
   readonly streamId: number;
   readonly isLast: boolean;
@@ -49,8 +49,8 @@ interface OpenBlock {
 }
 
 /**
- * The server's end of an HTTP/2 connection (RFC 9113), on a socket that somebody else accepted.
- * Whatever comes ends in an answer or in the end of this connection, never in an error thrown.
+ * The server side of an HTTP/2 connection (RFC 9113), on an accepted socket. Invalid input gets an
+ * error frame or closes the connection. It never throws.
  */
 export class Http2Connection implements BudgetHolder {
   readonly #socket: Socket;
@@ -68,7 +68,7 @@ export class Http2Connection implements BudgetHolder {
   #hasSettings = false;
   #receivedBytes = 0;
   #heldBytes = 0;
-  /** It has little time to say something: to begin with, or since it was asked. */
+  /** The short timeout applies: the client owes its first settings or the answer to a ping. */
   #isAsked = true;
   #isOver = false;
 
@@ -97,11 +97,9 @@ export class Http2Connection implements BudgetHolder {
     this.#output.control(frame(FrameType.windowUpdate, 0, 0, uint32(more)));
   }
 
-  // ---- the end ----
-
   /**
-   * Takes no new streams, and ends when those that are open have. A client may open some before it
-   * hears of that, so it is told first, and then once more which stream was the last.
+   * Refuses new streams, and closes when the open ones end. The client may open more before the
+   * first GOAWAY arrives, so a second GOAWAY names the last stream.
    */
   drain(): void {
     if (this.#isOver) return;
@@ -126,7 +124,7 @@ export class Http2Connection implements BudgetHolder {
     if (this.#streams.isClosed && this.#streams.size === 0) this.#end();
   }
 
-  /** Closes behind what was sent, which the client has a moment to read. */
+  /** Flushes the output, and gives the client a moment to read it before closing. */
   #end(): void {
     if (this.#isOver) return;
     this.#close();
@@ -150,12 +148,11 @@ export class Http2Connection implements BudgetHolder {
     this.#end();
   }
 
-  /** Others need the room that the beginning of a frame takes. */
   giveUp(): void {
     this.#fail(new ConnectionError(enhanceYourCalm, 'incomplete frame dropped to free memory'));
   }
 
-  /** After long silence: is anybody there? */
+  /** Pings a silent client, and disconnects it if it stays silent. */
   #askIfAlive(): void {
     if (this.#isAsked) {
       this.#socket.destroy();
@@ -165,8 +162,6 @@ export class Http2Connection implements BudgetHolder {
     this.#socket.setTimeout(HTTP2_LIMITS.answerMsMax);
     this.#output.control(frame(FrameType.ping, 0, 0, Buffer.alloc(PING_BYTES)));
   }
-
-  // ---- receiving ----
 
   #receive(chunk: Buffer): void {
     if (this.#isOver) return;
@@ -185,7 +180,7 @@ export class Http2Connection implements BudgetHolder {
     this.#streams.settle();
   }
 
-  /** Gives where the frames begin. */
+  /** Returns the offset of the first frame. */
   #checkPreface(chunk: Buffer): number {
     const size = Math.min(chunk.length, PREFACE.length - this.#prefaceBytes);
     const expected = PREFACE.subarray(this.#prefaceBytes, this.#prefaceBytes + size);
@@ -196,7 +191,7 @@ export class Http2Connection implements BudgetHolder {
     return size;
   }
 
-  /** Accounts for frames and headers whose end has not come. */
+  /** Charges incomplete frames and header blocks to the memory budget. */
   #hold(): void {
     let bytes = this.#frames.restBytes;
     for (const part of this.#block?.parts ?? []) bytes += part.length;
@@ -274,7 +269,7 @@ export class Http2Connection implements BudgetHolder {
     }
   }
 
-  /** Frames about the connection. Those that HTTP/2 does not know are passed over. */
+  /** Handles connection-level frames. Unknown types are ignored. */
   #control(type: number, flags: number, id: number, body: Buffer): void {
     if (type === FrameType.pushPromise)
       throw new ConnectionError(protocolError, 'PUSH_PROMISE from a client');
@@ -321,7 +316,6 @@ export class Http2Connection implements BudgetHolder {
   }
 }
 
-/** A body without what fills it up. */
 function unpadded(flags: number, body: Buffer): Buffer {
   if (!(flags & Flag.padded)) return body;
   const end = body.length - (body[0] ?? 0);

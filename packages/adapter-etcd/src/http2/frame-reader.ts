@@ -1,22 +1,21 @@
 import { HTTP2_LIMITS } from './limits.ts';
 import { ConnectionError, ErrorCode, HEAD_BYTES } from './protocol.ts';
 
-/** Gets a frame: its head is at `at`, its body lies before `end`. The bytes are a view. */
+/** Receives a frame as a view, from its header at `at` to `end`. */
 export type TakeFrame = (bytes: Buffer, at: number, end: number) => void;
 
 const EMPTY = Buffer.alloc(0);
 
-/** Cuts what a socket brings into frames. */
+/** Splits a socket's bytes into frames. */
 export class FrameReader {
   readonly #take: TakeFrame;
-  /** The beginning of a frame whose end has not come; a copy, lest it hold what came with it. */
+  /** The start of an incomplete frame. It is a copy, so that it does not retain its chunk. */
   #rest: Buffer = EMPTY;
 
   constructor(take: TakeFrame) {
     this.#take = take;
   }
 
-  /** How much waits for the end of its frame. */
   get restBytes(): number {
     return this.#rest.length;
   }
@@ -32,7 +31,7 @@ export class FrameReader {
     if (at < chunk.length) this.#rest = Buffer.from(chunk.subarray(at));
   }
 
-  /** Adds to the rest what belongs to its frame; gives where the next one begins. */
+  /** Continues the incomplete frame. Returns the offset of the next frame in `chunk`. */
   #complete(chunk: Buffer): number {
     let at = 0;
     const add = (size: number): void => {
@@ -52,7 +51,7 @@ export class FrameReader {
   }
 }
 
-/** Length with the head; refused before the body is there when it is too much. */
+/** The frame's length with its header. An oversized frame is refused before its body arrives. */
 function frameBytes(bytes: Buffer, at: number): number {
   const length = bytes.readUIntBE(at, 3);
   if (length > HTTP2_LIMITS.frameBytesMax) {

@@ -1,10 +1,10 @@
 import { type Field, STATIC_TABLE } from './static-table.ts';
 
-/** Says that no field will be referred to later, whatever size of table the client allows. */
+/** Sets the dynamic table's size to 0, whatever size the client allows. */
 const NO_TABLE = 0x20;
 const INDEXED = 0x80;
 
-/** A number whose first byte has `bits` bits for it, below those of `first`. */
+/** An HPACK integer with a prefix of `bits` bits. `first` has the bits above the prefix. */
 function integer(value: number, bits: number, first: number): number[] {
   const most = 2 ** bits - 1;
   if (value < most) return [first + value];
@@ -20,8 +20,8 @@ const text = (value: string): number[] => [
 ];
 
 /**
- * Headers as they are sent (HPACK, RFC 7541). A block depends on none before it, so that it is made
- * once for all calls and connections.
+ * Encodes headers (HPACK, RFC 7541). A block uses no dynamic table, so it can be encoded once and
+ * reused for all calls and connections.
  */
 export function headerBlock(fields: readonly Field[]): Buffer {
   const bytes = fields.flatMap(([name, value]) => {

@@ -4,12 +4,12 @@ import { HTTP2_LIMITS } from './limits.ts';
 import { ConnectionError, ErrorCode } from './protocol.ts';
 import type { Field } from './static-table.ts';
 
-/** What a header block may be, all its frames together. */
+/** The largest header block, over all its frames. */
 const BLOCK_BYTES_MAX = HTTP2_LIMITS.frameBytesMax * (HTTP2_LIMITS.continuationsMax + 1);
-/** Text is made here: codes are 5 bits at least. */
+/** Scratch space for Huffman decoding. The shortest code has 5 bits. */
 const TEXT = Buffer.allocUnsafeSlow(Math.ceil((BLOCK_BYTES_MAX * 8) / 5));
 const NO_BLOCK = Buffer.alloc(0);
-/** Larger numbers mean nothing here. */
+/** No valid index or length needs more continuation bytes. */
 const INTEGER_BYTES_MAX = 4;
 
 const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
@@ -24,7 +24,7 @@ export class HeaderDecoder {
   #block: Buffer = NO_BLOCK;
   #at = 0;
 
-  /** Another one whenever the same bytes may mean something else. */
+  /** Changes whenever the same bytes may decode differently. */
   get version(): number {
     return this.#table.version;
   }
@@ -73,7 +73,7 @@ export class HeaderDecoder {
     return [name, value];
   }
 
-  /** A number whose first byte has `bits` bits for it. */
+  /** An HPACK integer with a prefix of `bits` bits. */
   #integer(bits: number): number {
     const most = 2 ** bits - 1;
     let value = this.#byte() & most;

@@ -4,27 +4,27 @@ import { HTTP2_LIMITS } from './limits.ts';
 import { ErrorCode } from './protocol.ts';
 import type { Field } from './static-table.ts';
 
-/** Fields by name, in lower case; of several with one name the first. */
+/** Fields by lower-case name. If a name is repeated, the first value is kept. */
 export type Headers = ReadonlyMap<string, string>;
 
 const PSEUDO = new Set([':method', ':scheme', ':path', ':authority']);
-/** They speak of a connection as HTTP/1 has it. */
+/** HTTP/2 forbids the connection-specific headers of HTTP/1. */
 const FORBIDDEN = new Set(
   'connection keep-alive proxy-connection transfer-encoding upgrade'.split(' '),
 );
 const COLON = 58;
 
-/** Clients send the same block again and again; so many of them are known by their bytes. */
+/** Clients repeat the same blocks, so this many are cached by their bytes. */
 const KNOWN_MAX = 16;
 const KNOWN_BYTES_MAX = 256;
 
 /**
- * Makes headers of header blocks. A code instead of headers refuses the stream: the block was read
- * all the same, since later ones may refer to it.
+ * Decodes header blocks. An error code instead of headers refuses the stream. The block is still
+ * decoded in full, since later blocks may refer to its fields.
  */
 export class HeaderReader {
   readonly #decoder = new HeaderDecoder();
-  /** What a block means while the table stays as it is. */
+  /** Decoded blocks. They are valid until the dynamic table changes. */
   readonly #known = new Map<string, Headers>();
   #version = 0;
 
@@ -46,12 +46,12 @@ export class HeaderReader {
   }
 }
 
-/** Whether headers may begin a call, by what HTTP/2 wants of them all. */
+/** True if the headers have the pseudo-headers that HTTP/2 requires of a request. */
 export function isRequest(headers: Headers): boolean {
   return headers.has(':method') && headers.has(':scheme') && (headers.get(':path') ?? '') !== '';
 }
 
-/** The fields of one block, as far as they are in order. */
+/** Collects and validates the fields of one block. */
 class Fields {
   readonly #fields = new Map<string, string>();
   #bytes = 0;

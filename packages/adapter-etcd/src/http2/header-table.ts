@@ -1,16 +1,16 @@
 import { HTTP2_LIMITS } from './limits.ts';
 import { type Field, STATIC_TABLE } from './static-table.ts';
 
-/** Counted for each field beside its text (RFC 7541, section 4.1). */
+/** The overhead of each field (RFC 7541, section 4.1). */
 export const FIELD_BYTES = 32;
 
-/** Fields that a header block may name by number: those that all know, then what came last. */
+/** HPACK's index space: the static table, then the dynamic table with its newest field first. */
 export class HeaderTable {
   /** The oldest first. */
   readonly #fields: Field[] = [];
   #bytes = 0;
   #bytesMax: number = HTTP2_LIMITS.headerTableBytesMax;
-  /** Another one whenever a number may mean another field. */
+  /** Changes whenever an index may refer to another field. */
   version = 0;
 
   at(index: number): Field | undefined {

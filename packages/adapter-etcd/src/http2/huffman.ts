@@ -1,7 +1,6 @@
 /**
- * Bits in the code of each byte, and of the end, as digits to the base of 36 (RFC 7541, appendix
- * B). Codes of one length count up in the order of their bytes, and shorter ones come before longer
- * ones, so that the lengths say it all.
+ * The code length of each byte and of EOS, as base-36 digits (RFC 7541, appendix B). The code is
+ * canonical, so the lengths determine it.
  */
 const LENGTHS =
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6cad' +
@@ -13,7 +12,7 @@ const END = 256;
 
 /** Bytes in the order of their codes. */
 const SYMBOLS: number[] = [];
-/** By length: its first code, how many it has, and where they begin among the symbols. */
+/** For each length: the first code, the number of codes, and their offset in SYMBOLS. */
 const FIRST: number[] = [0];
 const COUNT: number[] = [0];
 const START: number[] = [0];
@@ -28,8 +27,8 @@ for (let length = 1, code = 0; length <= LENGTH_MAX; length++) {
 }
 
 /**
- * Writes the bytes that are coded in `source` between `from` and `to`, which are at most 8 for each
- * 5, into `target`; gives how many they are, or -1 when that is no code.
+ * Decodes `source` from `from` to `to` into `target`, which needs 8 bytes for every 5. Returns the
+ * decoded length, or -1 for invalid input.
  */
 export function decodeHuffman(source: Buffer, from: number, to: number, target: Buffer): number {
   let size = 0;
@@ -49,6 +48,6 @@ export function decodeHuffman(source: Buffer, from: number, to: number, target: 
       length = 0;
     }
   }
-  // The last byte is filled up with the beginning of the end's code, which is all ones.
+  // The last byte is padded with a prefix of the EOS code, which is all ones.
   return length < 8 && code === 2 ** length - 1 ? size : -1;
 }

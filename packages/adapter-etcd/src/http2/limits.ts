@@ -1,47 +1,48 @@
-/** What one connection, or all of them, may have of this member. */
 export const HTTP2_LIMITS = {
-  /** Body of a frame: what HTTP/2 lets everybody send, and we ask for no more. */
+  /** The body of a frame. This is HTTP/2's default, which the server does not raise. */
   frameBytesMax: 16_384,
-  /** Header fields of a call as HTTP/2 counts them; as much as the gateway takes. Tokens of logins
-   * are the largest there are, and each open stream keeps its own. */
+  /** The headers of a call, as HTTP/2 measures them. The gateway has the same limit. */
   headerBytesMax: 16_384,
   headersMax: 128,
-  /** Frames that one header block may come in: empty ones would have no end. */
+  /** CONTINUATION frames per header block. Empty ones could otherwise go on for ever. */
   continuationsMax: 8,
-  /** Names and values that the client may refer to; the size HTTP/2 begins with. */
+  /** The HPACK dynamic table. This is HTTP/2's default. */
   headerTableBytesMax: 4096,
-  /** Calls and streams open at once. Each lock that is waited for is one. */
+  /** Concurrent streams per connection. Each lock waiter uses one. */
   streamsMax: 20_000,
-  /** Calls that a client gives up: so many at once, and so many more each second. What they asked
-   * for may be under way already, so that streams alone would not bound it. A client may
-   * cancel all its streams twice over, and streams that have had a response do not count. */
+  /**
+   * Burst and rate of cancelled calls. Their work may still be running, so `streamsMax` does not
+   * bound it. A client may cancel all its streams twice. Streams with a response are exempt.
+   */
   resetsMax: 40_000,
   resetsPerSecond: 1000,
-  /** Changes of the window that streams begin with: each makes us look at all that wait. */
+  /** Changes of the initial window size. Each one visits all waiting streams. */
   windowChangesMax: 100,
   windowChangesPerSecond: 10,
-  /** Answers to PING, SETTINGS and what else needs one, for a client that does not read them. */
+  /** Unread answers to PING, SETTINGS and other control frames. */
   controlBytesMax: 131_072,
-  /** Written at once; then others have a turn. */
+  /** The size of one write, after which other connections are served. */
   writeBytesMax: 131_072,
-  /** What may be under way to us. Streams have windows of their own. */
+  /** The receive window of a connection. Streams have their own windows. */
   connectionWindowBytes: 16 * 1024 * 1024,
-  /** Parts of requests that are not complete, of all connections together. Who has sent nothing for
-   * the longest time is given up first. */
+  /** Incomplete requests of all connections. The longest stalled is dropped first. */
   unfinishedBytesMax: 64 * 1024 * 1024,
-  /** Messages that one connection does not read. Beyond, it gets neither answers nor streams. */
+  /** Unread messages of one connection. Beyond this, it gets no responses or new streams. */
   unsentBytesMax: 256 * 1024 * 1024,
-  /** Answers to single requests that wait for their clients, of all connections together. The
-   * oldest are given up first. */
+  /** Unread unary responses of all connections. The oldest are dropped first. */
   unreadBytesMax: 1024 * 1024 * 1024,
-  /** As etcd: a ping after two hours of silence, and 20 seconds for its answer; also for a client's
-   * first settings. */
+  /**
+   * As in etcd: a ping after two hours of silence, and 20 seconds for its answer or for a client's
+   * first settings.
+   */
   silenceMsMax: 7_200_000,
   answerMsMax: 20_000,
-  /** A bandwidth probe waits this long for its answer, unless so many bytes were sent since the
-   * last answer. That is a quarter of a client's first window. */
+  /**
+   * The answer to a bandwidth probe is delayed this long, unless `probeBytesMax` bytes were sent
+   * since the last answer. That is a quarter of a client's initial window.
+   */
   probeDelayMsMax: 100,
   probeBytesMax: 16_384,
-  /** After the last word on a connection, for the client to read it. */
+  /** The time that a client has to read the last frames of a connection. */
   farewellMsMax: 1000,
 } as const;

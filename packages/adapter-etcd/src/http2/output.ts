@@ -2,46 +2,45 @@ import type { Socket } from 'node:net';
 import { HTTP2_LIMITS } from './limits.ts';
 import { WINDOW_BYTES_FIRST } from './protocol.ts';
 
-/** What has something to send. */
+/** A stream with frames to send. */
 export interface Sender {
-  /** Data waits for a window. */
+  /** Data is waiting for a flow-control window. */
   readonly isWaiting: boolean;
-  /** What the client takes of it beyond what each stream begins with. */
+  /** The stream's send window, relative to the initial window. */
   readonly window: number;
-  /** Writes frames into `out` from `at` on; gives where they end. */
+  /** Writes frames into `out` at `at`. Returns the end offset. */
   fill(out: Buffer, at: number, initialWindow: number, most: number): number;
 }
 
-/** One turn of a stream: a frame of data, headers and trailers. */
+/** The most that a stream sends before the next one: headers, one data frame and trailers. */
 const SHARE_BYTES_MAX = 2 * HTTP2_LIMITS.frameBytesMax;
 const { controlBytesMax, writeBytesMax, probeDelayMsMax, probeBytesMax } = HTTP2_LIMITS;
-/** Frames are put together here, and leave as a copy that is as long as they are. */
+/** Frames are assembled here, and each write takes a copy of the used part. */
 const BUFFER = Buffer.allocUnsafeSlow(controlBytesMax + writeBytesMax + SHARE_BYTES_MAX);
 
 /**
- * The sending half of a connection: one write for all that a turn of the event loop brings, and
- * none before the last one has left. What a client does not read stays with the streams.
+ * The sending half of a connection. It batches frames into one write, and has at most one write in
+ * flight. Data that the client does not read stays queued in the streams.
  */
 export class Output {
-  /** Messages that wait with the streams of this connection. */
+  /** Bytes queued in the streams of this connection. */
   unsentBytes = 0;
   readonly #socket: Socket;
-  /** What every stream begins with. */
   #initialWindow = WINDOW_BYTES_FIRST;
-  /** What the client takes of all streams together. */
+  /** The connection's send window. */
   #window = WINDOW_BYTES_FIRST;
-  /** Their turns come in this order. */
+  /** Served round-robin. */
   readonly #senders = new Set<Sender>();
-  /** They wait for the client to take more of them: each is woken for itself, all by settings. */
+  /** Waiting for their own stream's window. A WINDOW_UPDATE wakes one, and SETTINGS wake all. */
   readonly #starved = new Set<Sender>();
-  /** They wait for the client to take more of all streams together. */
+  /** Waiting for the connection's window. */
   readonly #blocked = new Set<Sender>();
   #control: Buffer[] = [];
   #controlBytes = 0;
   #sending: (() => void)[] = [];
   #probe: { readonly answer: Buffer; readonly timer: NodeJS.Timeout } | undefined;
   #bytesSinceProbe = 0;
-  /** What streams begin with has changed since those that starve were looked at. */
+  /** The initial window has changed since `#starved` was last checked. */
   #isFed = false;
   #isFinishing = false;
   #isScheduled = false;
@@ -64,7 +63,7 @@ export class Output {
     this.#blocked.delete(sender);
   }
 
-  /** Sends a frame that needs no window. Whoever asks for them and reads none is cut off. */
+  /** Sends a frame that needs no window. A client that leaves too many unread is disconnected. */
   control(frame: Buffer): void {
     this.#controlBytes += frame.length;
     if (this.#controlBytes > controlBytesMax) {
@@ -99,13 +98,13 @@ export class Output {
     this.control(probe.answer);
   }
 
-  /** Closes the socket behind what there is to send. */
+  /** Closes the socket after the pending output. */
   finish(): void {
     this.#isFinishing = true;
     this.#schedule();
   }
 
-  /** For senders while they fill: runs when what they wrote has left this process. */
+  /** Call during `fill`. `sent` runs when the frames have left this process. */
   sending(sent: () => void): void {
     this.#sending.push(sent);
   }
@@ -120,7 +119,7 @@ export class Output {
     this.#schedule();
   }
 
-  /** The client takes more of all streams; gives how much that is now. */
+  /** Grows the connection's send window, and returns its new size. */
   widen(bytes: number): number {
     this.#window += bytes;
     this.#schedule();
@@ -160,12 +159,12 @@ export class Output {
       this.#starved.clear();
     }
     let at = from;
-    // Only as many as the window is enough for: thousands may wait, and it may grow byte by byte.
+    // Stop when the window is used up: thousands may wait, and it may grow byte by byte.
     for (const sender of this.#blocked) {
       if (this.#window <= 0 || at - from > writeBytesMax) break;
       at = this.#sendShare(this.#blocked, sender, at);
     }
-    // Whoever has more to send comes again, behind the others.
+    // A stream with more to send goes to the back of the queue.
     for (const sender of this.#senders) {
       if (at - from > writeBytesMax) break;
       at = this.#sendShare(this.#senders, sender, at);
@@ -173,7 +172,7 @@ export class Output {
     return at;
   }
 
-  /** Lets one send, and puts it where it waits for the next time; gives where its frames end. */
+  /** Lets one stream send, and queues it again if it has more. Returns the end offset. */
   #sendShare(queue: Set<Sender>, sender: Sender, from: number): number {
     queue.delete(sender);
     const before = sender.window;

@@ -1,4 +1,4 @@
-/** Numbers of HTTP/2 (RFC 9113), by their names there. */
+/** Constants of HTTP/2 (RFC 9113). */
 export const FrameType = {
   data: 0,
   headers: 1,
@@ -37,13 +37,13 @@ export const ErrorCode = {
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-/** Of each frame: length, type, flags, stream. */
+/** A frame's header: length, type, flags and stream id. */
 export const HEAD_BYTES = 9;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
-/** A window before anybody says otherwise. */
+/** HTTP/2's default window. */
 export const WINDOW_BYTES_FIRST = 65_535;
 
-/** What the other side did ends the connection. */
+/** A fault of the client that ends the connection. */
 export class ConnectionError extends Error {
   readonly code: ErrorCode;
 
@@ -53,7 +53,7 @@ export class ConnectionError extends Error {
   }
 }
 
-/** A whole frame, for those that are few. */
+/** Allocates a whole frame. Use it for infrequent frames only. */
 export function frame(type: number, flags: number, streamId: number, body: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(HEAD_BYTES + body.length);
   writeHead(bytes, 0, body.length, type, flags, streamId);
@@ -61,7 +61,7 @@ export function frame(type: number, flags: number, streamId: number, body: Uint8
   return bytes;
 }
 
-/** Writes a frame's head at `at`; gives where its body begins. */
+/** Writes a frame's header at `at`. Returns the offset of the body. */
 export function writeHead(
   bytes: Buffer,
   at: number,
@@ -82,7 +82,6 @@ export function writeHead(
   return at + HEAD_BYTES;
 }
 
-/** Numbers of 32 bits as a frame's body has them. */
 export function uint32(...values: number[]): Buffer {
   const bytes = Buffer.allocUnsafe(4 * values.length);
   for (const [at, value] of values.entries()) bytes.writeUInt32BE(value, 4 * at);

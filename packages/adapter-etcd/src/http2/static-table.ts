@@ -1,4 +1,4 @@
-/** Header fields that everybody knows (RFC 7541, appendix A), the first one being number 1. */
+/** HPACK's static table (RFC 7541, appendix A). Indexes start at 1. */
 const FIELDS = `
 :authority|:method GET|:method POST|:path /|:path /index.html|:scheme http|:scheme https
 :status 200|:status 204|:status 206|:status 304|:status 400|:status 404|:status 500
@@ -10,7 +10,6 @@ if-unmodified-since|last-modified|link|location|max-forwards|proxy-authenticate
 proxy-authorization|range|referer|refresh|retry-after|server|set-cookie
 strict-transport-security|transfer-encoding|user-agent|vary|via|www-authenticate`;
 
-/** Name and value. */
 export type Field = readonly [name: string, value: string];
 
 export const STATIC_TABLE: readonly Field[] = FIELDS.trim()

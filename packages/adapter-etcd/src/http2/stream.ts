@@ -12,23 +12,17 @@ import {
   writeHead,
 } from './protocol.ts';
 
-/** Who is told what happens on a stream. */
 export interface StreamListener {
-  /** The body goes on; a view that is valid until `ready` returns. */
+  /** More of the body, as a view that is valid until `ready` returns. */
   data(bytes: Buffer): void;
-  /**
-   * All that came at once was told: the time to act on it. What a client takes back in the same
-   * breath costs nothing more.
-   */
+  /** Called after a chunk's frames are delivered. A call reset in the same chunk costs nothing. */
   ready(): void;
-  /** It is over: all was sent, or the client or the connection has gone. */
+  /** The stream has ended: everything was sent, it was reset, or the connection closed. */
   closed(): void;
 }
 
-/** What a stream needs of its connection. */
 export interface StreamCarrier {
   readonly output: Output;
-  /** The stream is over. */
   forget(stream: Http2Stream): void;
 }
 
@@ -41,22 +35,22 @@ interface Outgoing {
 export class Http2Stream {
   readonly id: number;
   listener!: StreamListener;
-  /** The client sends no more. */
+  /** The client has ended its side of the stream. */
   hasEnded = false;
-  /** Something came that `ready` has yet to follow. */
+  /** Input has arrived since the last `ready`. */
   isTouched = false;
-  /** Of the body, what has yet to come; undefined when the client did not say. */
+  /** Body bytes still to come, by Content-Length. Undefined without that header. */
   announcedBytes: number | undefined;
   isOver = false;
   hasSentHeaders = false;
-  /** What the client took beyond what each stream begins with, or less. */
+  /** The send window, relative to the initial window. It may be negative. */
   window = 0;
   readonly #carrier: StreamCarrier;
   #receiveWindow = WINDOW_BYTES_FIRST;
   #head: Buffer | undefined;
   #trailers: Buffer | undefined;
   readonly #queue: Outgoing[] = [];
-  /** Of the first in the queue. */
+  /** Bytes already sent of the first queued message. */
   #sentBytes = 0;
 
   constructor(id: number, carrier: StreamCarrier) {
@@ -64,15 +58,13 @@ export class Http2Stream {
     this.#carrier = carrier;
   }
 
-  // ---- receiving ----
-
-  /** Counts what came; false when the client had no right to send it. */
+  /** False if the client has exceeded the receive window. */
   received(bytes: number): boolean {
     this.#receiveWindow -= bytes;
     return this.#receiveWindow >= 0;
   }
 
-  /** Lets the client send so many bytes from now on, unless it may send half of them already. */
+  /** Grows the receive window to `bytes`, unless more than half of that is still open. */
   allow(bytes: number): void {
     const more = bytes - this.#receiveWindow;
     if (this.hasEnded || this.isOver || more < bytes / 2 || more <= 0) return;
@@ -80,19 +72,17 @@ export class Http2Stream {
     this.#carrier.output.control(frame(FrameType.windowUpdate, 0, this.id, uint32(more)));
   }
 
-  // ---- sending ----
-
   respond(block: Buffer): void {
     this.#head = block;
     this.#wake();
   }
 
-  /** False while the client leaves so much unread that it gets nothing more. */
+  /** False while the connection has too much unread output. */
   get hasRoom(): boolean {
     return this.#carrier.output.unsentBytes <= HTTP2_LIMITS.unsentBytesMax;
   }
 
-  /** Queues bytes of the body; `sent` runs when they left this process. */
+  /** Queues bytes of the body. `sent` runs when they have left this process. */
   write(bytes: Buffer, sent?: () => void): void {
     if (this.isOver) return;
     this.#queue.push({ bytes, sent });
@@ -100,7 +90,7 @@ export class Http2Stream {
     this.#wake();
   }
 
-  /** Ends the stream after what was queued, with trailers, or with headers when there were none. */
+  /** Ends the stream after the queued data. `block` is the trailers, or the only headers. */
   end(block: Buffer): void {
     this.#trailers = block;
     this.#wake();
@@ -124,14 +114,13 @@ export class Http2Stream {
     this.#carrier.forget(this);
   }
 
-  /** Whether something waits that needs a window. */
   get isWaiting(): boolean {
     return !this.isOver && this.#queue.length > 0;
   }
 
   /**
-   * Writes the next frames into `out`, one of them with data at most; gives where they end. `most`
-   * is how much data the connection lets through.
+   * Writes the next frames into `out`, with at most one data frame. Returns the end offset. `most`
+   * is the connection's send window.
    */
   fill(out: Buffer, from: number, initialWindow: number, most: number): number {
     let at = from;
@@ -151,7 +140,7 @@ export class Http2Stream {
     if (this.#queue.length > 0 || this.#trailers === undefined) return at;
     at = writeBlock(out, at, this.id, this.#trailers, Flag.endStream);
     if (!this.hasEnded) {
-      // As etcd: the client need not send the rest of what is answered.
+      // As in etcd, tell the client to stop sending a request that is already answered.
       at = writeHead(out, at, 4, FrameType.reset, 0, this.id);
       at = out.writeUInt32BE(ErrorCode.noError, at);
     }
@@ -159,7 +148,7 @@ export class Http2Stream {
     return at;
   }
 
-  /** Messages one after the other in one frame. */
+  /** Packs queued messages into one frame. */
   #fillData(out: Buffer, from: number, window: number): number {
     let at = from;
     while (this.#queue.length > 0 && at - from < window) {
@@ -178,7 +167,7 @@ export class Http2Stream {
     return at;
   }
 
-  /** The client takes more; false when that is more than can be. */
+  /** Grows the send window. False if it overflows. */
   widen(bytes: number, initialWindow: number): boolean {
     this.window += bytes;
     if (this.isWaiting) this.#wake();

@@ -5,15 +5,15 @@ import type { Output } from './output.ts';
 import { ConnectionError, ErrorCode, FrameType, frame, uint32 } from './protocol.ts';
 import { Http2Stream, type StreamCarrier, type StreamListener } from './stream.ts';
 
-/** Begins a stream: gives who is told of it. Nothing is to be answered before its `ready`. */
+/** Returns the listener of a new stream. It must not respond before its `ready` is called. */
 export type OpenStream = (stream: Http2Stream, headers: Headers) => StreamListener;
 
 const { protocolError, streamClosed, flowControlError, refusedStream, enhanceYourCalm } = ErrorCode;
 
-/** Streams that ended here first, whose clients may not know yet. */
+/** How many streams to remember that the server closed while the client may still send. */
 const LEFT_MAX = 1000;
 
-/** The streams of one connection: which there are, and what a frame means to them. */
+/** Tracks the streams of one connection, and dispatches frames to them. */
 export class Streams implements StreamCarrier {
   readonly output: Output;
   readonly #open: OpenStream;
@@ -21,13 +21,13 @@ export class Streams implements StreamCarrier {
   readonly #streams = new Map<number, Http2Stream>();
   readonly #left = new Set<number>();
   readonly #resets = new Allowance(HTTP2_LIMITS.resetsMax, HTTP2_LIMITS.resetsPerSecond);
-  /** Those that were told something and not yet that it was all. */
+  /** Streams that wait for a call of `ready`. */
   #touched: Http2Stream[] = [];
-  /** No more are opened. */
+  /** No new streams are accepted. */
   isClosed = false;
   lastId = 0;
 
-  /** `emptied` runs when the last one is over. */
+  /** `emptied` runs when the last stream ends. */
   constructor(output: Output, open: OpenStream, emptied: () => void) {
     this.output = output;
     this.#open = open;
@@ -38,7 +38,7 @@ export class Streams implements StreamCarrier {
     return this.#streams.size;
   }
 
-  /** Has those act that something came for. */
+  /** Calls `ready` on each stream that received input. */
   settle(): void {
     const touched = this.#touched;
     if (touched.length === 0) return;
@@ -62,7 +62,7 @@ export class Streams implements StreamCarrier {
     for (const stream of [...this.#streams.values()]) stream.close();
   }
 
-  /** Data of `size` bytes with its padding. */
+  /** `size` includes padding. */
   data(id: number, body: Buffer, size: number, isLast: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) this.#late(id, isLast);
@@ -75,7 +75,7 @@ export class Streams implements StreamCarrier {
     }
   }
 
-  /** Headers that begin a stream, or end one. */
+  /** Handles a request's headers or trailers. */
   headers(id: number, headers: Headers | ErrorCode, isLast: boolean): void {
     const stream = this.#streams.get(id);
     if (stream !== undefined) this.#trailers(stream, headers, isLast);
@@ -85,7 +85,6 @@ export class Streams implements StreamCarrier {
     }
   }
 
-  /** The client gives a stream up. */
   reset(id: number): void {
     this.#checkKnown(id);
     this.#left.delete(id);
@@ -96,7 +95,6 @@ export class Streams implements StreamCarrier {
     stream.close();
   }
 
-  /** The client takes more of a stream. */
   widen(id: number, bytes: number): void {
     this.#checkKnown(id);
     const stream = this.#streams.get(id);
@@ -107,25 +105,25 @@ export class Streams implements StreamCarrier {
     }
   }
 
-  /** Each leaves work behind that may be under way. */
+  /** Resets are limited, since each may leave work running. */
   #countReset(): void {
     if (!this.#resets.take()) throw new ConnectionError(enhanceYourCalm, 'too many resets');
   }
 
-  /** Resets a stream over a fault of its client, who could as well have given it up. */
+  /** Resets a stream for a client's fault. It is counted like a reset by the client. */
   #break(stream: Http2Stream, code: ErrorCode): void {
     this.#countReset();
     stream.reset(code);
   }
 
-  /** Data of a stream that is over: on its way still, or a mistake. */
+  /** Data for a closed stream was either still in flight or is an error. */
   #late(id: number, isLast: boolean): void {
     this.#checkKnown(id);
     if (!this.#left.has(id)) this.#refuse(id, streamClosed);
     else if (isLast) this.#left.delete(id);
   }
 
-  /** Nobody speaks of a stream that was never opened, unless it was opened too late. */
+  /** A frame for an unopened stream is an error, unless the stream was ignored after GOAWAY. */
   #checkKnown(id: number): void {
     if (id === 0 || id % 2 === 0 || (id > this.lastId && !this.isClosed)) {
       throw new ConnectionError(protocolError, `there is no stream ${id}`);
@@ -158,7 +156,7 @@ export class Streams implements StreamCarrier {
   }
 
   #begin(id: number, headers: Headers | ErrorCode, isLast: boolean): void {
-    // Its client is being told which stream was the last.
+    // GOAWAY already names the last stream.
     if (this.isClosed) return;
     this.lastId = id;
     const isFull =

@@ -14,11 +14,10 @@ export interface AutoCompactionOptions {
 const CHECK_MS = 5000;
 
 /**
- * The leader's duty to drop etcd history beyond the last `etcd-auto-compaction-revisions` revisions
- * that changed an etcd key (other protocols' revisions do not count), and what is older
- * than `etcd-auto-compaction-period`. Whoever leads
- * proposes an ordinary compaction, whether or not its own etcd server is open. A hundredth more is
- * let gather first, so that compactions are few. Close it with the member.
+ * On the leader, compacts etcd history beyond `etcd-auto-compaction-revisions` or older than
+ * `etcd-auto-compaction-period`. Only revisions that changed an etcd key are counted. It runs even
+ * if the leader's etcd port is closed. History may exceed the count by 1%, so that compactions are
+ * rare. Close it with the member.
  */
 export class AutoCompaction implements CommandWaiter {
   readonly #replica: Replica;
@@ -46,7 +45,7 @@ export class AutoCompaction implements CommandWaiter {
     const old =
       period === 0 ? 0 : this.#ages.look(this.#clock.monotonicMs(), state.revision, period);
     if (this.#proposed || !serving || this.#replica.status().role !== 'leader') return;
-    // What a running compaction has yet to remove would be counted again.
+    // Versions that a running compaction has yet to remove would be counted again.
     if (state.compacting(ETCD)) return;
     const revision = Math.max(old, this.#beyondCount());
     if (revision <= state.compactedRevision(ETCD)) return;
@@ -54,7 +53,7 @@ export class AutoCompaction implements CommandWaiter {
     this.#replica.submit(encodeMemberCompact(revision), this);
   }
 
-  /** The revision before which there are more changes than are kept; 0 when there are not. */
+  /** The revision to compact to by count, or 0 if the history is short enough. */
   #beyondCount(): Revision {
     const { state } = this.#replica;
     const keep = state.option(autoCompactionRevisions);
@@ -63,7 +62,7 @@ export class AutoCompaction implements CommandWaiter {
     return state.historyRevision(ETCD, keep);
   }
 
-  /** Refused when somebody compacted further meanwhile; either way the next check looks again. */
+  /** The command fails if a client compacted further meanwhile. The next check looks again. */
   applied(): void {
     this.#proposed = false;
   }

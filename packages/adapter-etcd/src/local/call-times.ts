@@ -1,12 +1,12 @@
 import type { Clock } from '@lockstep/model';
 import type { Route } from '../wire/route.ts';
 
-/** Upper ends in seconds, as etcd has them. */
+/** The upper bounds of etcd's histogram buckets, in seconds. */
 export const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, Infinity];
 
 /** How long the calls of one RPC took. */
 export class CallTimes {
-  /** Calls by the first upper end that they stayed below. */
+  /** Calls per bucket, not cumulative. */
   readonly buckets = CALL_SECONDS.map(() => 0);
   sumSeconds = 0;
 
@@ -16,7 +16,7 @@ export class CallTimes {
   }
 }
 
-/** The same route, timed. Streams last as long as their clients like, which tells nothing. */
+/** Times a unary route. Streams are not timed, since their clients decide how long they last. */
 export function timed(route: Route, clock: Clock, timesOf: Map<string, CallTimes>): Route {
   if (route.kind !== 'unary') return route;
   const times = new CallTimes();

@@ -37,7 +37,7 @@ function isFailure(result: { readonly kind: string }): result is Failure {
   return result.kind === 'failure';
 }
 
-/** A void command was not applied at its place; a duplicate was applied at another one. */
+/** A void command was not applied. A duplicate was applied earlier in the log. */
 function voidError(reason: string): EtcdErrorName {
   if (reason === 'no-space') return 'NO_SPACE';
   if (reason === 'bridged') return 'PERMISSION_DENIED';

@@ -1,6 +1,6 @@
 type Outcome = 'success' | 'error';
 
-/** How a check of `/livez` or `/readyz` has gone since the server was opened. */
+/** The outcomes of one check of `/livez` or `/readyz` since the server started. */
 interface CheckCount {
   readonly type: string;
   readonly name: string;
@@ -8,7 +8,7 @@ interface CheckCount {
   readonly times: Record<Outcome, number>;
 }
 
-/** What those who watch over this member were told, for metrics. */
+/** Counts the answers to health checks, for metrics. */
 export class HealthCounts {
   /** Answers of `/health`. */
   readonly answers: Record<Outcome, number> = { success: 0, error: 0 };

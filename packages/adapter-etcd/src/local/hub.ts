@@ -5,22 +5,22 @@ import { ETCD } from '../state/keyspace.ts';
 import type { KeyRange } from '../wire/key-range.ts';
 import { IntervalTree } from './interval-tree.ts';
 
-/** Somebody who wants the changes of a range, in order. */
+/** Receives the changes of a key range, in order. */
 export interface Subscriber {
   readonly range: KeyRange;
-  /** Whether it is still being told what is past. */
+  /** True while it catches up from history. */
   readonly isBehind?: boolean;
-  /** A change in its range. True when it wants `flush` at the end of the transaction. */
+  /** Offers a change in the range. Return true to get `flush` at the end of the transaction. */
   offer(event: ChangeEvent): boolean;
   /** All changes of the transaction were offered; `revision` is its last. */
   flush(revision: Revision): void;
-  /** Changes after `seen` were skipped by a snapshot: catch up or look again. */
+  /** A snapshot skipped the changes after `seen`. The subscriber must catch up or read again. */
   skipped(seen: Revision): void;
 }
 
 /**
- * Where the server's watchers hang on the ordered event stream. One subscription per server; each
- * transaction finds only the subscribers concerned, by exact key (map) or range (interval tree).
+ * Dispatches the replica's events to the server's watchers, through one subscription. It finds the
+ * subscribers of a change by exact key (map) or by range (interval tree).
  */
 export class WatchHub implements EventSink {
   readonly #exact = new Map<ByteString, Set<Subscriber>>();
@@ -46,7 +46,6 @@ export class WatchHub implements EventSink {
     this.#unsubscribe();
   }
 
-  /** Subscribers, for metrics. */
   get size(): number {
     return this.#exactCount + this.#ranges.size;
   }
@@ -55,7 +54,7 @@ export class WatchHub implements EventSink {
     return this.size === 0;
   }
 
-  /** How many are behind, for metrics. */
+  /** The number of subscribers that are catching up. */
   get behind(): number {
     let count = 0;
     const look = (subscriber: Subscriber): void => {
@@ -100,7 +99,7 @@ export class WatchHub implements EventSink {
     if (set.size === 0) this.#exact.delete(range.from);
   }
 
-  /** Calls back when leader, contact or serving state may have changed; returns the undo. */
+  /** Calls back when leader, contact or serving state may have changed. Returns an unsubscribe. */
   onChanged(listener: () => void): () => void {
     this.#changedListeners.add(listener);
     return () => this.#changedListeners.delete(listener);

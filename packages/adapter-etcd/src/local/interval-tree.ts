@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 
-/** Greater than every byte string: one char above a byte. Stands for "to the end". */
+/** Greater than every byte string. It is the end of an open range. */
 const INFINITY: ByteString = '\u0100';
 
 interface Node<T> {
@@ -15,9 +15,9 @@ interface Node<T> {
 }
 
 /**
- * Ranges of keys with items on them, asked by key: a treap ordered by (from, to) in which each
- * node knows the highest end below it. Equal ranges share a node, so thousands of watchers of one
- * prefix cost one. Insert and remove O(log n), find O(log n + found).
+ * Maps key ranges to items: a treap ordered by (from, to), in which each node has the highest end
+ * in its subtree. Equal ranges share a node, so thousands of watchers of one prefix need only one.
+ * Insert and remove take O(log n), and find O(log n + found).
  */
 export class IntervalTree<T> {
   #root: Node<T> | undefined;
@@ -57,7 +57,6 @@ export class IntervalTree<T> {
     findIn(this.#root, key, visit);
   }
 
-  /** True when a range holds the key. */
   covers(key: ByteString): boolean {
     return coveredBy(this.#root, key);
   }

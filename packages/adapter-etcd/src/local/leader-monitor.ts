@@ -1,12 +1,11 @@
 import type { Timer } from '@lockstep/model';
 import type { EtcdServer } from './server.ts';
 
-/** Election timeouts without a leader after which streams that asked for one are cut. */
 const TIMEOUTS_WITHOUT_LEADER = 3;
 
 /**
- * Cuts the streams of clients that said `hasleader` once the cluster has had no leader for three
- * election timeouts: such a client would rather try another member than sit on silence.
+ * Ends the streams of clients that sent `hasleader` after three election timeouts without a leader,
+ * so that those clients can try another member.
  */
 export class LeaderMonitor {
   readonly #server: EtcdServer;
@@ -19,7 +18,7 @@ export class LeaderMonitor {
     this.#stop = server.hub.onChanged(() => this.#look());
   }
 
-  /** Calls `cut` when the leader has been missing for too long; returns the undo. */
+  /** Calls `cut` when the leader has been missing for too long. Returns an unsubscribe. */
   watch(cut: () => void): () => void {
     this.#cuts.add(cut);
     return () => this.#cuts.delete(cut);

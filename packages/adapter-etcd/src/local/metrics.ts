@@ -23,7 +23,7 @@ interface Measured {
 }
 
 type Labels = Readonly<Record<string, string>>;
-/** The suffix tells the parts of a histogram. */
+/** The suffix names the part of a histogram. */
 type Sample = readonly [value: number, labels?: Labels, suffix?: string];
 
 export interface MetricFamily {
@@ -43,7 +43,7 @@ const CODES = (
 
 const KINDS = { unary: 'unary', 'server-stream': 'server_stream', bidi: 'bidi_stream' } as const;
 
-/** RPCs whose failure is that of a proposal. */
+/** RPCs whose failures are counted as failed proposals. */
 const WRITES: ReadonlySet<string> = new Set(
   [
     api.KV.put,
@@ -55,7 +55,7 @@ const WRITES: ReadonlySet<string> = new Set(
   ].map(({ path }) => path),
 );
 
-/** The state of the server under the names that etcd's dashboards and alerts read. */
+/** The server's metrics, under the names that etcd's dashboards and alerts read. */
 export class EtcdMetrics {
   readonly #server: Measured;
   #leader = 0;
@@ -147,7 +147,7 @@ export class EtcdMetrics {
     const used = Math.max(1, state.liveBytes);
     const total = Math.max(used, replica.status().imageBytes);
     write('gauge', 'etcd_mvcc_db_total_size_in_bytes', [total]);
-    // Its name up to 3.4, which older dashboards ask for.
+    // The name up to etcd 3.4, which older dashboards use.
     write('gauge', 'etcd_debugging_mvcc_db_total_size_in_bytes', [total]);
     write('gauge', 'etcd_mvcc_db_total_size_in_use_in_bytes', [used]);
     write('gauge', 'etcd_server_quota_backend_bytes', [state.option(QUOTA_OPTION)]);
@@ -162,7 +162,7 @@ export class EtcdMetrics {
     write('gauge', 'etcd_debugging_auth_revision', [this.#server.identity.revision]);
   }
 
-  /** Those open now, over gRPC. */
+  /** The number of open gRPC watch streams. */
   #watchStreams(): number {
     const count = this.#server.rpcCounts.get(api.WATCH.watch.path);
     if (count === undefined) return 0;

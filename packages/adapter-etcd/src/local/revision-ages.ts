@@ -1,16 +1,16 @@
 import type { Revision } from '@lockstep/model';
 
-/** Of a period, how far two looks at the revision lie apart. */
+/** The revision is sampled at most this often per period. */
 const LOOKS_PER_PERIOD = 10;
 
 /**
- * How old revisions are, as this member saw them: the store knows no time. A member that has just
- * started knows of none, and so lets history live longer, never shorter.
+ * Samples revisions over time, since the store has no timestamps. A member that has just started
+ * has no samples, so it keeps history longer than configured, never shorter.
  */
 export class RevisionAges {
   readonly #seen: { readonly atMs: number; readonly revision: Revision }[] = [];
 
-  /** Notes the present revision, and gives the newest that is `periodMs` old; 0 when none is. */
+  /** Samples the revision. Returns the newest that is at least `periodMs` old, or 0. */
   look(nowMs: number, revision: Revision, periodMs: number): Revision {
     const last = this.#seen.at(-1);
     if (last === undefined || nowMs - last.atMs >= periodMs / LOOKS_PER_PERIOD) {

@@ -1,7 +1,7 @@
 import { StatusCode } from '../wire/errors.ts';
 import type { Rpc } from '../wire/rpc.ts';
 
-/** What the server has seen of one RPC since it was opened. */
+/** The counters of one RPC since the server started. */
 export class RpcCount {
   readonly rpc: Rpc<unknown, unknown>;
   started = 0;
@@ -18,7 +18,7 @@ export class RpcCount {
     this.handled.set(code, (this.handled.get(code) ?? 0) + 1);
   }
 
-  /** Ended because no majority answered in time. */
+  /** Calls that ended as unavailable or timed out. */
   get failed(): number {
     return (
       (this.handled.get(StatusCode.Unavailable) ?? 0) +

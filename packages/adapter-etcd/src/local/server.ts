@@ -18,29 +18,29 @@ import type { RpcCount } from './rpc-counts.ts';
 
 export { CommandReply } from './command-reply.ts';
 
-/** What etcd sets by flags and a client can notice; defaults are those of etcd 3.6. */
+/** Settings that etcd takes as flags and that clients can notice. Defaults follow etcd 3.6. */
 export interface EtcdServerSettings {
-  /** Reported by Status and /version; clients switch features on by it. */
+  /** Reported by Status and /version. Clients enable features by it. */
   readonly version: string;
   readonly requestBytesMax: number;
   readonly txnOperationsMax: number;
   readonly electionTimeoutMs: number;
-  /** How members reach each other: stands before their addresses. */
+  /** The scheme of the peer URLs in the member list. */
   readonly peerScheme: 'http' | 'https';
   readonly watchProgressIntervalMs: number;
-  /** How long a login lasts that is not used. */
+  /** How long an unused token stays valid. */
   readonly authTokenTtlMs: number;
-  /** Work put into each password hash: one more doubles it. */
+  /** Each step doubles the work of hashing a password. */
   readonly bcryptCost: number;
-  /** A client without a token is the user that his certificate names. */
+  /** Authenticate a client without a token by the name in its certificate. */
   readonly certificatesNameUsers: boolean;
-  /** Whether /metrics tells how long calls take. */
+  /** Report call durations in /metrics. */
   readonly timesCalls: boolean;
   /** Origins of web pages that may send HTTP requests; `*` is any. Others are refused. */
   readonly corsOrigins: readonly string[];
-  /** What this server may be called in plain HTTP; `*` is anything. */
+  /** Host names accepted over plain HTTP; `*` is any. */
   readonly hosts: readonly string[];
-  /** Whether any protocol requires authentication; see `mayAdminister`. Left out: none does. */
+  /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
@@ -61,7 +61,7 @@ export const DEFAULT_SETTINGS: EtcdServerSettings = {
   hosts: ['*'],
 };
 
-/** What the services of one member's etcd server share. */
+/** The state that the etcd services of one member share. */
 export class EtcdServer {
   readonly replica: Replica;
   readonly ports: EtcdPorts;
@@ -72,10 +72,9 @@ export class EtcdServer {
   /** By path; empty unless calls are timed. */
   readonly callTimes = new Map<string, CallTimes>();
   readonly healthCounts = new HealthCounts();
-  /** Who asks, and what he may do. */
   readonly identity: Identity;
   readonly passwords: Passwords;
-  /** Open streams, which end only when somebody ends them. */
+  /** Open streams, so that a drain can end them. */
   readonly streams = new Set<{ end(error?: RpcError): void }>();
   readonly metrics: EtcdMetrics;
   readonly #writer = new BinaryWriter(16_384);
@@ -108,7 +107,7 @@ export class EtcdServer {
     else this.#leaderlessSinceMs ??= this.ports.clock.monotonicMs();
   }
 
-  /** This member's record. A voter's is kept: its id never changes and it is never demoted. */
+  /** A voter's record is cached: its id never changes and it is never demoted. */
   get #member(): MemberRecord | undefined {
     if (this.#record === undefined || this.#record.learner) {
       const { member, state } = this.replica;
@@ -130,8 +129,8 @@ export class EtcdServer {
   }
 
   /**
-   * No leader for an election timeout. Anything shorter is a change of leaders: those who insist on
-   * one wait for the next, since clients end a watch for good when it is refused for want of one.
+   * True after an election timeout without a leader. During a shorter gap, `hasleader` calls wait
+   * for the next leader, because clients do not retry a watch that is refused for lack of one.
    */
   get isLeaderless(): boolean {
     const since = this.#leaderlessSinceMs;
@@ -139,7 +138,6 @@ export class EtcdServer {
     return this.ports.clock.monotonicMs() - since >= this.settings.electionTimeoutMs;
   }
 
-  /** A header at the present, or naming another revision. */
   header(revision = this.replica.state.revision): ResponseHeader {
     const { state } = this.replica;
     return {
@@ -151,8 +149,8 @@ export class EtcdServer {
   }
 
   /**
-   * Starts a command in the name of who calls; append the arguments to the writer, then `submit`.
-   * What he may do is judged when it applies.
+   * Starts a command as the caller. Append the arguments to the writer, then call `submit`. The
+   * caller is authorized at apply.
    */
   command(procedure: number, call: Call): BinaryWriter {
     const caller = this.identity.principalOf(call);
@@ -161,8 +159,7 @@ export class EtcdServer {
     return writeCommandHead(this.#writer, procedure, 1, known ? caller : ANONYMOUS);
   }
 
-  /** Proposes what the writer of `command` holds, unless it is larger than a request may be or
-   * nobody knows who asks. */
+  /** Proposes the command, unless it is too large or the caller is not authenticated. */
   submit(
     writer: BinaryWriter,
     waiter: CommandWaiter,
@@ -170,7 +167,7 @@ export class EtcdServer {
     unhurried = false,
   ): void {
     const size = writer.length;
-    // Held until it is applied: not long enough to need a copy. Empties the writer.
+    // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));

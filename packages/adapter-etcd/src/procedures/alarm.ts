@@ -17,11 +17,11 @@ export function writeAlarm(writer: BinaryWriter, change: AlarmChange): void {
 
 export interface AlarmResult {
   readonly kind: 'alarm';
-  /** False when it was not raised and could not be taken back. */
+  /** False if the alarm to clear was not raised. */
   readonly found: boolean;
 }
 
-/** Raises an alarm, or takes one back that was raised by hand. */
+/** Raises an alarm, or clears one that was raised manually. */
 export const alarmProcedure: Procedure<AlarmChange, AlarmResult> = {
   id: ProcedureId.Alarm,
   version: 1,
@@ -42,10 +42,7 @@ export const alarmProcedure: Procedure<AlarmChange, AlarmResult> = {
   },
 };
 
-/**
- * As the procedure, but refused under an alarm: nothing is written while data are corrupt, and
- * nothing added (`adds`) while there is no space.
- */
+/** Wraps a procedure so that it fails under CORRUPT, and under NOSPACE if it `adds` data. */
 export function heedingAlarms<A, R>(
   procedure: Procedure<A, R | Failure>,
   adds: (args: A) => boolean,

@@ -10,8 +10,8 @@ export interface AuthChanged {
 }
 
 /**
- * A change of users, roles or settings, which only root may make while authentication is on.
- * `change` returns why not, having written nothing, or writes and takes the next auth revision.
+ * A change of users, roles or settings, which needs root while authentication is on. `change`
+ * either returns an error without writing, or writes and takes the next auth revision.
  */
 export function authChange<A>(
   id: number,
@@ -33,14 +33,14 @@ export function authChange<A>(
   };
 }
 
-/** Takes the next auth revision: tokens that name an older one are no longer good. */
+/** Takes the next auth revision, which invalidates JWTs with an older one. */
 export function countChange(tx: Transaction, also: Partial<AuthSettings> = {}): void {
   const { settings } = authOf(tx);
   const revision = settings.revision + 1;
   tx.put(AUTH, SETTINGS_KEY, { ...settings, revision, ...also });
 }
 
-/** The same, with a number for a user that nobody had before. */
+/** Takes the next auth revision, and allocates a principal that was never used. */
 export function newPrincipal(tx: Transaction): Principal {
   const lastPrincipal = authOf(tx).settings.lastPrincipal + 1;
   countChange(tx, { lastPrincipal });
@@ -65,7 +65,7 @@ export const authEnableProcedure = authChange(
   },
 );
 
-/** Every login ends with it. */
+/** Invalidates all tokens. */
 export const authDisableProcedure = authChange(
   ProcedureId.AuthDisable,
   'auth-disable',

@@ -17,7 +17,7 @@ interface Grant {
   readonly permission: Permission;
 }
 
-/** Revoking looks at the range only. */
+/** Revoking ignores the permission's type. */
 export function writeGrant(writer: BinaryWriter, { role, permission }: Grant): void {
   writePermission(writer.byteString(role), permission);
 }

@@ -36,7 +36,7 @@ export function encodeTokenRenewal(key: ByteString, ttlMs: number): Uint8Array {
   return writer.byteString(key).varint(ttlMs).take();
 }
 
-/** Logs a user in whose password was right: unless it has changed since. */
+/** Stores a token after a password check. Fails if the password has changed since. */
 export const tokenIssueProcedure: Procedure<IssueArguments, TokenIssued | Failure> = {
   id: ProcedureId.TokenIssue,
   version: 1,

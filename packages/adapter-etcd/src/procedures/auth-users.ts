@@ -21,7 +21,6 @@ function readCredentials(reader: BinaryReader): Credentials {
   return { name, password: reader.u8() === 1 ? reader.byteString() : undefined };
 }
 
-/** A user and a role, by name. */
 interface Membership {
   readonly user: ByteString;
   readonly role: ByteString;
@@ -57,7 +56,7 @@ const userDelete = authChange(
   },
 );
 
-/** Whoever logged in with the old one is somebody else now. Who had none gets none. */
+/** The new principal invalidates old tokens. A user without a password does not get one. */
 const userChangePassword = authChange(
   ProcedureId.UserChangePassword,
   'user-change-password',
@@ -72,7 +71,7 @@ const userChangePassword = authChange(
   },
 );
 
-/** The role root need not be there to be granted. Granting a role twice changes nothing. */
+/** The role root can be granted even if it does not exist. A repeated grant changes nothing. */
 const userGrantRole = authChange(
   ProcedureId.UserGrantRole,
   'user-grant-role',

@@ -5,7 +5,7 @@ import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
-/** From here on a store that was never compacted accepts revision 0, before which nothing lies. */
+/** From this level on, a store that was never compacted accepts revision 0 as a no-op. */
 const NOTHING_LEVEL = 2;
 
 export interface CompactResult {
@@ -17,7 +17,7 @@ export function writeCompact(writer: BinaryWriter, revision: number): void {
   writer.f64(revision);
 }
 
-/** A compaction that a member proposes itself; it needs no login. */
+/** A compaction that a member proposes itself, without authentication. */
 export function encodeMemberCompact(revision: number): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(16), ProcedureId.Compact, 1, MEMBER);
   writeCompact(writer, revision);

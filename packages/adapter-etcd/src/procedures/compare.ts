@@ -27,7 +27,7 @@ export function holds(reader: StateReader, comparison: Comparison, work: Work): 
 }
 
 function satisfies(record: EtcdRecord | undefined, comparison: Comparison): boolean {
-  // No operator holds for the value of a key that is not there, not even "not equal".
+  // Every comparison with the value of an absent key is false, even "not equal".
   if (comparison.target === CompareTarget.Value && record === undefined) return false;
   const order = orderOf(record, comparison);
   switch (comparison.result) {

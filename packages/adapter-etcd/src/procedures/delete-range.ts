@@ -7,7 +7,7 @@ import { type DeleteOperation, readDelete } from '../state/operation.ts';
 import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
-/** Result of a range delete: how many went, and what they were when asked for, in key order. */
+/** `previous` has the deleted records in key order, if the client asked for them. */
 export interface DeleteResult {
   readonly kind: 'delete';
   readonly deleted: number;

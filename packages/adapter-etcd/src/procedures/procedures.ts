@@ -22,14 +22,13 @@ import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
 import { putProcedure } from './put.ts';
 import { txnProcedure } from './txn.ts';
 
-/** Whichever branch is taken: as in etcd, a transaction costs what its costlier one does. */
+/** As in etcd, a put in either branch is enough, whichever branch is taken. */
 function putsSomething({ success, failure }: TxnOperation): boolean {
   const puts = (operation: Operation): boolean =>
     operation.kind === 'put' || (operation.kind === 'txn' && putsSomething(operation));
   return success.some(puts) || failure.some(puts);
 }
 
-/** Every replicated step of the etcd server. */
 const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(putProcedure, () => true),
   heedingAlarms(deleteRangeProcedure, () => false),
@@ -47,7 +46,6 @@ const etcdProcedures: readonly AnyProcedure[] = [
   ...roleProcedures,
 ];
 
-/** What the etcd server contributes to the state machine. */
 export const etcdExtension: Extension = {
   name: 'etcd',
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],

@@ -8,7 +8,7 @@ import { type PutOperation, readPut } from '../state/operation.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
-/** Result of a put: the record before it, when asked for and there was one. */
+/** `previous` is the replaced record, if the client asked for it. */
 export interface PutResult {
   readonly kind: 'put';
   readonly previous: EtcdRecord | undefined;
@@ -16,7 +16,7 @@ export interface PutResult {
   readonly revision: number;
 }
 
-/** Keeping value or lease needs a key. Decided before the transaction's first write. */
+/** Keeping the value or lease needs an existing key. Check before the first write. */
 export function checkKept(reader: StateReader, put: PutOperation): EtcdErrorName | undefined {
   const keeps = put.ignoreValue || put.ignoreLease;
   return keeps && reader.get(ETCD, put.key) === undefined ? 'KEY_NOT_FOUND' : undefined;
@@ -28,7 +28,7 @@ export function checkLease(reader: StateReader, put: PutOperation): EtcdErrorNam
   return lease === undefined ? 'LEASE_NOT_FOUND' : undefined;
 }
 
-/** Writes; both checks have passed. Copies the value, which is a view of the log entry. */
+/** Call after `checkKept` and `checkLease`. Copies the value, a view of the log entry. */
 export function applyPut(tx: Transaction, put: PutOperation): PutResult {
   const needed = put.ignoreValue || put.ignoreLease || put.previous;
   const before = needed ? tx.get(ETCD, put.key) : undefined;

@@ -38,7 +38,7 @@ import { applyDelete, type DeleteResult } from './delete-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 import { applyPut, checkKept, checkLease, type PutResult } from './put.ts';
 
-/** One answer per executed operation, with the store revision it saw or made. */
+/** The result of one executed operation, with the store revision that it saw or made. */
 export type OperationResult =
   | { readonly kind: 'range'; readonly selection: Selection }
   | {
@@ -62,7 +62,7 @@ interface Plan {
   readonly steps: readonly (Step | Plan)[];
 }
 
-/** All compares, those of nested transactions too, see the state before the transaction. */
+/** All comparisons, including nested ones, see the state before the transaction. */
 function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
   const succeeded = txn.comparisons.every((comparison) =>
     scan(work, () => holds(reader, comparison, work)),
@@ -74,7 +74,7 @@ function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
 
 type Step = Exclude<Operation, TxnOperation>;
 
-/** The first error of the chosen path, which is then not run: puts are looked at before reads. */
+/** The first error in the chosen branches, if any. Puts are checked before reads. */
 function check(reader: StateReader, plan: Plan, work: Work): EtcdErrorName | undefined {
   const deleted: KeyRange[] = [];
   return (
@@ -84,8 +84,8 @@ function check(reader: StateReader, plan: Plan, work: Work): EtcdErrorName | und
 }
 
 /**
- * A put that keeps value or lease needs a key that no earlier step has deleted. What writes cost
- * is spent here, before the first of them.
+ * A put that keeps the value or lease needs a key that no earlier step has deleted. The cost of all
+ * writes is charged here, before the first of them runs.
  */
 function checkPut(
   reader: StateReader,
@@ -133,7 +133,7 @@ function firstError(
   return undefined;
 }
 
-/** Inside a transaction a negative revision is not "now" but compacted. */
+/** Inside a transaction, a negative revision is reported as compacted. */
 function checkRevision(reader: StateReader, range: RangeOperation): EtcdErrorName | undefined {
   const { revision } = range;
   if (revision > reader.revision) return 'FUTURE_REVISION';
@@ -146,7 +146,7 @@ class Execution {
   readonly #tx: Transaction | undefined;
   readonly #work: Work;
   readonly #before: number;
-  /** Store revision as the operations see it: moves once, with the first write. */
+  /** The store revision that operations see. It advances once, with the first write. */
   #revision: number;
 
   constructor(reader: StateReader, tx: Transaction | undefined, work: Work) {
@@ -178,7 +178,7 @@ class Execution {
     return { kind: 'delete', delete: result, revision: this.#revision };
   }
 
-  /** Revision 0 sees the writes made so far; one named by the client does not. */
+  /** Revision 0 sees this transaction's earlier writes. An explicit revision does not. */
   #select(range: RangeOperation): Selection {
     const unwritten = this.#revision === this.#before;
     const now = range.revision === 0 || (unwritten && range.revision === this.#before);
@@ -187,7 +187,7 @@ class Execution {
   }
 }
 
-/** Runs a transaction of reads on applied state, outside of the log. */
+/** Runs a read-only transaction on applied state, outside the log. */
 export function readTransaction(
   reader: StateReader,
   txn: TxnOperation,

@@ -12,8 +12,8 @@ import { raisedAlarms } from '../state/alarms.ts';
 import type { Call, Done } from '../wire/call.ts';
 
 /**
- * Lists, raises and takes back alarms. That of the quota goes by itself when there is space again;
- * whoever disarms it before is told so, and it stays, as etcd would raise it at the next write.
+ * Lists, raises and clears alarms. The quota's alarm clears itself when space is free again.
+ * Disarming it earlier succeeds but has no effect, as etcd would raise it at the next write.
  */
 export function answerAlarm(
   server: EtcdServer,

@@ -48,7 +48,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
 const isUnknown = ({ message }: RpcError): boolean =>
   message.startsWith(ETCD_ERRORS.TIMED_OUT.message);
 
-/** The same route, with an audit record if it is administrative. Put it inside the guard. */
+/** Adds an audit record to an administrative route. Apply it inside `guarded`. */
 export function audited(server: EtcdServer, route: Route): Route {
   const { audit } = server.settings;
   const action = ACTIONS.get(route.rpc.path);
@@ -66,7 +66,7 @@ export function audited(server: EtcdServer, route: Route): Route {
   return {
     ...route,
     handler: (request, call, done) => {
-      // Taken first: the request may remove the member, or the caller's own user.
+      // Look these up first: the request may remove the member, or the caller's own user.
       const subject = isAlarm
         ? alarmOf(request as AlarmRequest)
         : subjectOf(server, request as Named);

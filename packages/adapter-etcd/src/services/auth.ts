@@ -14,20 +14,17 @@ import type { EtcdErrorName } from '../wire/errors.ts';
 import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 import { keyBytes } from './replies.ts';
 
-/** What every change is answered with. */
 interface Changed {
   readonly header: rpc.ResponseHeader | undefined;
 }
 
-/** The Auth service. Changes are judged when they apply, reads after a barrier. */
+/** The Auth service. Changes are authorized at apply, and reads after a read index. */
 export class AuthService {
   readonly #server: EtcdServer;
 
   constructor(server: EtcdServer) {
     this.#server = server;
   }
-
-  // ---- on, off, logging in ----
 
   enable(_request: unknown, call: Call, done: Done<Changed>): void {
     this.#change(ProcedureId.AuthEnable, call, done);
@@ -37,7 +34,7 @@ export class AuthService {
     this.#change(ProcedureId.AuthDisable, call, done);
   }
 
-  /** Anybody may ask: logging in tells as much. */
+  /** Needs no authentication, since Authenticate also reveals whether it is enabled. */
   status(_request: unknown, _call: Call, done: Done<rpc.AuthStatusResponse>): void {
     const server = this.#server;
     server.readIndex(() => {
@@ -83,8 +80,6 @@ export class AuthService {
     });
   }
 
-  // ---- users ----
-
   userAdd(request: rpc.AuthUserAddRequest, call: Call, done: Done<Changed>): void {
     const name = nameOf(request.name);
     if (name === '') {
@@ -112,7 +107,7 @@ export class AuthService {
     );
   }
 
-  /** What a client calls a hash is not looked at: it could be anything. */
+  /** A hash supplied by the client is ignored, since it could be anything. */
   #hash(password: string, failed: Done<never>, hashed: (hash: ByteString) => void): void {
     this.#server.passwords.hash(password, (error, hash) => {
       if (error !== undefined) failed(error);
@@ -132,7 +127,7 @@ export class AuthService {
     this.#changeNamed(ProcedureId.UserRevokeRole, [request.name, request.role], call, done);
   }
 
-  /** Everybody may look at himself. */
+  /** A user may read its own record. */
   userGet(request: rpc.AuthUserGetRequest, call: Call, done: Done<rpc.AuthUserGetResponse>): void {
     const { identity, replica } = this.#server;
     this.#read(done, () => {
@@ -153,8 +148,6 @@ export class AuthService {
       return error ?? { header: this.#server.header(), users };
     });
   }
-
-  // ---- roles ----
 
   roleAdd(request: rpc.AuthRoleAddRequest, call: Call, done: Done<Changed>): void {
     if (request.name === '') done(rpcError('ROLE_EMPTY'));
@@ -192,7 +185,7 @@ export class AuthService {
     this.#change(ProcedureId.RoleRevokePermission, call, done, write);
   }
 
-  /** Everybody may look at the roles he has. */
+  /** A user may read its own roles. */
   roleGet(request: rpc.AuthRoleGetRequest, call: Call, done: Done<rpc.AuthRoleGetResponse>): void {
     const { identity, replica } = this.#server;
     const name = nameOf(request.role);
@@ -216,9 +209,7 @@ export class AuthService {
     });
   }
 
-  // ---- common to all ----
-
-  /** Answers from state that is as new as the request. */
+  /** A linearizable read. */
   #read<S>(done: Done<S>, answer: () => S | EtcdErrorName): void {
     this.#server.readIndex(() => {
       const response = answer();
@@ -249,10 +240,9 @@ export class AuthService {
   }
 }
 
-/** What the role root is shown to permit. */
+/** The permission that RoleGet reports for the role root. */
 const EVERYTHING: Permission = { type: Permission_Type.READWRITE, key: '', rangeEnd: '\0' };
 
-/** The permission of a request, or what is wrong with it. */
 function permissionOf(message: PermissionMessage | undefined): Permission | EtcdErrorName {
   if (message === undefined) return 'PERMISSION_NOT_GIVEN';
   const type: number = message.permType;

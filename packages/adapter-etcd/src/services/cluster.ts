@@ -35,8 +35,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
   unhealthy: 'UNHEALTHY',
 };
 
-/** One `http://host:port` without a path: members listen in one place, all of them behind TLS
- * (`https`) or none. */
+/** Accepts exactly one URL, without a path. Its scheme must be the cluster's peer scheme. */
 function peerAddressOf(urls: readonly string[], peerScheme: string): string | undefined {
   const [only = '', ...others] = urls;
   const [scheme, address = ''] = only.split('://');
@@ -97,8 +96,8 @@ export class ClusterService {
   }
 
   /**
-   * The member's id is looked up once this member knows all changes before. No change: its URLs
-   * were no good, which is said of known members only.
+   * Looks up the member after a read index. `changeOf` returns undefined for invalid URLs, but an
+   * unknown member is reported first.
    */
   #changeOne(
     etcdId: bigint,

@@ -38,7 +38,7 @@ export class ElectionService {
         if (error !== undefined) return done(error);
         const { key, revision: rev, entered } = held!;
         const leader: LeaderKey = { name: request.name, key: keyBytes(key), rev, lease };
-        // As in etcd, where the answer carries the header of the entry into the contest.
+        // As in etcd, the header has the revision at which the candidate joined.
         return done(undefined, { header: this.#server.header(entered), leader });
       });
     });
@@ -59,7 +59,7 @@ export class ElectionService {
     });
   }
 
-  /** Resigning a leadership that is over is no error. */
+  /** Resigning succeeds even if the leadership has already ended. */
   resign(request: ResignRequest, call: Call, done: Done<ResignResponse>): void {
     const { leader } = request;
     if (leader === undefined) {
@@ -103,13 +103,12 @@ interface Leader {
   readonly record: EtcdRecord;
 }
 
-/** The keys of the contenders of an election. */
 function electionRange(request: LeaderRequest): KeyRange {
   const prefix = `${request.name.toString('latin1')}/`;
   return keyRange(prefix, prefixEnd(prefix));
 }
 
-/** The contender whose key is oldest. */
+/** The candidate with the oldest key leads. */
 function currentLeader(server: EtcdServer, range: KeyRange): Leader | undefined {
   let leader: Leader | undefined;
   server.replica.state.range(ETCD, range.from, range.to, (key, record) => {
@@ -121,7 +120,7 @@ function currentLeader(server: EtcdServer, range: KeyRange): Leader | undefined 
   return leader;
 }
 
-/** Sends each new leader and each new proclamation of the present one. */
+/** Sends each new leader, and each proclamation of the current one. */
 class Observer implements Subscriber {
   readonly range: KeyRange;
   readonly #server: EtcdServer;

@@ -16,11 +16,9 @@ import type { Route } from '../wire/route.ts';
 import { holdStream } from './held-stream.ts';
 
 /**
- * What a caller needs while authentication is on:
- * - `nothing`: everybody may ask, or the handler judges by itself;
- * - `keys`: permission for the keys it touches, which its handler or procedure checks;
- * - `user`: to be any user;
- * - `root`: to be root.
+ * What a caller needs while authentication is on. `nothing`: no check, or the handler's own.
+ * `keys`: permission for the keys, which the handler or procedure checks. `user`: to be any user.
+ * `root`: to be root.
  */
 type Need = 'nothing' | 'keys' | 'user' | 'root';
 
@@ -29,7 +27,7 @@ const alarmNeed = (request: unknown): Need =>
 
 type Needs = Need | ((request: unknown) => Need);
 
-/** Needs of RPCs; one that is not named here needs root. */
+/** An RPC that is not listed needs root. */
 const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
   [api.KV.range.path, 'keys'],
   [api.KV.rangeStream.path, 'keys'],
@@ -55,7 +53,7 @@ const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
   ...Object.values(api.REFLECTION).map(({ path }) => [path, 'nothing'] as const),
 ]);
 
-/** RPCs that need root but leave the cluster as a whole alone. Kubernetes, for one, compacts. */
+/** RPCs that need root but do not administer the cluster. Kubernetes, for one, compacts. */
 const NOT_ADMINISTRATIVE: ReadonlySet<string> = new Set(
   [
     api.KV.compact,
@@ -72,9 +70,7 @@ const NOT_AN_ADMINISTRATOR: RpcError = {
   message: `lockstep: ${ADMINISTRATION_REFUSED}`,
 };
 
-/**
- * With etcd's authentication off everybody is root, so another protocol's has to take its place.
- */
+/** With etcd's authentication off, any client is root, so `mayAdminister` decides instead. */
 function administrationGate(
   { settings }: EtcdServer,
   { rpc }: Route,
@@ -86,7 +82,7 @@ function administrationGate(
     mayAdminister(call, settings.isProtected);
 }
 
-/** The route as callers meet it: its handler runs for who may ask for it. */
+/** Authorizes the caller before the route's handler runs. */
 export function guarded(server: EtcdServer, route: Route): Route {
   const admit = gate(server, route);
   const isAllowed = administrationGate(server, route);

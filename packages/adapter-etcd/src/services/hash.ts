@@ -9,12 +9,12 @@ import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
-/** What etcd says of a store that was never compacted. */
+/** The compact revision that etcd reports for a store that was never compacted. */
 const NEVER_COMPACTED = -1;
 
 /**
- * The checksum that etcd makes of its bucket `key` up to a revision: the same on every member, and
- * on an etcd that holds the same versions.
+ * etcd's checksum of its bucket `key` up to a revision. It is the same on every member, and on an
+ * etcd that holds the same versions.
  */
 export function answerHashKv(
   server: EtcdServer,
@@ -35,7 +35,7 @@ export function answerHashKv(
       return;
     }
     const finish: Done<number> = (error, hash = 0) => {
-      // What a compaction meanwhile took away was perhaps looked for in vain.
+      // A concurrent compaction may have removed versions, so start again.
       if (error === undefined && state.compactedRevision(ETCD) !== compacted) next();
       else if (error !== undefined) done(error);
       else {
@@ -71,8 +71,8 @@ async function hashVersions(
 }
 
 /**
- * Which versions etcd counts: behind the compacted revision all, before it those that a compaction
- * at `revision` would keep, or, when that would keep nothing, those that the last one has kept.
+ * The versions that etcd hashes: all after the compacted revision, and older ones that are live at
+ * `at`. That is the requested revision or, if no key is live there, the compacted one.
  */
 function keptBy(
   state: StateReader,
@@ -88,7 +88,7 @@ function isLiveAt(state: StateReader, row: VersionRow<EtcdValue>, at: Revision):
   return current?.revision === row.revision && current.sub === row.sub;
 }
 
-/** Page by page: a range over the state would pass every deleted key in one go. */
+/** Reads page by page, since a range over the state would visit all deleted keys at once. */
 async function hasKeysAt(
   pages: AsyncIterable<readonly VersionRow<EtcdValue>[]>,
   state: StateReader,
@@ -100,7 +100,7 @@ async function hasKeysAt(
   return false;
 }
 
-/** A checksum over everything that a snapshot would hold, but for what differs between members. */
+/** A checksum of everything in a snapshot, except what differs between members. */
 export function answerHash(
   server: EtcdServer,
   _request: HashRequest,
@@ -125,7 +125,7 @@ class HashSink implements BucketSink {
     this.hash = crc32c(utf8Bytes(name), this.hash);
     return {
       add: (key, value) => {
-        // Where the log is, and what is left of a lease, is another with every look.
+        // The log position and a lease's remaining time differ between calls.
         if (name === 'meta') return;
         this.hash = crc32c(key, this.hash);
         if (name !== 'lease') this.hash = crc32c(value, this.hash);
@@ -135,7 +135,7 @@ class HashSink implements BucketSink {
   }
 }
 
-/** Runs a look at the whole image that ends when its client has gone. */
+/** Runs `look` on a view of the checkpoint. `pause` throws once the client has disconnected. */
 function overView(
   server: EtcdServer,
   call: Call,

@@ -6,7 +6,7 @@ import {
 import type { EtcdServer } from '../local/server.ts';
 import { type Call, type Done, type Output, rpcError } from '../wire/call.ts';
 
-/** The standard gRPC health service; etcd knows the empty service name only. */
+/** The standard gRPC health service. Like etcd, it knows only the empty service name. */
 export class HealthService {
   readonly #server: EtcdServer;
 
@@ -26,7 +26,7 @@ export class HealthService {
     done(undefined, { status: this.#status });
   }
 
-  /** Unlike Check, an unknown name is an answer here, as the health protocol says. */
+  /** Unlike Check, Watch reports an unknown service as a status, as the protocol requires. */
   watch(request: HealthCheckRequest, call: Output<HealthCheckResponse>): void {
     if (request.service !== '') {
       call.send({ status: ServingStatus.SERVICE_UNKNOWN });

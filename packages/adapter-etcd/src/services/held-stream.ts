@@ -3,8 +3,8 @@ import type { StreamCall, StreamHandler } from '../wire/call.ts';
 type Stream = StreamCall<unknown, unknown>;
 
 /**
- * For a stream whose handler may start later: a stream drops the requests that nobody listens for.
- * Returns the function that starts the handler and gives it what has arrived meanwhile.
+ * Buffers requests for a handler that starts later, since a stream drops requests that have no
+ * listener. Returns the function that starts the handler and delivers them.
  */
 export function holdStream(call: Stream, handler: StreamHandler<unknown, unknown>): () => void {
   const early: unknown[] = [];

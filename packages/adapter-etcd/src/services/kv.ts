@@ -46,17 +46,17 @@ import {
   isSerializable,
 } from './request.ts';
 
-/** How often a physical compaction looks whether it is done: entries remove a part each. */
+/** How often a physical compaction is checked. Each log entry removes only part of it. */
 const REMOVAL_CHECK_MS = 20;
 
-/** Nobody hears it, but it is counted. */
+/** The client never receives this error, but metrics count it. */
 const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canceled' };
 
-/** The KV service: validate, then propose or read. Nothing here waits on a promise. */
+/** The KV service. It validates a request, then proposes or reads, without promises. */
 export class KvService {
   readonly #server: EtcdServer;
   readonly #workQueue: WorkQueue;
-  /** Who wants one key does not wait for those who want thousands. */
+  /** Single-key reads skip the queue of large reads. */
   readonly #keyWorkQueue: WorkQueue;
 
   constructor(server: EtcdServer) {
@@ -85,7 +85,7 @@ export class KvService {
     this.#read(request.serializable, call, done, answer, workQueue);
   }
 
-  /** One slice in each turn of the event loop. */
+  /** Encodes one slice per iteration of the event loop. */
   #answerLarge(answer: LargeRange, call: Call, done: Done<RangeResponse>): void {
     const { scheduler } = this.#server.ports;
     const next = (): void => {
@@ -108,13 +108,13 @@ export class KvService {
       const selection = this.#select(operation, call, failed);
       if (selection === undefined) return;
       const stream = (): void => void new RangeStream(this.#server, selection, call);
-      // Rows in the order of their keys are read part by part; others must all be there first.
+      // Rows in key order are read part by part. Any other order needs all rows first.
       if (operation.sortTarget === SortTarget.Key) stream();
       else withHistory(this.#server, [selection], failed, stream);
     });
   }
 
-  /** Local state at once when `serializable`, else after a linearizable barrier. */
+  /** Reads local state if `serializable`, and otherwise waits for a read index first. */
   #read(
     serializable: boolean,
     call: Call,
@@ -133,7 +133,7 @@ export class KvService {
     else failed(rpcError('NO_LEADER'));
   }
 
-  /** What a range holds, read now; undefined after `failed` was told why not. */
+  /** Selects the range now. On an error, calls `failed` and returns undefined. */
   #select(
     operation: RangeOperation,
     call: Call,
@@ -220,7 +220,7 @@ export class KvService {
     });
   }
 
-  /** Once applied the history cannot be read any more; `physical` waits until it is gone, too. */
+  /** History is unreadable once the command is applied. `physical` also waits for its removal. */
   compact(request: CompactionRequest, call: Call, done: Done<CompactionResponse>): void {
     const server = this.#server;
     const answer = (): void => {

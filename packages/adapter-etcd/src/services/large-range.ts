@@ -3,15 +3,14 @@ import type { Selection } from '../state/selection.ts';
 import { encodeMessage, SlicedMessage } from '../wire/rpc.ts';
 import { rangeResponse } from './replies.ts';
 
-/** Rows that are made into bytes in one go, which takes a few milliseconds. */
+/** Rows per slice. Encoding them takes a few milliseconds. */
 const SLICE_ROWS = 2000;
 
 export const isLarge = ({ rows }: Selection): boolean => rows.length > SLICE_ROWS;
 
 /**
- * The answer to a Range with very many rows, made into bytes slice by slice so that others have
- * their turn in between. The rows are records that nobody changes: all show the store as it was
- * when they were selected.
+ * A large Range response, encoded in slices so that other work can run in between. Records are
+ * immutable, so all rows show the store as it was when they were selected.
  */
 export class LargeRange extends SlicedMessage implements RangeResponse {
   readonly header: ResponseHeader;
@@ -35,12 +34,12 @@ export class LargeRange extends SlicedMessage implements RangeResponse {
     return this.#selection.more;
   }
 
-  /** For those who want no bytes. */
+  /** The JSON gateway reads the fields instead of the bytes. */
   get kvs(): RangeResponse['kvs'] {
     return rangeResponse(undefined, this.#selection).kvs;
   }
 
-  /** Encodes the next rows; false when those were the last. */
+  /** Encodes the next rows. Returns false after the last. */
   encodeSlice(): boolean {
     const { rows } = this.#selection;
     const first = this.#encodedRows;

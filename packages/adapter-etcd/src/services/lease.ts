@@ -33,9 +33,9 @@ import { keyBytes } from './replies.ts';
 
 /** Largest TTL of the API, in seconds. */
 const TTL_MAX = 9_000_000_000;
-/** TTL of the lease that a recipe without one hangs on, in seconds; nobody renews it. */
+/** The TTL, in seconds, of the lease granted to a recipe without one. It is never renewed. */
 const SESSION_TTL = 60;
-/** Keep-alives of one stream that wait for an answer before it is read no further. */
+/** A stream is paused when this many keep-alives wait for an answer. */
 const KEEP_ALIVES_MAX = 1000;
 
 export class LeaseService {
@@ -70,7 +70,7 @@ export class LeaseService {
     server.submit(writer, reply, done);
   }
 
-  /** The lease of a recipe run by the server: the one given, or one of its own. */
+  /** Calls `go` with the given lease, or with a new one if none is given. */
   session(given: bigint, call: Call, done: Done<never>, go: (lease: bigint) => void): void {
     if (given !== 0n) {
       go(given);
@@ -107,7 +107,7 @@ export class LeaseService {
     new KeepAliveStream(this.#server, call, this.#workQueue);
   }
 
-  /** The leader's cluster time tells what is left; an unknown lease is no error but TTL -1. */
+  /** The remaining time is by the leader's cluster time. An unknown lease has TTL -1. */
   timeToLive(
     request: LeaseTimeToLiveRequest,
     call: Call,
@@ -133,7 +133,7 @@ export class LeaseService {
     }, done);
   }
 
-  /** Whoever may not read each key that hangs on a lease gets no list at all, as in etcd. */
+  /** As in etcd, the caller needs read permission for every key of every lease. */
   leases(_request: LeaseLeasesRequest, call: Call, done: Done<LeaseLeasesResponse>): void {
     const server = this.#server;
     const work = allLeases(server.replica.state, server.identity.accessOf(call), server.header());
@@ -202,7 +202,7 @@ interface Slot {
   answer: LeaseKeepAliveResponse | undefined;
 }
 
-/** Keep-alives of one stream are answered in the order asked, each after its renewal applied. */
+/** Answers a stream's keep-alives in order, each after its renewal is applied. */
 class KeepAliveStream {
   readonly #server: EtcdServer;
   readonly #call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
@@ -247,7 +247,7 @@ class KeepAliveStream {
     };
     const fail = (error: RpcError): void => this.#fail(error);
     if (this.#renewKnown(id, answer, fail)) return;
-    // Another member may have granted it a moment ago: look again once this one has caught up.
+    // Another member may have just granted the lease, so look again after a read index.
     this.#server.readIndex(() => {
       if (!this.#renewKnown(id, answer, fail)) answer(0);
     }, fail);

@@ -29,7 +29,7 @@ export class LockService {
     });
   }
 
-  /** Unlocking what is not locked is no error. */
+  /** Unlocking succeeds even if the lock is not held. */
   unlock(request: UnlockRequest, call: Call, done: Done<UnlockResponse>): void {
     if (request.key.length === 0) {
       done(rpcError('KEY_NOT_PROVIDED'));

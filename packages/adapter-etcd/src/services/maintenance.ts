@@ -16,7 +16,6 @@ import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { ETCD_ERRORS, type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { storageVersion } from './snapshot.ts';
 
-/** The Maintenance service: what operators ask of one member. */
 export class MaintenanceService {
   readonly #server: EtcdServer;
 
@@ -24,7 +23,7 @@ export class MaintenanceService {
     this.#server = server;
   }
 
-  /** Local: answers without a quorum. */
+  /** Reads local state, so it answers without a quorum. */
   status(_request: StatusRequest, _call: Call, done: Done<StatusResponse>): void {
     const server = this.#server;
     const status = server.replica.status();
@@ -38,7 +37,7 @@ export class MaintenanceService {
     done(undefined, {
       header: { ...server.header(), raftTerm: status.term },
       version,
-      // Clients divide by it, so an empty store has a byte.
+      // Clients divide by the size, so it is at least 1.
       dbSize: Math.max(1, status.imageBytes, state.liveBytes),
       leader: leader?.etcdId ?? 0n,
       raftIndex: status.commitIndex,
@@ -53,7 +52,7 @@ export class MaintenanceService {
     });
   }
 
-  /** The image store compacts itself in the background, so there is nothing left to do. */
+  /** The checkpoint store compacts itself in the background, so this does nothing. */
   defragment(_request: unknown, _call: Call, done: Done<DefragmentResponse>): void {
     done(undefined, { header: undefined });
   }
@@ -80,8 +79,8 @@ export class MaintenanceService {
   }
 
   /**
-   * As in etcd one minor release back is valid. There is nothing here that would have to be undone
-   * for it: that it is under way is all that changes, and Status shows it.
+   * As in etcd, the target must be one minor release back. A downgrade changes nothing here except
+   * what Status reports.
    */
   downgrade(request: DowngradeRequest, _call: Call, done: Done<DowngradeResponse>): void {
     const server = this.#server;
@@ -116,7 +115,7 @@ export class MaintenanceService {
 const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction;
 const DOWNGRADE_ACTIONS: readonly number[] = [VALIDATE, ENABLE, CANCEL];
 
-/** `3.6` of `3.6.14` and of `3.6`; '' of what is no version. */
+/** `3.6` for `3.6.14` or `3.6`. Empty if the text is not a version. */
 function minorOf(version: string): string {
   return /^(\d+\.\d+)(\.\d+)?$/.exec(version)?.[1] ?? '';
 }

@@ -2,10 +2,10 @@ import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
 import * as api from '../wire/api.ts';
 import type { Route } from '../wire/route.ts';
 
-/** These last until another client lets go, which is not the member's latency. */
+/** These wait for another client's release, so their duration is not the member's latency. */
 const WAITING: readonly string[] = [api.LOCK.lock.path, api.ELECTION.campaign.path];
 
-/** The same route, counted. A stream counts as one request, and is not timed. */
+/** Counts and times a route. A stream counts as one request, and is not timed. */
 export function metered(route: Route, meter: RequestMeter | undefined): Route {
   if (meter === undefined) return route;
   if (route.kind !== 'unary' || WAITING.includes(route.rpc.path)) {

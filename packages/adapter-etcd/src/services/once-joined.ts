@@ -6,7 +6,7 @@ import type { Route } from '../wire/route.ts';
 import { holdStream } from './held-stream.ts';
 
 /**
- * The same route, held back until a new member has caught up, as in etcd. Its empty state would
+ * Delays a route until a new member has caught up, as in etcd. The member's empty state would
  * report revision 1, and that authentication is off.
  */
 export function onceJoined(server: EtcdServer, route: Route): Route {

@@ -13,7 +13,7 @@ import { type Call, type RpcError, rpcError } from '../wire/call.ts';
 import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';
 import { keyBytes } from './replies.ts';
 
-/** A contender's key is there and nobody came before it. */
+/** The result for a contender whose key is first in the queue. */
 export interface Held {
   readonly key: ByteString;
   /** Create revision of the key: its fencing token. */
@@ -24,11 +24,11 @@ export interface Held {
 }
 
 export interface QueueRequest {
-  /** Keys of contenders are `name/` and their lease id in hex. */
+  /** A contender's key is `name/` followed by its lease id in hex. */
   readonly name: ByteString;
   readonly leaseId: bigint;
   readonly value: Buffer;
-  /** Puts `value` when the contender's key exists with another one (elections do). */
+  /** For elections: overwrite the value if the contender's key exists with a different one. */
   readonly proclaims: boolean;
 }
 
@@ -49,7 +49,6 @@ export function ifCreatedAt(
   return { compare: [compare], success, failure };
 }
 
-/** A put as an operation of a transaction. */
 export function putOperation(key: ByteString, value: Buffer, lease: bigint): TxnRequest['success'] {
   const requestPut = {
     key: keyBytes(key),
@@ -62,7 +61,7 @@ export function putOperation(key: ByteString, value: Buffer, lease: bigint): Txn
   return [{ requestPut }];
 }
 
-/** Proposes a transaction of the server's own, in the name of who calls. */
+/** Proposes a transaction that the server has built, as the caller. */
 export function submitTxn(
   server: EtcdServer,
   call: Call,
@@ -102,9 +101,9 @@ class DeletionWatch implements Subscriber {
 }
 
 /**
- * The waiting half of the mutex and election recipes, run by the server: create the key unless it
- * is there, then wait for the deletion of the one key created last before it, and look again.
- * Each waiter watches its predecessor only, so a release wakes one.
+ * One contender of the server's mutex and election recipes. It creates its key if absent, then
+ * waits until no older key is left. It watches only its predecessor and its own key, so a release
+ * wakes one waiter.
  */
 export class QueueEntry {
   readonly #server: EtcdServer;
@@ -115,7 +114,7 @@ export class QueueEntry {
   readonly #prefix: ByteString;
   #revision: Revision = 0;
   #entered: Revision = 0;
-  /** This call made the key, so it takes it away when the client gives up. */
+  /** This call created the key, so it deletes the key if the client cancels. */
   #created = false;
   #over = false;
   #watches: DeletionWatch[] = [];
@@ -138,7 +137,7 @@ export class QueueEntry {
 
   #enter(): void {
     const { value, leaseId } = this.#request;
-    // To wait for others is to see their keys.
+    // Waiting reveals the other contenders' keys, so it needs read permission.
     const others = keyRange(this.#prefix, prefixEnd(this.#prefix));
     const refusal = this.#server.identity.accessOf(this.#call).read(others);
     if (refusal !== undefined) {
@@ -175,7 +174,7 @@ export class QueueEntry {
     });
   }
 
-  /** Owner, waiter, or out of it: decided on local state, which holds our own key already. */
+  /** Grants, waits or fails. Local state is recent enough, since our own put is applied. */
   #look(): void {
     if (this.#over) return;
     this.#unwatch();
@@ -195,7 +194,7 @@ export class QueueEntry {
       return;
     }
     const look = (): void => this.#look();
-    // The own key goes with its lease: then there is nothing left to wait for.
+    // Watch our own key too: it is deleted when its lease ends.
     this.#watches = [new DeletionWatch(predecessor, look), new DeletionWatch(this.key, look)];
     for (const watch of this.#watches) this.#server.hub.add(watch);
   }
@@ -227,14 +226,14 @@ export class QueueEntry {
     this.#done(error, held);
   }
 
-  /** The client does not wait any more: its place in the queue is given back. */
+  /** The client has cancelled, so leave the queue. */
   #giveUp(): void {
     if (this.#over) return;
     if (this.#revision === 0) return;
     this.#over = true;
     this.#unwatch();
     if (!this.#created) return;
-    // The member's own command: the client's login may be over by now.
+    // Delete as the member, since the client's token may have expired.
     const writer = writeCommandHead(new BinaryWriter(64), ProcedureId.DeleteRange, 1, MEMBER);
     const rangeEnd = Buffer.alloc(0);
     writeDelete(writer, { key: keyBytes(this.key), rangeEnd, prevKv: false });

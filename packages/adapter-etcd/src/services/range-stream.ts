@@ -7,20 +7,20 @@ import type { Output } from '../wire/call.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { rangeResponse, withHistory } from './replies.ts';
 
-/** Rows of the first part, which should come at once. */
+/** The first part is small, so that it arrives quickly. */
 const FIRST_ROWS = 10;
 /** A part ends when its rows reach this. */
 const PART_BYTES_MAX = 1024 * 1024;
-/** Superseded versions of one part; what they weigh is not known before they are read. */
+/** Superseded versions per part. Their size is unknown until they are read. */
 const PART_MISSING_MAX = 64;
 
-/** Revisions, version, lease and field heads of a row. */
+/** Revisions, version, lease and field tags of a row. */
 const ROW_OVERHEAD_BYTES = 32;
 
 const rowBytes = (key: string, record: EtcdRecord | undefined): number =>
   ROW_OVERHEAD_BYTES + key.length + (record === undefined ? 0 : valueBytes(record.value).length);
 
-/** What etcd streams: everything in the order of the keys, or sorted without saying which way. */
+/** Like etcd, refuses explicit sort orders other than ascending keys, and revision filters. */
 export function checkStream(request: RangeRequest): EtcdErrorName | undefined {
   const { sortOrder, sortTarget } = request;
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
@@ -31,9 +31,9 @@ export function checkStream(request: RangeRequest): EtcdErrorName | undefined {
 }
 
 /**
- * The answer to a Range in parts, each sent when the one before has left: what waits for a slow
- * client are references to records. All parts show the store as it was at the first; together they
- * are the answer that Range gives, whose header, count and `more` come with the last.
+ * Streams a Range response in parts. Each is encoded when the previous one has been sent, so a slow
+ * client holds only references to records. All parts show the same revision. The last part carries
+ * the header, `count` and `more`.
  */
 export class RangeStream {
   readonly #server: EtcdServer;
@@ -68,7 +68,7 @@ export class RangeStream {
     );
   }
 
-  /** Rows from history may turn out too large for one message; then the part goes in several. */
+  /** Rows from history may be too large for one message. The part is then split. */
   #send(part: Selection): void {
     let count = 0;
     for (let bytes = 0; count < part.rows.length && bytes < PART_BYTES_MAX; count++) {
@@ -87,7 +87,6 @@ export class RangeStream {
     if (last) this.#call.end();
   }
 
-  /** The next rows as a selection of their own. */
   #part(): Selection {
     const { operation, rows, missing, count, more } = this.#selection;
     const first = this.#sent;

@@ -6,12 +6,12 @@ import type { Rpc } from '../wire/rpc.ts';
 
 type Answer = Omit<ServerReflectionResponse, 'validHost' | 'originalRequest'>;
 
-/** The standard gRPC reflection service: grpcurl and its like need no proto files. */
+/** The standard gRPC reflection service, so that tools like grpcurl need no proto files. */
 export class ReflectionService {
   readonly #rpcs: () => readonly Rpc<unknown, unknown>[];
   #descriptors: Descriptors | undefined;
 
-  /** `rpcs`: what the server answers, asked for when somebody wants to know. */
+  /** `rpcs` is called on the first reflection request. */
   constructor(rpcs: () => readonly Rpc<unknown, unknown>[]) {
     this.#rpcs = rpcs;
   }

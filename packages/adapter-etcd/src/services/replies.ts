@@ -18,7 +18,7 @@ import type { Done } from '../wire/call.ts';
 import { rpcError } from '../wire/call.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
 
-/** Results of procedures and reads as messages. Values are views on live records. */
+/** Converts results of procedures and reads to messages. Values are views of live records. */
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -76,7 +76,7 @@ export function deleteResponse(header: ResponseHeader, result: DeleteResult): De
   return { header, deleted: result.deleted, prevKvs };
 }
 
-/** Headers inside a transaction's answer carry only a revision; a nested one's is empty. */
+/** Headers inside a transaction's response have only a revision, which is 0 if nested. */
 const inner = (revision: number): ResponseHeader => ({
   clusterId: 0n,
   memberId: 0n,
@@ -116,7 +116,7 @@ function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
   return found;
 }
 
-/** Reads what the selections lack from history, then goes on (at once when they lack nothing). */
+/** Fills the selections from history, then calls `next`: at once if nothing is missing. */
 export function withHistory<S>(
   server: EtcdServer,
   selections: readonly Selection[],
@@ -141,7 +141,6 @@ export function withHistory<S>(
   });
 }
 
-/** A transaction's answer once its reads of old revisions are filled in. */
 export function answerTxn(server: EtcdServer, result: TxnResult, done: Done<TxnResponse>): void {
   const header = server.header();
   withHistory(server, incomplete(result), done, () => done(undefined, txnResponse(header, result)));

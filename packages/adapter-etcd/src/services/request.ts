@@ -11,8 +11,8 @@ import type { EtcdErrorName } from '../wire/errors.ts';
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 
 /**
- * Static checks of requests, done before anything is proposed. Each returns the error's name or
- * undefined. Order matters: clients see the first error etcd would report.
+ * Static checks of requests, before anything is proposed. Each returns an error's name or
+ * undefined. The order matters: clients must see the first error that etcd would report.
  */
 
 export function checkRange(request: RangeRequest): EtcdErrorName | undefined {
@@ -38,12 +38,12 @@ export function checkDelete(request: DeleteRangeRequest): EtcdErrorName | undefi
 export function checkTxn(request: TxnRequest, operationsMax: number): EtcdErrorName | undefined {
   const error = checkShape(request, operationsMax);
   if (error !== undefined) return error;
-  // Nested levels multiply: etcd bounds each level only, this bounds what looking at all costs.
+  // etcd limits only each level, but nested levels multiply, so bound the total work too.
   const effort: Effort = { left: FOOTPRINT_EFFORT_MAX };
   return footprint(request.success, effort).error ?? footprint(request.failure, effort).error;
 }
 
-/** Keys and ranges that may be gone through, again at each level, to find a key put twice. */
+/** Keys and ranges that the duplicate-key check may visit, summed over all levels. */
 const FOOTPRINT_EFFORT_MAX = 50_000;
 
 interface Effort {
@@ -57,7 +57,7 @@ function checkShape(request: TxnRequest, operationsMax: number): EtcdErrorName |
   if (compare.some((one) => one.key.length === 0)) return 'KEY_NOT_PROVIDED';
   for (const branch of [success, failure]) {
     for (const operation of branch) {
-      // A nested transaction has what its parent left of the limit.
+      // A nested transaction gets what its parent has left of the limit.
       const error = checkOperation(operation, operationsMax - longest);
       if (error !== undefined) return error;
     }
@@ -114,7 +114,7 @@ class Footprint {
   }
 }
 
-/** One branch must not put a key twice, nor put a key that it deletes, at whatever level. */
+/** A branch must not put a key twice, or put a key that it deletes, at any level. */
 function footprint(operations: readonly RequestOp[], effort: Effort): Footprint {
   const all = new Footprint(effort);
   for (const { requestDeleteRange: request } of operations) {
@@ -131,8 +131,8 @@ function footprint(operations: readonly RequestOp[], effort: Effort): Footprint 
 }
 
 /**
- * As etcd, this check takes an open end by the letter: no key lies before it, so that a delete of
- * all that follows a key conflicts with no put.
+ * As in etcd, this check takes an open end literally. No key is below `\0`, so an open-ended delete
+ * conflicts with no put.
  */
 function literalRange(key: ByteString, rangeEnd: ByteString): KeyRange {
   const range = keyRange(key, rangeEnd);
@@ -151,7 +151,7 @@ export function isSerializable(request: TxnRequest): boolean {
   return everyRange(request, (range) => range.serializable);
 }
 
-/** True when all operations, nested ones too, are reads that pass. */
+/** True if all operations, including nested ones, are reads that pass `test`. */
 function everyRange(request: TxnRequest, test: (range: RangeRequest) => boolean): boolean {
   const passes = ({ requestRange, requestTxn }: RequestOp): boolean => {
     if (requestTxn !== undefined) return everyRange(requestTxn, test);

@@ -51,8 +51,8 @@ function bidi<Q, S>(
 }
 
 /**
- * A recipe run by the server. In etcd it uses the store as a client does, so what the store refuses
- * comes out as Unknown; only "try again" keeps its code, which some clients go by.
+ * etcd runs a recipe as a client of its store, so the store's errors become Unknown. Only
+ * Unavailable keeps its code, since some clients retry on it.
  */
 function recipe<Q, S>(rpc: Rpc<Q, S>, handler: UnaryHandler<Q, S>): Route {
   const { Unavailable, Unknown } = StatusCode;
@@ -64,8 +64,7 @@ function recipe<Q, S>(rpc: Rpc<Q, S>, handler: UnaryHandler<Q, S>): Route {
   );
 }
 
-/** Every RPC of the server and what answers it: an answer, etcd's own error, or Unimplemented. Who
- * may ask stands in `guard.ts`. */
+/** Binds every RPC to its handler. `guard.ts` says who may call each one. */
 export function routes(server: EtcdServer): Route[] {
   const kv = new KvService(server);
   const leases = new LeaseService(server);
@@ -148,7 +147,7 @@ function maintenanceRoutes(server: EtcdServer, service: MaintenanceService): Rou
     unary(downgrade, (request, call, done) => service.downgrade(request, call, done)),
     unary(hash, (request, call, done) => answerHash(server, request, call, done)),
     unary(hashKV, (request, call, done) => answerHashKv(server, request, call, done)),
-    // Also of a learner, but not of a member that has yet to replay its log.
+    // A learner serves snapshots, but a member that is replaying its log does not.
     serverStream(
       snapshot,
       (request, call) => streamSnapshot(server, request, call),

@@ -10,12 +10,12 @@ import { type Output, rpcError } from '../wire/call.ts';
 import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
 const BLOB_BYTES = 32 * 1024;
-/** Nothing more is read while so much waits for the client. */
+/** Reading pauses while this much waits for the client. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 
 /**
- * Streams the state as an etcd database file, then the SHA-256 of it: all that was committed when
- * it was asked for, or, without a majority, what this member has.
+ * Streams the state as an etcd database file, followed by its SHA-256. The file has everything
+ * committed before the request or, without a quorum, what this member has.
  */
 export function streamSnapshot(
   server: EtcdServer,
@@ -40,7 +40,7 @@ function streamCheckpoint(server: EtcdServer, call: Output<SnapshotResponse>): v
   });
 }
 
-/** The minor release whose file format it is: `3.6.0` of 3.6.14. */
+/** The file format's version: `3.6.0` for 3.6.14. */
 export function storageVersion(version: string): string {
   return `${version.split('.').slice(0, 2).join('.')}.0`;
 }
@@ -63,7 +63,7 @@ class SnapshotStream {
     call.onCancelled(() => this.#drained?.());
   }
 
-  /** Once to know the size, which clients are told from the first message on, and once to send. */
+  /** The first pass measures the size, which the first message needs. The second pass sends. */
   async run(): Promise<void> {
     try {
       const pages = await this.#write(0, () => {});
@@ -114,7 +114,7 @@ class SnapshotStream {
     this.#unsentBytes += bytes;
   }
 
-  /** Between pages of the image: waits for a client that is behind, ends with one that is gone. */
+  /** Runs between pages. Waits for a slow client, and throws if it has disconnected. */
   async #pause(): Promise<void> {
     if (this.#unsentBytes > UNSENT_BYTES_MAX && !this.#call.cancelled) {
       await new Promise<void>((resolve) => {

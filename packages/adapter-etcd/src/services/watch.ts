@@ -8,13 +8,12 @@ import { fragments } from './watch/fragment.ts';
 import { HistoryReader } from './watch/reader.ts';
 import { Watcher, watcherOptions } from './watch/watcher.ts';
 
-/** Names a response that belongs to no watcher, or to all of a stream. */
+/** The id of a response that belongs to no watcher, or to all watchers of a stream. */
 const NO_WATCH = -1n;
 
-/** The last response with one event: many who watch one key are sent the very same. */
+/** The last response with one event, reused for the other watchers of that key. */
 let last: WatchResponse | undefined;
 
-/** The Watch service: each stream is a `WatchStream`. */
 export class WatchService {
   readonly #server: EtcdServer;
 
@@ -28,15 +27,14 @@ export class WatchService {
 }
 
 /**
- * One stream with its watchers. It lives until the client cancels or the connection ends: a
- * client that sends no more may still listen. Everything that is sent goes through one FIFO, so a
- * progress answer can never overtake an event.
+ * One stream and its watchers. It lives until the client cancels or disconnects, also after a
+ * half-close. All responses share one queue, so a progress response cannot overtake an event.
  */
 class WatchStream {
   readonly #server: EtcdServer;
   readonly #call: StreamCall<WatchRequest, WatchResponse>;
   readonly #watchers = new Map<bigint, Watcher>();
-  /** Those that were to begin at a later revision, unless that was seen to be reached. */
+  /** Watchers whose start revision may still be in the future. */
   readonly #early = new Set<Watcher>();
   readonly #reader: HistoryReader;
   closed = false;
@@ -51,8 +49,6 @@ class WatchStream {
     call.onRequest((request) => this.#request(request));
     call.onCancelled(() => this.#close());
   }
-
-  // ---- output ----
 
   get congested(): boolean {
     return this.#unsentBytes > LIMITS.connectionBytesUnsentMax;
@@ -84,7 +80,7 @@ class WatchStream {
 
   events(watcher: Watcher, revision: Revision, events: Event[]): void {
     if (!watcher.options.fragment) {
-      // The first watcher of each stream has the same id.
+      // The first watcher of every stream has the same id, so streams can share a response.
       let response = last;
       if (response?.events !== events || response.watchId !== watcher.id) {
         response = this.#response(watcher.id, { header: this.#server.header(revision), events });
@@ -94,7 +90,7 @@ class WatchStream {
       return;
     }
     const header = this.#server.header(revision);
-    // The limit that cuts is that of a request's frame: the request limit and 512 KiB.
+    // Fragments have the size limit of a request's frame: the request limit plus 512 KiB.
     const parts = fragments(events, this.#server.settings.requestBytesMax + 512 * 1024);
     parts.forEach((part, at) => {
       const fragment = at < parts.length - 1;
@@ -111,8 +107,6 @@ class WatchStream {
     const header = this.#server.header(0);
     this.#send(this.#response(watcher.id, { header, canceled: true, compactRevision }));
   }
-
-  // ---- requests ----
 
   #request(request: WatchRequest): void {
     if (this.closed) return;
@@ -170,11 +164,9 @@ class WatchStream {
     this.#send(this.#response(id, { canceled: true }));
   }
 
-  // ---- progress ----
-
   /**
-   * "All watchers of this stream have what there is up to this revision." Said only when that is
-   * so; otherwise nothing, and the client asks again.
+   * Reports that all watchers of the stream are up to date. If one is not, nothing is sent, and the
+   * client asks again.
    */
   #answerProgress(): void {
     if (this.#watchers.size === 0 || !this.#reader.idle) return;
@@ -190,7 +182,7 @@ class WatchStream {
     if (this.#progressTimer !== undefined) return;
     const { clock, random } = this.#server.ports;
     const interval = Math.max(100, this.#server.settings.watchProgressIntervalMs);
-    // Up to a tenth more, so that the streams of many clients do not tick together.
+    // Up to 10% jitter keeps the streams of many clients from ticking together.
     const delay = interval * (1 + (random.u32() / 2 ** 32) * 0.1);
     this.#progressTimer = clock.setTimer(delay, () => {
       this.#progressTimer = undefined;
@@ -209,8 +201,6 @@ class WatchStream {
       watcher.active = false;
     }
   }
-
-  // ---- end ----
 
   #remove(watcher: Watcher): void {
     watcher.closed = true;

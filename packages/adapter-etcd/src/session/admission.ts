@@ -3,8 +3,8 @@ import { type RpcError, rpcError } from '../wire/call.ts';
 import type { Route } from '../wire/route.ts';
 
 /**
- * What every request is asked before its handler runs: has this member replayed its log, may a
- * learner answer, must there be a leader. Undefined when it may pass.
+ * Checks that this member may serve a request: it has replayed its log, a learner may answer, and
+ * there is a leader if the client requires one. Returns undefined if so.
  */
 export function refusal(
   server: EtcdServer,
@@ -13,7 +13,7 @@ export function refusal(
   request: unknown,
 ): RpcError | undefined {
   if (!server.replica.serving && !route.always) {
-    // clientv3 ends its watches for good at "no leader"; at any other word it goes elsewhere.
+    // clientv3 ends its watches on "no leader". On other errors it tries another member.
     return rpcError(route.kind === 'bidi' ? 'SERVER_STOPPED' : 'NO_LEADER');
   }
   if (server.isLearner && !route.onLearner(request)) return rpcError('NOT_SUPPORTED_FOR_LEARNER');

@@ -25,7 +25,7 @@ const LIMITS = {
   connectionsCheckingInterval: 1000,
 };
 
-/** Stands before targets that name no host. */
+/** The base URL for targets without a host. */
 const ORIGIN = 'http://localhost';
 
 /** The plain HTTP side of the client port: the JSON gateway (if there is one), health, version and
@@ -37,13 +37,13 @@ export function createHttpServer(
 ): Server {
   const rules = new HttpRules(server.settings);
   const http = createServer(LIMITS, (request, response) => {
-    // Collectors of metrics ask by address.
+    // The metrics port skips this check, since collectors connect by address.
     if (gateway !== undefined && !rules.knowsHost(request)) {
       return text(response, 421, UNKNOWN_HOST);
     }
     if (!rules.allowsOrigin(request)) return text(response, 403, FOREIGN_ORIGIN);
     const target = request.url ?? '/';
-    // Clients send what they like, and `//[` is no URL.
+    // A target such as `//[` is not a valid URL.
     if (!URL.canParse(target, ORIGIN)) return text(response, 400, '400 bad request\n');
     const url = new URL(target, ORIGIN);
     const origin = rules.originFor(request);
@@ -64,10 +64,10 @@ export function createHttpServer(
     if (!answerProbe(server, url, response)) text(response, 404, NOT_FOUND);
     return undefined;
   });
-  // It gets its connections from the server, and watches over their time-outs only when it believes
-  // that it listens.
+  // This server is handed its connections, and Node.js checks their timeouts only after
+  // 'listening'.
   http.emit('listening');
-  // Bytes that are neither HTTP/2 nor HTTP/1: say so if that is possible, then close.
+  // Answer input that is neither HTTP/2 nor HTTP/1 with 400, if possible, and close.
   http.on('clientError', (_error, socket) => {
     if (!socket.writable) return void socket.destroy();
     socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
@@ -116,7 +116,7 @@ function health({ server, url, response }: Exchange): void {
   else check(server, url.searchParams.get('serializable') === 'true', answer);
 }
 
-/** Empty when a read would be answered, else why not, in etcd's words. */
+/** Reports an empty reason if a read would succeed, and otherwise etcd's text. */
 function check(server: EtcdServer, serializable: boolean, done: (reason: string) => void): void {
   const noLeader = `RANGE ERROR:${ETCD_ERRORS.NO_LEADER.message}`;
   if (serializable) {

@@ -6,11 +6,11 @@ import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/cal
 import { StatusCode } from '../wire/errors.ts';
 import { encodeMessage } from '../wire/rpc.ts';
 
-/** Stands before each message: one byte whether it is compressed, four for its length. */
+/** Precedes each message: one byte for the compression flag, and four for the length. */
 export const PREFIX = new Uint8Array(5);
 export const PREFIX_BYTES = PREFIX.length;
 
-/** What brings the messages of one stream. */
+/** The transport of one stream. */
 export interface Carrier extends Call, RequestFlow {
   onRequest(listener: (request: unknown) => void): void;
   onHalfClose(listener: () => void): void;
@@ -20,12 +20,12 @@ export interface Carrier extends Call, RequestFlow {
   end(error?: RpcError): void;
 }
 
-/** What was sent last and its frame: many watchers of one key are sent the very same response. */
+/** The last response and its frame, since all watchers of a key may get the same response. */
 let last: { response: unknown; frame: Buffer } | undefined;
-/** One event fits, with the value before it. Larger ones would be held until the next is sent. */
+/** Fits one event with its previous value. A larger frame would stay in memory too long. */
 const LAST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** A stream as services see it: counted, ended by whoever ends all, and held when nobody reads. */
+/** A gRPC stream as services see it. It adds metrics, back pressure and ending on drain. */
 export class MessageStream<Q, S> implements StreamCall<Q, S> {
   readonly #carrier: Carrier;
   readonly #count: RpcCount;

@@ -4,7 +4,7 @@ import type { EtcdServer } from '../local/server.ts';
 import { raisedAlarms } from '../state/alarms.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 
-/** Tells why a member is not as it should be, in etcd's words; undefined when it is. */
+/** Reports a failure with etcd's text, or undefined. */
 type Check = (server: EtcdServer, done: (failure: string | undefined) => void) => void;
 
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -28,16 +28,15 @@ const CHECKS: Readonly<Record<string, Check>> = {
   },
 };
 
-/** Alive: it must not be restarted. Ready: clients may be sent to it. */
+/** `livez`: the member needs no restart. `readyz`: it can serve clients. */
 const PROBES: Readonly<Record<string, readonly string[]>> = {
   livez: ['serializable_read'],
   readyz: ['serializable_read', 'linearizable_read', 'non_learner', 'data_corruption'],
 };
 
 /**
- * Answers `/livez` and `/readyz`, or a single check below them (`/readyz/non_learner`), as
- * Kubernetes asks for them: `exclude` leaves a check out, `verbose` lists them all. False when the
- * path is none of theirs.
+ * Answers Kubernetes' `/livez` and `/readyz`, or a single check (`/readyz/non_learner`). `exclude`
+ * skips a check, and `verbose` lists them all. Returns false for any other path.
  */
 export function answerProbe(server: EtcdServer, url: URL, response: ServerResponse): boolean {
   const [, probe = '', only, ...rest] = url.pathname.split('/');

@@ -2,7 +2,7 @@ import { BinaryWriter, type ByteString, EMPTY_BYTES } from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type AlarmMember, AlarmType } from '../gen/rpc.ts';
 
-/** Alarms raised by hand; key: type and member. The quota's own is never written. */
+/** Manually raised alarms, keyed by type and member. The quota's alarm is never stored. */
 export const ALARMS: KeyspaceDefinition<Uint8Array> = {
   id: 19,
   name: 'etcd/alarms',
@@ -27,8 +27,8 @@ function alarmOf(key: ByteString): AlarmMember {
 }
 
 /**
- * Alarms in force. While the quota is used up there is one of the first member, since all members
- * have the same state; it goes when space returns.
+ * The active alarms. A full quota is reported as an alarm of the first member, since all members
+ * have the same state. It clears when space is free again.
  */
 export function raisedAlarms(state: StateReader): AlarmMember[] {
   const alarms: AlarmMember[] = [];
@@ -43,7 +43,6 @@ export function raisedAlarms(state: StateReader): AlarmMember[] {
   return alarms;
 }
 
-/** How etcd writes a type, in place of its number. */
 export const ALARM_NAMES: Readonly<Record<AlarmType, string>> = {
   [AlarmType.NONE]: 'NONE',
   [AlarmType.NOSPACE]: 'NOSPACE',

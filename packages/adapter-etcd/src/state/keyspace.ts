@@ -7,8 +7,8 @@ import {
 import type { KeyspaceDefinition, LiveRecord } from '@lockstep/state-machine';
 
 /**
- * A value put with a lease. The id is kept beside the bytes because old versions and delete
- * events show it after the lease, and with it the handle's meaning, is gone.
+ * A value put with a lease. It stores the lease id, because old versions and delete events show the
+ * id after the lease has ended and its handle is invalid.
  */
 class LeasedValue {
   readonly bytes: Uint8Array;
@@ -24,17 +24,17 @@ class LeasedValue {
 export type EtcdValue = Uint8Array | LeasedValue;
 export type EtcdRecord = LiveRecord<EtcdValue>;
 
-/** Bytes of a value; a view, not to be changed. */
+/** Returns a view that must not be changed. */
 export function valueBytes(value: EtcdValue): Uint8Array {
   return value instanceof LeasedValue ? value.bytes : value;
 }
 
-/** The etcd lease id a value was put with; 0n none. */
+/** The id of the lease that the value was put with, or 0n. */
 export function valueLeaseId(value: EtcdValue): bigint {
   return value instanceof LeasedValue ? value.leaseId : 0n;
 }
 
-/** A value of bytes and lease id; keeps the bytes without copying. */
+/** Keeps `bytes` without copying. */
 export function etcdValue(bytes: Uint8Array, leaseId: bigint): EtcdValue {
   return leaseId === 0n ? bytes : new LeasedValue(bytes, leaseId);
 }
@@ -44,7 +44,7 @@ const LEASED = 1;
 /** A Buffer, and the lease id beside it. A change needs a new feature level. */
 const VALUE_MEMORY = 120;
 
-/** The keyspace of the etcd server: any bytes as key, every version until compaction. */
+/** etcd's keys. Every version is kept until compaction. */
 export const ETCD: KeyspaceDefinition<EtcdValue> = {
   id: 16,
   name: 'etcd',

@@ -9,8 +9,8 @@ import type {
 } from '../gen/rpc.ts';
 
 /**
- * What requests ask for, as it stands in a command: keys as byte strings, only what changes the
- * outcome. `write…` encodes a validated request, `read…` is its twin; values are views.
+ * Requests as they are stored in commands, with only the fields that affect the outcome. `write…`
+ * encodes a validated request, and `read…` decodes it. Decoded values are views.
  */
 
 export const SortOrder = { None: 0, Ascend: 1, Descend: 2 } as const;
@@ -56,7 +56,7 @@ export interface Comparison {
   readonly result: number;
   readonly key: ByteString;
   readonly rangeEnd: ByteString;
-  /** What the target is compared with: number, lease id or bytes, as the target wants it. */
+  /** A number, lease id or bytes, depending on the target. */
   readonly operand: number | bigint | Uint8Array;
 }
 
@@ -68,8 +68,6 @@ export interface TxnOperation {
 }
 
 export type Operation = RangeOperation | PutOperation | DeleteOperation | TxnOperation;
-
-// ---- range ----
 
 const byteString = (bytes: Buffer): ByteString => bytes.toString('latin1');
 
@@ -133,7 +131,7 @@ function readRange(reader: BinaryReader): RangeOperation {
   };
 }
 
-/** Mostly zeros: a mask of those that are not, then those, signed. */
+/** Most of these are zero, so write a mask and then only the others. */
 function writeNumbers(writer: BinaryWriter, numbers: readonly number[]): void {
   let mask = 0;
   numbers.forEach((value, at) => {
@@ -149,8 +147,6 @@ function readNumbers(reader: BinaryReader, count: number): number[] {
   for (let at = 0; at < count; at++) numbers.push((mask & (1 << at)) === 0 ? 0 : reader.f64());
   return numbers;
 }
-
-// ---- put ----
 
 const PREVIOUS = 1;
 const IGNORE_VALUE = 2;
@@ -184,8 +180,6 @@ export function readPut(reader: BinaryReader): PutOperation {
   };
 }
 
-// ---- delete range ----
-
 export function writeDelete(writer: BinaryWriter, request: DeleteRangeRequest): void {
   writer
     .u8(request.prevKv ? PREVIOUS : 0)
@@ -202,8 +196,6 @@ export function readDelete(reader: BinaryReader): DeleteOperation {
     previous: (flags & PREVIOUS) !== 0,
   };
 }
-
-// ---- transaction ----
 
 const TAG = { range: 1, put: 2, delete: 3, txn: 4 } as const;
 

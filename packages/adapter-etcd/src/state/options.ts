@@ -1,6 +1,5 @@
 import type { ClusterOption } from '@lockstep/state-machine';
 
-/** How much history is kept without anybody asking for compaction. */
 export const autoCompactionRevisions: ClusterOption<number> = {
   name: 'etcd-auto-compaction-revisions',
   default: 1_000_000,
@@ -9,7 +8,6 @@ export const autoCompactionRevisions: ClusterOption<number> = {
   max: 1_000_000_000,
 };
 
-/** The same by age. */
 export const autoCompactionPeriod: ClusterOption<number> = {
   name: 'etcd-auto-compaction-period',
   default: 0,
@@ -19,7 +17,6 @@ export const autoCompactionPeriod: ClusterOption<number> = {
   since: 2,
 };
 
-/** What `etcdctl downgrade enable` was last told. */
 export const downgradeTarget: ClusterOption<string> = {
   name: 'etcd-downgrade-target',
   default: '',

@@ -12,7 +12,7 @@ interface Row {
 }
 
 /**
- * The answer to a Range, before it is bytes. Records that are no longer live stand in `missing`;
+ * The result of a Range before encoding. `missing` lists the records that are no longer live, and
  * `complete` fills them in after apply.
  */
 export interface Selection {
@@ -20,19 +20,18 @@ export interface Selection {
   rows: Row[];
   /** History versions of the rows without a record, in their order. */
   readonly missing: HistoryReference[];
-  /** Keys in the range, whatever limit and filters say. */
+  /** All keys in the range, ignoring the limit and filters. */
   readonly count: number;
   more: boolean;
   /** Store revision for the header of the answer. */
   readonly revision: number;
 }
 
-/** How a selection is made, where it is not a plain Range at the present. */
 export interface SelectionMode {
-  /** Whether live records are those asked for. */
+  /** Read live records instead of history. */
   readonly now?: boolean;
   readonly work?: Work;
-  /** False where nobody waits for the rows: then they are counted, at the same cost. */
+  /** False if no client waits for the rows. They are then only counted, at the same cost. */
   readonly wanted?: boolean;
 }
 
@@ -71,7 +70,7 @@ export function select(
   return selection;
 }
 
-/** Fills in what was read of history (in the order of `missing`), then sorts and limits. */
+/** Fills in the records read from history, in the order of `missing`, then sorts and limits. */
 export function complete(selection: Selection, records: readonly LiveRecord[]): void {
   let next = 0;
   for (const row of selection.rows) row.record ??= records[next++] as EtcdRecord;
@@ -83,7 +82,7 @@ interface Draft {
   readonly operation: RangeOperation;
   readonly work: Work;
   readonly wanted: boolean;
-  /** Rows so far, kept or not. */
+  /** Rows selected so far, even if `wanted` is false. */
   taken: number;
   readonly rows: Row[];
   readonly missing: HistoryReference[];
@@ -137,7 +136,7 @@ function selectHistory(reader: StateReader, range: KeyRange, draft: Draft): void
   });
 }
 
-/** Up to here the cost of a row covers its key; members of the level before count no key. */
+/** The cost of a row covers a key of this length. Below KEY_COST_LEVEL, keys cost nothing. */
 const SHORT_KEY_BYTES = 256;
 const KEY_COST_LEVEL = 2;
 
@@ -154,14 +153,14 @@ function valueCost(reader: StateReader, operation: RangeOperation, record: EtcdR
 const rowCostOf = (operation: RangeOperation): number =>
   sorts(operation) ? COST.sortedRow : COST.row;
 
-/** One more than the limit tells `more`; sorting, or a filter that history answers, needs all. */
+/** One row beyond the limit determines `more`. Sorting and create filters need all rows. */
 function limitWhileReading(operation: RangeOperation): number {
   if (operation.limit === 0 || sorts(operation)) return Number.MAX_SAFE_INTEGER;
   const late = operation.minCreateRevision !== 0 || operation.maxCreateRevision !== 0;
   return late ? Number.MAX_SAFE_INTEGER : operation.limit + 1;
 }
 
-/** True when the answer is in another order than that of the keys. */
+/** True if the result is not in ascending key order. */
 function sorts(operation: RangeOperation): boolean {
   const { sortOrder, sortTarget } = operation;
   return sortOrder === SortOrder.Descend || sortTarget !== SortTarget.Key;

@@ -1,23 +1,23 @@
 import { BudgetExceeded } from '@lockstep/state-machine';
 
-/** Where a transaction's work is counted. `spend` throws BudgetExceeded when it is too much. */
+/** Counts a transaction's work. `spend` throws BudgetExceeded over the limit. */
 export interface Work {
   spend(steps: number): void;
 }
 
 /**
- * Steps of the budget by what is done; one is about 40 ns. The same on all members:
- * nothing here may depend on whose client waits.
+ * Costs in budget steps of about 40 ns. They must be the same on all members, so they may not
+ * depend on where the client waits.
  */
 export const COST = {
-  /** A comparison, a range: looking up where it begins. */
+  /** Finding the start of a comparison or range. */
   lookUp: 10,
-  /** A key that a range or a comparison passes. */
+  /** Each key that a range or comparison visits. */
   visit: 4,
-  /** A row that a range answers, beside its bytes; more where rows are sorted. */
+  /** Each row that a range returns, besides its bytes. */
   row: 4,
   sortedRow: 16,
-  /** Superseded versions are read from disk, their size unknown before. */
+  /** Superseded versions are read from disk, and their size is not known in advance. */
   historyRow: 1000,
   put: 100,
   deletion: 50,
@@ -25,13 +25,12 @@ export const COST = {
 
 const BYTES_PER_STEP = 64;
 
-/** Steps for handing over so many bytes. */
 export const bytesCost = (bytes: number): number => Math.floor(bytes / BYTES_PER_STEP);
 
 /** For requests of one operation, whose work is bounded by what the store holds. */
 export const UNCOUNTED: Work = { spend: () => undefined };
 
-/** Work outside of the log: what a read-only transaction may do. */
+/** The budget of a read-only transaction, which runs outside the log. */
 export class ReadWork implements Work {
   #left: number;
 
@@ -53,8 +52,8 @@ export const FREE_SCANS_LEVEL = 3;
 const FREE_SCANS = 2;
 
 /**
- * A plain Range or DeleteRange may pass every key, so a transaction may too: its largest scans are
- * free. The budget bounds the rest, which keeps one request from passing the store many times.
+ * A plain Range or DeleteRange may visit every key, so a transaction's largest scans are free too.
+ * The budget bounds the rest, so that one request cannot scan the store many times.
  */
 export class FreeScans implements Work {
   readonly #budget: Work;
@@ -76,7 +75,7 @@ export class FreeScans implements Work {
     return result;
   }
 
-  /** A scan pays up to the cost of the smallest free one; beyond that it takes that one's place. */
+  /** A scan pays up to the cost of the smallest free scan, and replaces it if it costs more. */
   spend(steps: number): void {
     if (this.#current === undefined) {
       this.#budget.spend(steps);

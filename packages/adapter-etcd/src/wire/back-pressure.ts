@@ -1,37 +1,36 @@
 import { LIMITS } from '@lockstep/model';
 
-/** What a response that waits to be sent takes beside its bytes. */
+/** The memory of a queued response besides its bytes. */
 const RESPONSE_OVERHEAD_BYTES = 256;
 
-/** The requests of a stream, which flow or stand still. */
 export interface RequestFlow {
   pause(): void;
   resume(): void;
 }
 
 /**
- * A stream whose client does not read its responses is not read either, so that requests without
- * end make no responses without end. Stops at the limit and goes on at half of it.
+ * Stops reading a stream's requests while its client does not read the responses, so that they
+ * cannot pile up. Pauses at the limit, and resumes at half of it.
  */
 export class BackPressure {
   readonly #flow: RequestFlow;
   #unsentBytes = 0;
   #congested = false;
-  /** The handler wants no requests at present. */
+  /** The handler has paused the requests. */
   #held = false;
 
   constructor(flow: RequestFlow) {
     this.#flow = flow;
   }
 
-  /** A response of so many bytes was queued; the result runs when it was sent. */
+  /** Counts a queued response. Call the returned function when it has been sent. */
   queued(bytes: number): () => void {
     const cost = bytes + RESPONSE_OVERHEAD_BYTES;
     this.#account(cost);
     return () => this.#account(-cost);
   }
 
-  /** Whether the handler wants the requests to stand still, whatever the client does. */
+  /** Pauses or resumes requests for the handler, independent of congestion. */
   hold(held: boolean): void {
     if (held === this.#held) return;
     this.#held = held;

@@ -1,7 +1,6 @@
 import type { ByteString, Clock, Random, Scheduler } from '@lockstep/model';
 import { ETCD_ERRORS, type EtcdErrorName, type StatusCode } from './errors.ts';
 
-/** A refusal as the RPC layer sends it. */
 export interface RpcError {
   readonly code: StatusCode;
   readonly message: string;
@@ -11,14 +10,14 @@ export function rpcError(name: EtcdErrorName): RpcError {
   return ETCD_ERRORS[name];
 }
 
-/** One request as a service sees it, whatever carried it: gRPC or the JSON gateway. */
+/** One request as a service sees it, over gRPC or the JSON gateway. */
 export interface Call {
   /** A request header in lower case; undefined when absent. */
   metadata(name: string): ByteString | undefined;
-  /** Runs once when the client gives up, at once when it has; it may run after the answer, too. */
+  /** Runs once when the client cancels, or at once if it has. It may also run after the answer. */
   onCancelled(listener: () => void): void;
   readonly cancelled: boolean;
-  /** Common name of the client's certificate, when it had to show one and speaks gRPC. */
+  /** The common name of the client's verified certificate. gRPC only. */
   readonly certificateName?: string | undefined;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
@@ -29,7 +28,6 @@ export interface Call {
 /** Answers a unary request, exactly once. */
 export type Done<S> = (error: RpcError | undefined, response?: S) => void;
 
-/** A stream of responses. */
 export interface Output<S> extends Call {
   /** Queues one response; `sent` runs when it left this process's buffers. Returns its bytes. */
   send(response: S, sent?: () => void): number;
@@ -37,7 +35,6 @@ export interface Output<S> extends Call {
   end(error?: RpcError): void;
 }
 
-/** A stream of requests and responses. */
 export interface StreamCall<Q, S> extends Output<S> {
   onRequest(listener: (request: Q) => void): void;
   /** The client sends no more; it may still listen. */

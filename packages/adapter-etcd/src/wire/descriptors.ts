@@ -22,15 +22,15 @@ const PACKAGES: Readonly<Record<string, object>> = {
   'grpc.reflection.v1': reflection,
 };
 
-/** The older generation of the reflection service differs by its package only. */
+/** The v1alpha reflection service differs only in its package name. */
 const OLDER = { from: 'grpc.reflection.v1', to: 'grpc.reflection.v1alpha' } as const;
 
-/** The API as its proto files would say it, for clients that have none. */
+/** The API's file descriptors, for gRPC reflection. */
 export class Descriptors {
   /** Full names. */
   readonly services: readonly string[];
   readonly #files = new Map<string, FileDescriptorProto>();
-  /** Made when they are first wanted: it takes as long as to answer a hundred small requests. */
+  /** Encoded on first use, since it takes as long as a hundred small requests. */
   readonly #bytes = new Map<FileDescriptorProto, Buffer>();
   /** File of each service, method, message and enum. */
   readonly #bySymbol = new Map<string, FileDescriptorProto>();
@@ -60,8 +60,10 @@ export class Descriptors {
     );
   }
 
-  /** The file with that name, or the one that defines the symbol, then those it imports; none
-   * before one that needs it. */
+  /**
+   * The file with that name, or the one that defines the symbol, followed by its imports. Each file
+   * precedes the files that it imports.
+   */
   files({ name, symbol }: { name?: string; symbol?: string }): Buffer[] | undefined {
     const file = name === undefined ? this.#bySymbol.get(symbol ?? '') : this.#files.get(name);
     if (file === undefined) return undefined;
@@ -69,7 +71,7 @@ export class Descriptors {
     for (const one of found) {
       for (const imported of one.dependency) found.add(this.#files.get(imported)!);
     }
-    // The compiler writes what is imported first.
+    // protoc lists imports first.
     const ordered = [...this.#files.values()].filter((one) => found.has(one)).reverse();
     return ordered.map((one) => this.#bytesOf(one));
   }
@@ -91,7 +93,7 @@ function olderGeneration(file: FileDescriptorProto): FileDescriptorProto {
   return older;
 }
 
-/** The proto files here know messages only; services are the tables that the server runs on. */
+/** The proto files define only messages. Services are built from the server's RPC table. */
 function addServices(
   files: readonly FileDescriptorProto[],
   rpcs: readonly Rpc<unknown, unknown>[],

@@ -29,7 +29,7 @@ const { Unknown, InvalidArgument, NotFound, FailedPrecondition, OutOfRange, Unav
   StatusCode;
 const { PermissionDenied, Unauthenticated } = StatusCode;
 
-/** Every error the etcd server answers: code and exact text of the etcd v3 API. */
+/** The errors that clients receive, with the codes and exact texts of the etcd v3 API. */
 export const ETCD_ERRORS = {
   KEY_NOT_PROVIDED: { code: InvalidArgument, message: 'etcdserver: key is not provided' },
   KEY_NOT_FOUND: { code: InvalidArgument, message: 'etcdserver: key not found' },
@@ -39,7 +39,7 @@ export const ETCD_ERRORS = {
     code: InvalidArgument,
     message: 'etcdserver: too many operations in txn request',
   },
-  /** etcd has no such limit, so the text goes on to name ours. */
+  /** etcd has no such limit, so the text also names Lockstep's option. */
   OVER_BUDGET: {
     code: InvalidArgument,
     message:
@@ -193,7 +193,7 @@ export const ETCD_ERRORS = {
 
 export type EtcdErrorName = keyof typeof ETCD_ERRORS;
 
-/** An error as Go prints it: the reason of a watch that is refused for want of permission. */
+/** Formats an error as Go prints it, for the cancel reason of an unauthorized watch. */
 export function rpcErrorText(name: EtcdErrorName): string {
   const { code, message } = ETCD_ERRORS[name];
   const word = Object.entries(StatusCode).find(([, number]) => number === code)![0];
@@ -207,9 +207,9 @@ export const WATCH_REASONS = {
 } as const;
 
 /**
- * What a failed command, barrier or renewal means to an etcd client. A write of unknown outcome
- * must carry one of the time-out texts; a read caught by an election says so, and Go clients then
- * retry it silently.
+ * Maps a failed command, read index or renewal to an etcd error. A write of unknown outcome must
+ * get a timeout text. A read interrupted by an election gets "no leader", which Go clients retry
+ * silently.
  */
 export function etcdErrorOf(error: LockstepError): EtcdErrorName {
   switch (error.code) {

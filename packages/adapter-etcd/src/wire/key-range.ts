@@ -4,7 +4,7 @@ import type { ByteString } from '@lockstep/model';
 export interface KeyRange {
   readonly from: ByteString;
   readonly to: ByteString | undefined;
-  /** True when it means the one key `from`. */
+  /** The range is only the key `from`. */
   readonly single: boolean;
 }
 
@@ -17,17 +17,15 @@ export function keyRange(key: ByteString, rangeEnd: ByteString): KeyRange {
   return { from: key, to: rangeEnd === TO_THE_END ? undefined : rangeEnd, single: false };
 }
 
-/** True when no key can lie in the range. */
 export function isEmptyRange(range: KeyRange): boolean {
   return range.to !== undefined && range.to <= range.from;
 }
 
-/** True when the key lies in the range. */
 export function contains(range: KeyRange, key: ByteString): boolean {
   return range.from <= key && (range.to === undefined || key < range.to);
 }
 
-/** The end of the range of all keys that begin with `prefix`: its successor, or to the end. */
+/** The range end that selects all keys with this prefix. */
 export function prefixEnd(prefix: ByteString): ByteString {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix.charCodeAt(at);

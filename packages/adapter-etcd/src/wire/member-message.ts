@@ -7,7 +7,7 @@ export function memberMessage(record: MemberRecord, peerScheme = 'http'): Member
   const clientScheme = client.includes('://') ? '' : 'http://';
   return {
     ID: record.etcdId,
-    // Clients take a member for started when it has a name: it has published itself by then.
+    // Clients treat a member with a name as started, so hide it until the member has joined.
     name: record.version === '' ? '' : record.name,
     peerURLs: record.peerAddress === '' ? [] : [`${peerScheme}://${record.peerAddress}`],
     clientURLs: client === '' ? [] : [clientScheme + client],

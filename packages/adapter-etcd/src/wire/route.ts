@@ -1,7 +1,7 @@
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from './call.ts';
 import type { Rpc } from './rpc.ts';
 
-/** An RPC bound to what answers it; the request and response types are hidden. */
+/** Hides the request and response types of a route. */
 // biome-ignore lint/suspicious/noExplicitAny: the table holds RPCs of mixed message types.
 type Any = any;
 

@@ -6,7 +6,7 @@ export interface MessageCodec<T> {
   decode(input: BinaryReader | Uint8Array): T;
 }
 
-/** One RPC of the wire: its path and messages. Server and test clients are made from it. */
+/** An RPC's path and message codecs. The server and test clients are built from these. */
 export interface Rpc<Q, S> {
   /** `/package.Service/Method`. */
   readonly path: string;
@@ -15,7 +15,7 @@ export interface Rpc<Q, S> {
   readonly response: MessageCodec<S>;
 }
 
-/** Larger messages take the writer's buffer with them: it must not stay that large. */
+/** A writer that has grown beyond this is dropped instead of reused. */
 const WRITER_BYTES_MAX = 16_384;
 
 const NOTHING: Uint8Array = new Uint8Array(0);
@@ -23,16 +23,16 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 /** One writer for all messages: `finish` copies out, and a new buffer costs more than a reply. */
 let shared: BinaryWriter | undefined = new BinaryWriter();
 
-/** A message that is bytes already: `slices`, which joined are all of it. */
+/** A message that is already encoded, as the concatenation of `slices`. */
 export abstract class SlicedMessage {
   abstract readonly slices: readonly Uint8Array[];
 }
 
-/** Bytes of a message, behind those of `head`; a view of a fresh buffer. */
+/** Encodes a message after `head`, into a fresh buffer. */
 export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTHING): Buffer {
   if (message instanceof SlicedMessage) return Buffer.concat([head, ...message.slices]);
   const writer = shared ?? new BinaryWriter();
-  // Not there for a message whose encoding fails: half of it is in the writer.
+  // If encoding throws, the half-written writer must not be reused.
   shared = undefined;
   writer.raw(head);
   const bytes = codec.encode(message, writer).finish();
@@ -41,24 +41,23 @@ export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTH
 }
 
 /**
- * How many fields or values a request may have. A few million empty ones fit into its bytes, and to
- * read them would hold up everybody for seconds.
+ * The limit on fields or values in a request. Millions of empty ones fit into its size limit, and
+ * decoding them would block the member for seconds.
  */
 export const partsMax = (txnOperationsMax: number): number => 20_000 + 32 * txnOperationsMax;
 
 /** Requests of fewer bytes cannot have too many parts. */
 const COUNTED_BYTES_MIN = 16_384;
 
-/** Thrown instead of reading on. */
 export class TooManyParts extends Error {}
 
-/** The message that bytes mean. Throws when they mean none; TooManyParts beyond `parts`. */
+/** Throws on invalid bytes, and TooManyParts beyond `parts` fields. */
 export function decodeRequest<T>(codec: MessageCodec<T>, bytes: Uint8Array, parts: number): T {
   if (bytes.length < COUNTED_BYTES_MIN) return codec.decode(bytes);
   const reader = new BinaryReader(bytes);
   const read = reader.uint32;
   let left = 2 * parts;
-  // Stands before each field, and before what has a length once more.
+  // The decoder reads one uint32 for each field's tag, and another for its length.
   reader.uint32 = () => {
     if (--left < 0) throw new TooManyParts();
     return read.call(reader);

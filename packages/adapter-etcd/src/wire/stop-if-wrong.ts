@@ -1,8 +1,8 @@
 import { InvariantError } from '@lockstep/model';
 
 /**
- * A member that finds itself wrong must stop, whatever its client is told: where an error was
- * caught, a broken invariant is thrown once more, where nobody catches it.
+ * A broken invariant must stop the member, even if the error was caught to answer a client. This
+ * rethrows it where nothing catches it.
  */
 export function stopIfWrong(error: unknown): void {
   if (!(error instanceof InvariantError)) return;

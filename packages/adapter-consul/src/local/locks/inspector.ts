@@ -24,7 +24,7 @@ const TREE_DELETED: LockEnding = {
   reason: "a prefix with the holder's key was deleted",
 };
 
-/** A delete of the one key does not show who sent it, so it counts as the holder's. */
+/** A delete of a single key does not show its sender, so it is taken as the holder's release. */
 function endingOf(args: unknown): LockEnding {
   const { operations } = args as Partial<Txn>;
   return operations?.some(({ verb }) => verb === 'delete-tree') ? TREE_DELETED : RELEASED;

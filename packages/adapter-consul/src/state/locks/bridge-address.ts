@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import type { Misspelling, PlaceAddress } from '@lockstep/state-machine';
 import { LOCK_SUFFIX } from './recognize.ts';
 
-/** Consul's clients drop it, and the server redirects those that do not. */
+/** Consul's clients drop a leading slash, and the server redirects those that do not. */
 const withoutFirstSlash = (key: ByteString): ByteString => key.replace(/^\//, '');
 
 function misspellingOf(location: ByteString, suffix: string): Misspelling | undefined {

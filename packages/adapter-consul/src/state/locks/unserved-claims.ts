@@ -11,7 +11,7 @@ import { ENTRIES, type Entry, type Hold, KEY_HOLDS, NAMED_HOLDS } from '../keysp
 import type { Operation } from '../operation.ts';
 import { heldKeyAt, holdOf, holdPlaceOf, LOCK_SUFFIX, MIRROR_SESSION } from './recognize.ts';
 
-/** Go's Semaphore writes each of its keys with these. */
+/** Go's Semaphore sets these flags on each of its keys. */
 const SEMAPHORE_FLAGS = 16210313421097356768n;
 /** `unserved` reads no more keys than this. */
 const READ_KEYS_MAX = 10_000;
@@ -27,7 +27,7 @@ export const Unserved = {
 export const placeName = (keyspace: KeyspaceDefinition<Hold>): string =>
   keyspace === NAMED_HOLDS ? 'consul' : 'consul/key';
 
-/** The claim that `key` makes on `bridged`, if that is a bridged key or a pattern matches it. */
+/** The claim that `key` makes on `bridged`, if a bridge covers `bridged`. */
 export function claimOn(
   reader: StateReader,
   bridged: ByteString,
@@ -41,7 +41,7 @@ export function claimOn(
   return undefined;
 }
 
-/** The locks that a semaphore's key claims. It has `PREFIX/SESSION` and writes `PREFIX/.lock`. */
+/** The locks that a semaphore's key claims. It holds `PREFIX/SESSION` and writes `PREFIX/.lock`. */
 function claimedBySemaphore(
   key: ByteString,
   { flags, session }: Pick<Entry, 'flags' | 'session'>,
@@ -77,7 +77,6 @@ export function unservedOperation(
   return undefined;
 }
 
-/** A place's `unserved`. */
 export function unservedIn(keyspace: KeyspaceDefinition<Hold>) {
   return (
     reader: StateReader,

@@ -9,12 +9,12 @@ import type { Call } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import type { Tokens } from './tokens.ts';
 
-/** Tells who calls: by token, else, where that is wanted, by the name in a certificate. */
+/** Identifies a caller by its token or, if enabled, by the name in its certificate. */
 export class Identity {
   readonly tokens: Tokens;
   readonly #replica: Replica;
   readonly #certificatesNameUsers: boolean;
-  /** Users and roles of the state they were last looked up in: an installed image is another. */
+  /** `#auth` is cached for this state. Installing a snapshot replaces the state. */
   #state: StateView | undefined;
   #auth: AuthIndex | undefined;
 
@@ -33,7 +33,7 @@ export class Identity {
     return this.#auth;
   }
 
-  /** While it is off, everybody may do everything and nothing more is asked. */
+  /** While authentication is off, every request is allowed. */
   get enabled(): boolean {
     return this.#index.settings.enabled;
   }
@@ -42,7 +42,7 @@ export class Identity {
     return this.#index.settings.revision;
   }
 
-  /** The caller's number, or why he has none. */
+  /** The caller's principal, or the error that refuses the caller. */
   principalOf(call: Call): Principal | EtcdErrorName {
     if (!this.enabled) return ANONYMOUS;
     const token = tokenOf(call);
@@ -53,26 +53,25 @@ export class Identity {
     return user?.principal ?? 'PERMISSION_DENIED';
   }
 
-  /** The caller, when he is a user. */
   userOf(call: Call): User | undefined {
     const caller = this.principalOf(call);
     return typeof caller === 'number' ? this.#index.user(caller) : undefined;
   }
 
-  /** What the caller may do by the state as it is now. */
+  /** The caller's permissions in the current state. */
   accessOf(call: Call): Access {
     const caller = this.principalOf(call);
     return typeof caller === 'number' ? this.#index.accessOf(caller) : refused(caller);
   }
 
-  /** Runs `settled` once this member can judge the caller's token: mostly at once. */
+  /** Runs `settled` once this member can check the caller's token, usually at once. */
   settle(call: Call, settled: () => void): void {
     const token = tokenOf(call);
     if (token === undefined || !this.tokens.settle(token, settled)) settled();
   }
 }
 
-/** Some clients write it as HTTP has it. */
+/** Some clients send the token with HTTP's `Bearer` prefix. */
 function tokenOf(call: Call): string | undefined {
   const token = call.metadata('token') ?? call.metadata('authorization');
   return token?.replace(/^Bearer /, '');

@@ -12,13 +12,13 @@ import type { Holder, Tokens } from './tokens.ts';
 export interface JwtOptions {
   /** `RS256`, `ES384`, `HS512`, `EdDSA` … */
   readonly method: string;
-  /** Left out, this member can check tokens and issues none. */
+  /** Without it, this member verifies tokens but issues none. */
   readonly signingKey: KeyObject | undefined;
   readonly checkingKey: KeyObject;
   readonly ttlMs: number;
 }
 
-/** What a token says whose signature is good. */
+/** The claims of a verified token. */
 interface Claims {
   readonly username: string;
   /** Auth revision at which it was issued. */
@@ -28,12 +28,12 @@ interface Claims {
   readonly key: KeyObject;
 }
 
-/** Tokens whose signature is known to be good; beyond that the oldest are checked again. */
+/** The size of the cache of verified tokens. The oldest are evicted first. */
 const CHECKED_MAX = 10_000;
 
 /**
- * Signed tokens: nothing of them is replicated. They are good until they expire or any user, role
- * or permission changes.
+ * Signed tokens. They are not replicated, and are valid until they expire or any user, role or
+ * permission changes.
  */
 export class JwtTokens implements Tokens {
   readonly #replica: Replica;
@@ -56,7 +56,7 @@ export class JwtTokens implements Tokens {
       return;
     }
     if (auth.user(principal) === undefined) {
-      // His password was changed while it was looked at.
+      // The password changed while it was being checked.
       done(rpcError('AUTH_FAILED'));
       return;
     }
@@ -90,14 +90,14 @@ export class JwtTokens implements Tokens {
     return true;
   }
 
-  /** Issued by a member that knows of changes which have yet to apply here. */
+  /** The token may come from a member that has applied more auth changes than this one. */
   #catchUp({ revision }: Claims, settled: () => void): boolean {
     if (revision <= authOf(this.#replica.state).settings.revision) return false;
     readIndex(this.#replica, { reached: () => settled(), failed: () => settled() });
     return true;
   }
 
-  /** Rejects when signature, form or time are wrong. */
+  /** Rejects if the signature, format or expiry is invalid. */
   async #check(token: string): Promise<Claims> {
     const { jwtVerify } = await import('jose');
     const { method, checkingKey } = this.#options;

@@ -5,12 +5,12 @@ import { StatusCode } from '../../wire/errors.ts';
 
 /** Different passwords in the queue: more than a minute of work at the default cost. */
 const WAITING_MAX = 1000;
-/** Passwords that were right lately; beyond that the oldest are compared anew. */
+/** The size of the cache of correct passwords. The oldest are evicted first. */
 const RIGHT_MAX = 1000;
-/** bcrypt looks at no more. */
+/** bcrypt ignores further bytes. */
 const PASSWORD_BYTES_MAX = 72;
 
-/** A job of `worker/bcrypt.js`: with a hash to compare, without one to make one. */
+/** A job for `worker/bcrypt.js`. With `hash` it compares, and without it hashes. */
 interface Job {
   readonly id: number;
   readonly password: string;
@@ -19,14 +19,13 @@ interface Job {
 }
 
 /**
- * Makes and compares password hashes, each of which takes a tenth of a second of computing by
- * intention: in a thread of its own, begun with the first of them, one after the other. What was
- * right is known again at once, so that clients which log in all the time need not wait each time.
+ * Hashes and compares passwords in a worker thread, since bcrypt takes about 100 ms by design.
+ * Correct passwords are cached, so that clients which authenticate often do not wait each time.
  */
 export class Passwords {
   readonly #cost: number;
   readonly #waiting = new Map<number, Done<string | boolean>>();
-  /** Digests, worth nothing outside of this process. */
+  /** HMAC digests under `#secret`, which are useless outside this process. */
   readonly #right = new Set<string>();
   /** Logins that wait for the same comparison, by digest. */
   readonly #comparing = new Map<string, Done<boolean>[]>();
@@ -34,7 +33,7 @@ export class Passwords {
   #worker: Worker | undefined;
   #lastId = 0;
 
-  /** `cost` doubles the work with each step. */
+  /** Each step of `cost` doubles the work. */
   constructor(cost: number) {
     this.#cost = cost;
   }
@@ -80,14 +79,14 @@ export class Passwords {
 
   #start(): Worker {
     const worker = new Worker(new URL('../../../worker/bcrypt.js', import.meta.url));
-    // A member that is to end does not wait for it.
+    // The worker must not keep a stopping member alive.
     worker.unref();
     worker.on('message', ({ id, result }: { id: number; result: string | boolean }) => {
       const done = this.#waiting.get(id);
       this.#waiting.delete(id);
       done?.(undefined, result);
     });
-    // It ends by itself only when it could not go on; the next job begins another.
+    // An error is followed by 'exit'. The next job starts a new worker.
     worker.on('error', () => undefined);
     worker.on('exit', () => this.#ended(worker));
     return worker;

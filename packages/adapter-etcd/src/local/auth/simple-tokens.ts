@@ -15,18 +15,18 @@ import type { Holder, Tokens } from './tokens.ts';
 
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 const SECRET_LETTERS = 16;
-/** Tokens whose last renewal is remembered; beyond that some are renewed too often. */
+/** How many tokens' renewal times are remembered. Beyond this, some are renewed too often. */
 const REMEMBERED_MAX = 10_000;
 
 interface Seen {
   readonly key: ByteString;
-  /** When this member last had it renewed, by its own clock. */
+  /** When this member last renewed the token, by its own clock. */
   renewedMs: number;
 }
 
 /**
- * Random tokens, known to every member through the log: `letters.index`, where the index is the
- * log's at which it was issued. One that is used lives on.
+ * Random tokens, replicated through the log. The form is `letters.index`, with the log index at
+ * which the token was issued. Using a token extends its life.
  */
 export class SimpleTokens implements Tokens {
   readonly #replica: Replica;
@@ -51,7 +51,7 @@ export class SimpleTokens implements Tokens {
     this.#replica.submit(encodeTokenIssue(key, principal, this.#ttlMs), reply);
   }
 
-  /** Letters are drawn evenly: bytes beyond the last whole alphabet are drawn again. */
+  /** Discards bytes beyond the last whole alphabet, to avoid modulo bias. */
   #newSecret(): string {
     const even = 256 - (256 % LETTERS.length);
     const bytes = new Uint8Array(SECRET_LETTERS);
@@ -63,7 +63,7 @@ export class SimpleTokens implements Tokens {
     return secret.slice(0, SECRET_LETTERS);
   }
 
-  /** Another member may have issued it at a place of the log that this one has yet to apply. */
+  /** Another member may have issued the token at an index that is not yet applied here. */
   settle(token: string, settled: () => void): boolean {
     const index = Number(token.slice(token.indexOf('.') + 1));
     if (!(index > this.#replica.state.appliedIndex)) return false;
@@ -84,7 +84,7 @@ export class SimpleTokens implements Tokens {
     return principal;
   }
 
-  /** Renewed for all members when half of its life may be over. */
+  /** Renews the token for all members once half of its TTL may have passed. */
   #renew(token: string, key: ByteString, seen: Seen | undefined): void {
     const now = this.#ports.clock.monotonicMs();
     if (seen !== undefined && now - seen.renewedMs < this.#ttlMs / 2) return;

@@ -9,8 +9,8 @@ const TTL_DEFAULT_MS = 300_000;
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
 /**
- * What `--auth-token` says, as etcd has it: undefined for simple tokens. Reads the keys. Throws
- * INVALID_OPTION with what is wrong.
+ * Parses etcd's `--auth-token` and reads the keys. Returns undefined for simple tokens. Throws
+ * INVALID_OPTION.
  */
 export function parseTokenOption(text: string): JwtOptions | undefined {
   const [kind, ...pairs] = text.split(',');
@@ -35,7 +35,7 @@ export function parseTokenOption(text: string): JwtOptions | undefined {
   }
 }
 
-/** Parts as Go writes durations: `1h30m`. */
+/** Parses a Go duration such as `1h30m`. */
 function durationMs(text: string): number | undefined {
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return undefined;
   const parts = text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g);

@@ -26,14 +26,14 @@ const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced',
 const OVERWRITTEN = forced('overwrite', "the holder's key was put without its lease");
 const RANGE_DELETED = forced('delete', "a range with the holder's key was deleted");
 
-/** A delete of the one key does not show who sent it, so it counts as the holder's. */
+/** A delete of a single key does not show its sender, so it is taken as the holder's release. */
 function endingOf(args: unknown, record: unknown): LockEnding {
   if (record !== undefined) return OVERWRITTEN;
   const operation = args as Partial<DeleteOperation>;
   return operation.kind === 'delete' && operation.rangeEnd ? RANGE_DELETED : RELEASED;
 }
 
-/** Mutexes, elections and the Lock service: keys `NAME/LEASE`, of which the oldest holds. */
+/** Mutexes, elections and the Lock service use keys `NAME/LEASE`. The oldest key holds. */
 function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
   const queues = new LockQueues(state, observer, RULES);
 

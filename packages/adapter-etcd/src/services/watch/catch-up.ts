@@ -5,7 +5,7 @@ import { ETCD, type EtcdRecord, type EtcdValue } from '../../state/keyspace.ts';
 import { contains, type KeyRange } from '../../wire/key-range.ts';
 import { watchEvent } from '../replies.ts';
 
-/** One change as history names it, with the records that are still live filled in. */
+/** One change from history. Records that are still live are filled in. */
 interface Change {
   readonly reference: HistoryReference;
   record: EtcdRecord | undefined;
@@ -13,10 +13,10 @@ interface Change {
   previous: EtcdRecord | undefined;
 }
 
-/** A stretch of history, whole revisions only; values not live stand in `missing`. */
+/** Whole revisions of history. `missing` lists the values that must be read from disk. */
 export interface Stretch {
   readonly changes: readonly Change[];
-  /** First revision not covered: where the next stretch begins. */
+  /** The first revision of the next stretch. */
   readonly next: Revision;
   readonly missing: readonly HistoryReference[];
 }
@@ -27,12 +27,12 @@ export interface StretchRequest {
   readonly wantsPuts: boolean;
   readonly wantsDeletes: boolean;
   readonly wantsPrevious: boolean;
-  /** Stops at the end of the revision in which either is reached. */
+  /** The stretch ends with the revision in which either limit is reached. */
   readonly revisionsMax: number;
   readonly changesMax: number;
 }
 
-/** Changes looked at before giving way to other work, matching or not. */
+/** Changes visited, matching or not, before yielding to other work. */
 const VISITS_MAX = 10_000;
 
 /** Collects the changes of a range from `first` on; `first` is not compacted. */
@@ -74,7 +74,7 @@ function changeOf(state: StateView, reference: HistoryReference, wantsPrevious: 
   };
 }
 
-/** The version before, unless it could no longer be read at the revision before the change. */
+/** The previous version, unless the revision before the change is compacted. */
 function previousOf(state: StateView, reference: HistoryReference): HistoryReference | undefined {
   const { key, revision } = reference;
   if (revision - 1 < state.compactedRevision(ETCD)) return undefined;
@@ -82,7 +82,7 @@ function previousOf(state: StateView, reference: HistoryReference): HistoryRefer
   return previous?.live ? previous : undefined;
 }
 
-/** The version's record when it is still the live one; never that of a put after a delete. */
+/** The version's record, if it is still live. A delete has none. */
 function liveRecord(state: StateView, reference: HistoryReference): EtcdRecord | undefined {
   if (!reference.live) return undefined;
   const live = state.get<EtcdValue>(ETCD, reference.key);
@@ -106,7 +106,7 @@ export function stretchEvents(stretch: Stretch, records: readonly LiveRecord[]):
     const { key, revision } = reference;
     if (reference.live) change.record ??= records[at++] as EtcdRecord;
     if (change.previousReference !== undefined) change.previous ??= records[at++] as EtcdRecord;
-    // A key deleted and created again in one revision has nothing before it.
+    // A key deleted and created again in one revision has no previous value.
     const creates = change.record?.createRevision === revision;
     return watchEvent(key, revision, change.record, creates ? undefined : change.previous);
   });

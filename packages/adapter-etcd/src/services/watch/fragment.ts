@@ -1,6 +1,6 @@
 import type { Event } from '../../gen/kv.ts';
 
-/** Bytes of an event in a response, within a few of the exact figure. */
+/** The approximate size of an event in a response. */
 export function eventBytes(event: Event): number {
   const { kv, prevKv } = event;
   let size = 64 + kv!.key.length + kv!.value.length;
@@ -8,7 +8,7 @@ export function eventBytes(event: Event): number {
   return size;
 }
 
-/** Cuts events into parts of at most `bytesMax`, at least one event each; one part when small. */
+/** Splits events into parts of at most `bytesMax`, with at least one event in each. */
 export function fragments(events: Event[], bytesMax: number): Event[][] {
   const parts: Event[][] = [];
   let part: Event[] = [];

@@ -13,19 +13,18 @@ const PAGE_BYTES_MAX = 1024 * 1024;
 /** Values read from history at once. */
 const STRETCH_CHANGES_MAX = 64;
 
-/** Where the pages of watchers that catch up go. */
 export interface CatchUpOutput {
   readonly congested: boolean;
   events(watcher: Watcher, revision: Revision, events: Event[]): void;
-  /** What the watcher wants next has been compacted; it is over. */
+  /** The watcher's next revision is compacted, which ends the watcher. */
   compacted(watcher: Watcher, compactRevision: Revision): void;
   readonly closed: boolean;
 }
 
 /**
- * Catches up the watchers of one stream from history, one at a time and one page at a time, while
- * the client keeps reading. A watcher that has reached the present goes live in the same step, so
- * nothing lies between its last page and its first live event.
+ * Catches up the watchers of one stream from history, one watcher and one page at a time, while the
+ * client keeps reading. A watcher goes live in the step that reaches the present, so no event is
+ * lost between its last page and its first live event.
  */
 export class HistoryReader {
   readonly #server: EtcdServer;
@@ -56,7 +55,7 @@ export class HistoryReader {
     this.#queue.delete(watcher);
   }
 
-  /** Goes on, in a turn of its own, unless it is at work or the client is too slow. */
+  /** Schedules the next step, unless the reader is running or no watcher is behind. */
   wake(): void {
     if (this.#running || this.idle) return;
     this.#running = true;

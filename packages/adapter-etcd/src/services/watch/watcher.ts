@@ -8,17 +8,15 @@ import { isEmptyRange, type KeyRange, keyRange } from '../../wire/key-range.ts';
 import { watchEvent } from '../replies.ts';
 import type { StretchRequest } from './catch-up.ts';
 
-/** Where a watcher's responses go. */
 export interface WatcherOutput {
   /** True while the client reads too slowly for more events to be queued. */
   readonly congested: boolean;
   /** Events of one or more whole revisions, in order. */
   events(watcher: Watcher, revision: Revision, events: Event[]): void;
-  /** The watcher fell behind and wants to be caught up from history. */
+  /** The watcher has fallen behind and must catch up from history. */
   behind(watcher: Watcher): void;
 }
 
-/** Asked for by a create request, as far as it does not name the watcher. */
 export interface WatcherOptions {
   readonly range: KeyRange;
   /** As requested: 0 means from now on. */
@@ -47,9 +45,9 @@ export function watcherOptions(request: WatchCreateRequest): WatcherOptions | un
 }
 
 /**
- * One watcher of one stream. Live, it gets each transaction's events as they apply. When the
- * stream is congested it drops them, remembers where it stood and is caught up from history: what
- * waits for a slow client is a revision number, not a queue.
+ * One watcher of one stream. While live, it gets each transaction's events at apply. When the
+ * stream is congested, it drops them and later catches up from history, so a slow client costs a
+ * revision number instead of a queue.
  */
 export class Watcher implements Subscriber {
   readonly id: bigint;
@@ -109,7 +107,6 @@ export class Watcher implements Subscriber {
     this.#output.behind(this);
   }
 
-  /** What of history it wants next. */
   stretch(revisionsMax: number, changesMax: number): StretchRequest {
     const { range, wantsPuts, wantsDeletes, wantsPrevious } = this.options;
     const first = this.next;
@@ -119,7 +116,7 @@ export class Watcher implements Subscriber {
 
 type Stored = EtcdRecord | undefined;
 
-/** The last change that came alone: often the next watcher wants the very same. */
+/** The events of the last single change, reused for the other watchers of that key. */
 let last: { change: ChangeEvent; withPrevious: boolean; events: Event[] } | undefined;
 
 function eventsOf(changes: readonly ChangeEvent[], withPrevious: boolean): Event[] {

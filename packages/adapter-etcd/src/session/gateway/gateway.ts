@@ -15,7 +15,7 @@ import { PATHS } from './paths.ts';
 import { type RequestFormat, RequestReader } from './request-reader.ts';
 import { requestBytesMax, sendJson, sendUnaryError } from './responses.ts';
 
-/** A gateway path bound to what answers it. */
+/** A gateway path with its route. */
 export interface Endpoint {
   readonly route: Route;
   readonly requests: RequestFormat;
@@ -27,7 +27,7 @@ const BODY_TIMEOUT_MS = 60_000;
 
 /**
  * The JSON gateway: POST /v3/… with proto3 JSON, on the same handlers as gRPC. Patroni, APISIX and
- * every client without gRPC come in here.
+ * other clients without gRPC use it.
  */
 export class Gateway {
   readonly #server: EtcdServer;
@@ -50,12 +50,12 @@ export class Gateway {
     }
   }
 
-  /** The paths of an older generation mean the same, and so do percent-encoded ones. */
+  /** Also accepts `/v3beta/` and percent-encoded paths. */
   endpointOf(path: string): Endpoint | undefined {
     return this.#endpoints.get(unescapeUrl(path).replace(/^\/v3beta\//, '/v3/'));
   }
 
-  /** Has a stream ended when the member stops, or loses its leader if the client requires one. */
+  /** Ends the stream when the member stops, or loses its leader if the client requires one. */
   track(stream: Output<object>): void {
     const { streams } = this.#server;
     streams.add(stream);
@@ -64,7 +64,7 @@ export class Gateway {
     stream.onCancelled(this.#monitor.watch(() => stream.end(rpcError('NO_LEADER'))));
   }
 
-  /** Answers when the path is one of the gateway's; false when it is not. */
+  /** Returns false if the path is not the gateway's. */
   handle(path: string, request: IncomingMessage, response: ServerResponse): boolean {
     const endpoint = this.endpointOf(path);
     if (endpoint === undefined) {
@@ -153,7 +153,7 @@ export class Gateway {
         stream ??= begin();
         stream?.deliver(request);
       },
-      // As in etcd, what cannot be read ends the requests, and earlier ones are still served.
+      // As in etcd, invalid input ends the requests, and earlier ones are still served.
       ended: (error) => {
         if (stream !== undefined) stream.halfClose();
         else if (error !== undefined) sendUnaryError(response, error);

@@ -13,8 +13,8 @@ export function metadataOf({ headers }: IncomingMessage, name: string): string |
 }
 
 /**
- * A gateway request as its handler sees it. The name in a client's certificate is nobody here, as
- * in etcd: a browser shows its certificate for whatever page asks.
+ * A gateway request. As in etcd, the name in a client certificate is ignored, because a browser
+ * presents its certificate for any page.
  */
 export class HttpCall implements Call {
   protected readonly response: ServerResponse;

@@ -9,8 +9,6 @@ import { JsonFormatError, numberText } from './json-text.ts';
 type Message = Record<string, unknown>;
 type JsonObject = Record<string, unknown>;
 
-// ---- out ----
-
 /** A message as a JSON value, fields in the order of the proto file. */
 export function toJson(type: string, message: object): JsonObject {
   const json: JsonObject = {};
@@ -52,12 +50,10 @@ function enumName(type: string, value: number): string | number {
   return value;
 }
 
-// ---- in ----
-
-/** Only transactions nest. gRPC requests are read as deep. */
+/** Only transactions nest. gRPC requests have the same limit. */
 const LEVELS_MAX = 100;
 
-/** The message a JSON value means; unknown fields are ignored. Throws JsonFormatError. */
+/** Decodes a JSON value as a message, ignoring unknown fields. Throws JsonFormatError. */
 export function fromJson(type: string, json: unknown, levels = LEVELS_MAX): Message {
   if (levels === 0)
     throw new JsonFormatError(`${type} is nested more than ${LEVELS_MAX} levels deep`);
@@ -75,7 +71,7 @@ export function fromJson(type: string, json: unknown, levels = LEVELS_MAX): Mess
     const [name, key, , flags] = field;
     const given = (json as JsonObject)[name] ?? (json as JsonObject)[key] ?? undefined;
     if (given !== undefined && flags.includes('o')) {
-      // No message has two oneofs. To take one member and drop the other would lose a request.
+      // No message has two oneofs. Silently dropping one member would lose a request.
       if (chosen !== undefined)
         throw new JsonFormatError(`${chosen} and ${name} exclude each other`);
       chosen = name;
@@ -86,7 +82,6 @@ export function fromJson(type: string, json: unknown, levels = LEVELS_MAX): Mess
   return message;
 }
 
-/** The value of a field that is not there. */
 function absent([, , type, flags]: FieldRow): unknown {
   if (flags.includes('r')) return [];
   if (flags.includes('o') || type in MESSAGES) return undefined;
@@ -134,7 +129,7 @@ function expectType(name: string, given: unknown, type: 'string' | 'boolean'): u
 
 const NO_BASE64 = /[^A-Za-z0-9+/_-]/;
 
-/** Padded or not. A pattern for the whole would need a stack as deep as the text is long. */
+/** Accepts padded or not. One regular expression could overflow the stack on long text. */
 function isBase64(text: string): boolean {
   const end = text.indexOf('=');
   const digits = end < 0 ? text : text.slice(0, end);
@@ -156,7 +151,7 @@ function readBytes(name: string, given: unknown): Buffer {
 function readEnum(name: string, type: string, given: unknown): number | undefined {
   if (typeof given !== 'string') return Number(readInteger(name, 'int32', given, true));
   const names = ENUMS[type]!;
-  // Every object has a `constructor`.
+  // `hasOwn` keeps names like `constructor` from matching.
   return Object.hasOwn(names, given) ? names[given] : undefined;
 }
 

@@ -1,6 +1,6 @@
-/** JSON as text: where one request of a body ends, and numbers that a double would round. */
+/** Splits a body into JSON requests, and preserves numbers that a double would round. */
 
-/** Input that is no JSON form of the message; `message` tells the client which field. */
+/** The input is not a valid JSON form of the message. `message` names the field. */
 export class JsonFormatError extends Error {
   override name = 'JsonFormatError';
 }
@@ -70,7 +70,7 @@ function startOfObject(chunk: Buffer): number {
   throw new JsonFormatError('a request must be a JSON object');
 }
 
-/** Each value but the first of its array or object has one of these before it. */
+/** Every nested value follows one of these, so their count bounds the number of values. */
 const BEFORE_VALUES = [',', '[', '{'];
 
 /**
@@ -87,7 +87,7 @@ export function parseJson(text: string, valuesMax: number): unknown {
       );
     }
   }
-  // Parsed as it is first, so that a syntax error quotes the client's own text.
+  // Parse the original first, so that a syntax error quotes the client's own text.
   const value: unknown = JSON.parse(text);
   return MAY_ROUND.test(text) ? JSON.parse(wrapNumbers(text)) : value;
 }

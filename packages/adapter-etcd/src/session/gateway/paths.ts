@@ -1,6 +1,6 @@
 import * as api from '../../wire/api.ts';
 
-/** A POST path of the JSON gateway, the RPC it stands for and the stem of its message names. */
+/** A POST path of the JSON gateway, its RPC, and the stem of its message names. */
 export type PathRow = readonly [path: string, rpcPath: string, messages: string];
 
 export const PATHS: readonly PathRow[] = [

@@ -19,7 +19,7 @@ export interface RequestListener {
   ended(error: RpcError | undefined): void;
 }
 
-/** One chunk may hold thousands of requests; then other clients have a turn. */
+/** One chunk may hold thousands of requests, so yield to other clients after this many. */
 const REQUESTS_PER_SLICE = 100;
 
 /** Reads the JSON requests of an HTTP body or a WebSocket, each as soon as it is complete. */
@@ -102,7 +102,7 @@ export class RequestReader implements RequestFlow {
     }
   }
 
-  /** Neither a request nor an error when the input so far is used up. */
+  /** Returns neither a request nor an error if more input is needed. */
   #next(): { readonly request?: unknown; readonly error?: RpcError } {
     const { type, bytesMax, valuesMax } = this.#format;
     try {

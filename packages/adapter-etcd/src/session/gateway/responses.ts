@@ -18,7 +18,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [StatusCode.Unauthenticated]: 401,
 };
 
-/** Base64 makes a third more of a request's bytes, and names come on top. */
+/** Twice the gRPC limit: base64 adds a third, and field names add more. */
 export function requestBytesMax({ settings }: EtcdServer): number {
   return 2 * (settings.requestBytesMax + 512 * 1024);
 }
@@ -37,7 +37,7 @@ export const TOO_LARGE_FOR_JSON: RpcError = {
   message: 'The response is too large for JSON. Request fewer keys at a time, or use gRPC.',
 };
 
-/** Undefined when it is too long: ranges and events have no bound, a text ends at 512 MiB. */
+/** Undefined if too long: ranges and events are unbounded, but a string ends at 512 MiB. */
 export function jsonText(body: object, end = ''): string | undefined {
   try {
     return JSON.stringify(body) + end;
@@ -64,8 +64,8 @@ export function startLines(response: ServerResponse, status: number): void {
 }
 
 /**
- * Error bodies carry the members of every generation: up to 3.5 clients read `error`, from 3.6
- * on it is `message`, and Patroni recognises conditions by the former only.
+ * Error bodies have the fields of all etcd versions: `error` up to 3.5, and `message` from 3.6.
+ * Patroni reads only `error`.
  */
 export function unaryError({ code, message }: RpcError): object {
   return { error: message, message, code };
@@ -75,7 +75,7 @@ export function sendUnaryError(response: ServerResponse, error: RpcError): void 
   sendJson(response, unaryError(error), httpStatus(error));
 }
 
-/** The error line of a stream, in both generations' members. */
+/** The error line of a stream, with the fields of all etcd versions. */
 export function streamError(error: RpcError): object {
   const { code, message } = error;
   const status = httpStatus(error);

@@ -25,10 +25,10 @@ import {
   unaryError,
 } from './responses.ts';
 
-/** Browsers cannot set headers: their token comes as a second protocol behind this one. */
+/** Browsers cannot set headers, so they send the token as a second subprotocol after this. */
 const TOKEN_PROTOCOL = 'Bearer';
 
-/** Lets a server take WebSockets on the gateway's paths, as etcd does. */
+/** Accepts WebSockets on the gateway's paths, as etcd does. */
 export function acceptWebSockets(http: Server, server: EtcdServer, gateway: Gateway): void {
   const sockets = new WebSocketServer({
     noServer: true,
@@ -48,7 +48,7 @@ export function acceptWebSockets(http: Server, server: EtcdServer, gateway: Gate
     const endpoint = gateway.endpointOf((request.url ?? '').split('?')[0]!);
     if (endpoint === undefined) return refuse('404 Not Found', '');
     sockets.handleUpgrade(request, connection, head, (socket) => {
-      // A frame that breaks the protocol: `ws` closes the connection itself.
+      // After an invalid frame, `ws` closes the connection itself.
       socket.on('error', () => undefined);
       const call = new SocketCall(socket, request, endpoint, server.ports.scheduler);
       gateway.track(call);
@@ -67,7 +67,7 @@ function answer(server: EtcdServer, { route }: Endpoint, call: SocketCall): void
   }
   let asked = false;
   call.onRequest((request) => {
-    // Whatever comes behind the one request has no meaning.
+    // Requests after the first are ignored.
     if (asked) return;
     asked = true;
     const refused = refusal(server, route, wantsLeader, request);
@@ -77,10 +77,7 @@ function answer(server: EtcdServer, { route }: Endpoint, call: SocketCall): void
   });
 }
 
-/**
- * One gateway request over a WebSocket: the messages together are the body, each response is a
- * message.
- */
+/** A gateway call over a WebSocket. Incoming messages form the body. Each response is a message. */
 class SocketCall implements StreamCall<unknown, object> {
   readonly #socket: WebSocket;
   readonly #http: IncomingMessage;

@@ -23,7 +23,6 @@ interface Surface {
   once(event: 'cancelled', listener: () => void): unknown;
 }
 
-/** What a call needs from its connection. */
 export interface CallContext {
   readonly peer: Peer;
   readonly memory: ConnectionMemory;
@@ -39,7 +38,7 @@ const statusOf = ({ code, message }: RpcError): { code: number; details: string 
   details: Buffer.from(message.slice(0, DETAILS_LENGTH_MAX)).toString(),
 });
 
-/** One call of grpc-js as the methods see it. Messages pass through grpc-js as bytes. */
+/** Adapts a grpc-js call to `MethodCall`. Messages pass through grpc-js as bytes. */
 export class GrpcJsCall implements MethodCall {
   readonly #surface: Surface;
   readonly #method: Method;
@@ -47,7 +46,7 @@ export class GrpcJsCall implements MethodCall {
   /** A unary call has a callback, every other call a stream. */
   #respond: sendUnaryData<Buffer> | undefined;
   #stream: Stream | undefined;
-  /** Of a bidirectional stream, until the client half-closes it. */
+  /** The requests of a bidirectional stream, until the client half-closes it. */
   #requests: ServerDuplexStream<Buffer, Buffer> | undefined;
   readonly #cancelListeners: (() => void)[] = [];
   #request: ((request: unknown) => void) | undefined;

@@ -18,7 +18,7 @@ export class ConnectionMemory implements BudgetHolder {
   readonly #socket: Socket;
   readonly #shared: Shared;
   #measuredBytesRead = 0;
-  /** Of the bytes read since the last measurement, those that are no longer buffered. */
+  /** Bytes read since the last measurement that are known to be no longer buffered. */
   #explainedBytes = 0;
   #unfinishedBytes = 0;
   #unreadBytes = 0;
@@ -44,7 +44,7 @@ export class ConnectionMemory implements BudgetHolder {
     this.#explainedBytes += overheadOf(bytes);
   }
 
-  /** Counts a unary response until the result is called; undefined when there is no room for it. */
+  /** Charges a unary response until the returned function is called. Undefined if no room. */
   holdResponse(bytes: number): (() => void) | undefined {
     this.messageSent(bytes);
     if (bytes <= SMALL_RESPONSE_BYTES) return () => undefined;

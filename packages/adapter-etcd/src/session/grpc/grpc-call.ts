@@ -12,7 +12,7 @@ import { HEAD, OK, REFUSALS, refusalBlock, refusals, SMALL_RESPONSE_BYTES } from
 import { timeoutMs } from './timeout.ts';
 import { unpack } from './unpack.ts';
 
-/** Answers calls that are refused whatever they ask for. */
+/** A method that refuses every call. */
 export const refusing = (error: RpcError): Method => ({
   requestBytesMax: 0,
   takesOne: false,
@@ -20,12 +20,14 @@ export const refusing = (error: RpcError): Method => ({
   run: (call) => call.end(error),
 });
 
-/** One frame may hold thousands of requests; then others have a turn. A compressed one takes a turn
- * for itself: few bytes may stand for the largest request there is. */
+/**
+ * One frame may hold thousands of requests, so yield to other work after this many. A compressed
+ * request starts a new slice, since a few bytes may expand to the size limit.
+ */
 const REQUESTS_PER_SLICE = 100;
 const REFUSED = Symbol('refused');
 
-/** One gRPC call, from its headers to its status, whatever kind it is. */
+/** One gRPC call of any kind, from its headers to its status. */
 export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   readonly #stream: Http2Stream;
   readonly #headers: Headers;
@@ -37,15 +39,15 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   #halfClose: (() => void) | undefined;
   #cancelListeners: (() => void)[] | undefined;
   #heldBytes = 0;
-  /** Its turn has yet to come. */
+  /** The call is waiting in the work queue. */
   #isQueued = false;
   #hasRun = false;
-  /** Its handler was told that the client sends no more. */
+  /** The handler has been notified of the half-close. */
   #hasEnded = false;
   #isPaused = false;
   #isAnswered = false;
   #hasHead = false;
-  /** Its answer is accounted for until it was sent. */
+  /** The response is charged to the budget of unread bytes. */
   #isLarge = false;
 
   constructor(stream: Http2Stream, headers: Headers, method: Method, peer: Peer) {
@@ -59,8 +61,6 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (ms === undefined) this.#method = refusing(refusals.timeout(timeout));
     else this.#timer = setTimeout(() => this.end(REFUSALS.tooLate), ms);
   }
-
-  // ---- what its handler sees ----
 
   metadata(name: string): string | undefined {
     return this.#headers.get(name);
@@ -78,7 +78,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     return this.#peer.certificateName;
   }
 
-  /** Also once it was answered. */
+  /** Also true after the call is answered. */
   get cancelled(): boolean {
     return this.#isAnswered || this.#stream.isOver;
   }
@@ -118,7 +118,6 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (!this.cancelled) this.#stream.write(frame, sent);
   }
 
-  /** The one response of a call, with its prefix. */
   answer(frame: Buffer): void {
     if (this.cancelled) return;
     if (frame.length > SMALL_RESPONSE_BYTES && !this.#stream.hasRoom) {
@@ -141,13 +140,10 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#stream.end(error === undefined ? OK : refusalBlock(error, !this.#hasHead));
   }
 
-  // ---- what its stream tells ----
-
   data(bytes: Buffer): void {
     if (!this.#isAnswered) this.#reader.add(bytes);
   }
 
-  /** Asks for a turn to work on what came. */
   ready(): void {
     if (!this.#isQueued) {
       this.#isQueued = true;
@@ -164,22 +160,19 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     for (const listener of this.#cancelListeners ?? []) listener();
   }
 
-  /** Others need the room that its request takes, or its answer. */
   giveUp(): void {
     this.#heldBytes = 0;
     if (this.#isAnswered) this.#stream.reset(ErrorCode.enhanceYourCalm);
     else this.end(rpcError('TOO_MANY_REQUESTS'));
   }
 
-  /** Accounts for what is kept of requests that are not complete, or not begun. */
+  /** Charges incomplete and waiting requests to the memory budget. */
   #hold(): void {
     const bytes = this.#reader.keep();
     if (bytes === this.#heldBytes) return;
     this.#heldBytes = bytes;
     this.#peer.shared.unfinished.hold(this, bytes);
   }
-
-  // ---- requests ----
 
   #work(): void {
     if (!this.cancelled) {
@@ -231,7 +224,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     }
   }
 
-  /** All requests that came were handed over. */
+  /** Call when all received requests are delivered. Asks for more, or reports the half-close. */
   #readOn(): void {
     if (!this.#stream.hasEnded) {
       this.#stream.allow(Math.max(WINDOW_BYTES_FIRST, this.#reader.missingBytes));
@@ -249,7 +242,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     return true;
   }
 
-  /** The next request, whose message is whole; REFUSED when there is none in it. */
+  /** Decodes the next complete message. If it is invalid, ends the call and returns REFUSED. */
   #next(): unknown {
     const { isCompressed } = this.#reader;
     let message: Buffer | RpcError = this.#reader.next();

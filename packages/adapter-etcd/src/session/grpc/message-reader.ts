@@ -3,34 +3,32 @@ import { PREFIX_BYTES } from '../message-stream.ts';
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Puts the messages of one call together, from parts as they come. Each stands behind a prefix: one
- * byte whether it is compressed, four for its length.
+ * Reassembles the messages of one call. Each has a five-byte prefix: a compression flag and the
+ * length.
  */
 export class MessageReader {
-  /** Not taken yet is what lies between `from` and `to`. */
+  /** The unread bytes lie between `#from` and `#to`. */
   #bytes: Buffer = EMPTY;
   #from = 0;
   #to = 0;
-  /** Not a view of what was received, which would be held by it. */
+  /** `#bytes` is a copy. A view would retain the whole received chunk. */
   #isOwn = false;
 
-  /** What is there and not taken. */
   get length(): number {
     return this.#to - this.#from;
   }
 
-  /** Of the next message with its prefix, as far as is known. */
+  /** The size of the next message with its prefix, as far as it is known. */
   get #nextBytes(): number {
     if (this.length < PREFIX_BYTES) return PREFIX_BYTES;
     return PREFIX_BYTES + this.messageBytes;
   }
 
-  /** What the next message says of its length; 0 while that is not there. */
+  /** The declared length of the next message, or 0 until its prefix has arrived. */
   get messageBytes(): number {
     return this.length < PREFIX_BYTES ? 0 : this.#bytes.readUInt32BE(this.#from + 1);
   }
 
-  /** What has yet to come of the next message; 0 when it is whole. */
   get missingBytes(): number {
     return Math.max(0, this.#nextBytes - this.length);
   }
@@ -39,7 +37,7 @@ export class MessageReader {
     return this.#bytes[this.#from] !== 0;
   }
 
-  /** Takes the next message, which is whole. */
+  /** The next message must be complete. */
   next(): Buffer {
     const end = this.#from + this.#nextBytes;
     const message = this.#bytes.subarray(this.#from + PREFIX_BYTES, end);
@@ -58,8 +56,8 @@ export class MessageReader {
     }
     const bytes = this.length + part.length;
     if (!this.#isOwn || this.#to + part.length > this.#bytes.length) {
-      // Room for the whole message, but not long before its bytes are there. Many that wait need
-      // it too: they may come byte by byte.
+      // Grow by doubling, so that a declared length reserves no memory before its bytes arrive, and
+      // messages that arrive byte by byte are not copied each time.
       const isWhole = this.#nextBytes <= this.length;
       this.#copy(isWhole ? 2 * bytes : Math.max(bytes, Math.min(this.#nextBytes, 2 * bytes)));
     }
@@ -67,7 +65,7 @@ export class MessageReader {
     this.#to += part.length;
   }
 
-  /** What is left stays; gives what that takes. */
+  /** Copies unread bytes out of the received chunk. Returns the memory that they take. */
   keep(): number {
     if (this.length === 0) this.#bytes = EMPTY;
     else if (!this.#isOwn) this.#copy(this.length);

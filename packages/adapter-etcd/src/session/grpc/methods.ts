@@ -18,11 +18,10 @@ import { REFUSALS } from './status.ts';
 /** Serves gRPC on connections that the listener accepted. */
 export interface GrpcTransport {
   accept(socket: Socket): void;
-  /** Takes no new streams; a connection ends when its calls are answered. */
+  /** Refuses new streams. A connection closes when its calls are answered. */
   drain(): void;
 }
 
-/** One call, as a transport gives it to a method. */
 export interface MethodCall extends Carrier {
   /** Sends the response headers of a stream. */
   open(): void;
@@ -30,16 +29,16 @@ export interface MethodCall extends Carrier {
   answer(frame: Buffer): void;
 }
 
-/** What answers the calls of one path. */
+/** The handler of one gRPC path. */
 export interface Method {
   readonly requestBytesMax: number;
-  /** Runs with its one request; others run at once and get requests as they come. */
+  /** The method runs with its single request. Otherwise it starts at once and gets a stream. */
   readonly takesOne: boolean;
   decode(message: Buffer): unknown;
   run(call: MethodCall, request: unknown): void;
 }
 
-/** Stands for a request that has too many parts to decode; only transactions may have many. */
+/** Replaces a request with too many parts to decode. Only transactions can have many. */
 class NotRead {
   readonly error: RpcError;
 
@@ -141,8 +140,10 @@ function answer(call: MethodCall, count: RpcCount, response: unknown): void {
   call.answer(frame);
 }
 
-/** Reads requests that may have too many parts, and such that may have to wait long, for a lock:
- * those get bytes of their own, since messages are views of what was received with them. */
+/**
+ * Decodes unary requests. A request that may wait long, as for a lock, gets a copy of its bytes,
+ * since a view would retain the whole received chunk.
+ */
 function readable(path: string, decode: Method['decode'], operationsMax: number): Method['decode'] {
   const isQuick = path.startsWith('/etcdserverpb.');
   return (bytes) => {

@@ -12,7 +12,7 @@ const TEXT = Buffer.from(
 );
 const TRAILERS = headerBlock([['grpc-status', `${StatusCode.Unknown}`]]);
 
-/** Answers who speaks HTTP/2, but not gRPC, when all was said. */
+/** Answers an HTTP/2 request that is not gRPC with 415, once the request has ended. */
 export class NotGrpc implements StreamListener {
   readonly #stream: Http2Stream;
 

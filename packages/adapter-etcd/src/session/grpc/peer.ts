@@ -13,11 +13,11 @@ import type { EtcdPorts } from '../../wire/call.ts';
 
 /** What all connections of a server share. */
 export interface Shared {
-  /** Requests are begun in slices: thousands fit into what comes at once. */
+  /** Requests are started in slices, since one chunk may hold thousands. */
   readonly workQueue: WorkQueue;
   readonly scheduler: Scheduler;
   readonly unfinished: MemoryBudget;
-  /** Answers whose clients have not taken them. */
+  /** Responses that clients have not read yet. */
   readonly unread: MemoryBudget;
 }
 
@@ -30,7 +30,7 @@ export function createShared(ports: EtcdPorts): Shared {
   };
 }
 
-/** A client as its calls see it. */
+/** The client of one connection. */
 export class Peer {
   readonly shared: Shared;
   readonly #socket: Socket;

@@ -4,7 +4,7 @@ import { StatusCode } from '../../wire/errors.ts';
 
 const { Internal, DeadlineExceeded, ResourceExhausted, Unimplemented, Unknown } = StatusCode;
 
-/** What the RPC layer itself refuses, in words that clients know from @grpc/grpc-js. */
+/** Errors of the RPC layer itself, with the texts that clients know from @grpc/grpc-js. */
 export const REFUSALS = {
   notDecoded: { code: Internal, message: 'Error deserializing request' },
   notEncoded: { code: Internal, message: 'Error serializing response' },
@@ -27,7 +27,7 @@ export const refusals = {
     code: Unimplemented,
     message: `The server does not implement the method ${path}`,
   }),
-  /** In etcd's words: programs tell this from other exhaustion by its text. */
+  /** etcd's text, which programs match to distinguish this from other exhaustion. */
   size: (bytes: number, bytesMax: number): RpcError => ({
     code: ResourceExhausted,
     message: `grpc: received message larger than max (${bytes} vs. ${bytesMax})`,
@@ -56,14 +56,13 @@ const HEAD_FIELDS = [
 
 /** Headers of every answer. */
 export const HEAD = headerBlock(HEAD_FIELDS);
-/** Trailers of a call that went well. */
 export const OK = headerBlock([['grpc-status', '0']]);
 
 /** Longer ones would not fit into one frame. */
 const MESSAGE_LENGTH_MAX = 1000;
 
 const statusFields = ({ code, message }: RpcError): [string, string][] => {
-  // A text that is cut may end in half a character, which has no code.
+  // Cutting may split a surrogate pair, on which `encodeURI` would throw.
   const text = Buffer.from(message.slice(0, MESSAGE_LENGTH_MAX)).toString();
   return [
     ['grpc-status', `${code}`],
@@ -71,6 +70,6 @@ const statusFields = ({ code, message }: RpcError): [string, string][] => {
   ];
 };
 
-/** Trailers of a refusal; with `isAll` they are all there is of the answer. */
+/** The trailers of an error. With `isAll`, they include the headers (Trailers-Only). */
 export const refusalBlock = (error: RpcError, isAll: boolean): Buffer =>
   headerBlock([...(isAll ? HEAD_FIELDS : []), ...statusFields(error)]);

@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Milliseconds that a `grpc-timeout` gives; undefined when it is none. */
+/** Parses a `grpc-timeout` header. Undefined if invalid. */
 export function timeoutMs(header: string): number | undefined {
   const [, count, unit] = TIMEOUT.exec(header) ?? [];
   if (unit === undefined) return undefined;

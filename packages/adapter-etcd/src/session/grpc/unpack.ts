@@ -7,7 +7,6 @@ const UNPACK = new Map([
   ['deflate', inflateSync],
 ]);
 
-/** What a compressed message holds, or why it cannot be had. */
 export function unpack(
   message: Buffer,
   encoding: string | undefined,

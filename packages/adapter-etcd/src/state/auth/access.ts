@@ -2,9 +2,9 @@ import type { EtcdErrorName } from '../../wire/errors.ts';
 import type { KeyRange } from '../../wire/key-range.ts';
 import type { Grants } from './grants.ts';
 
-/** What somebody may do. Each answers undefined for yes, or the error that says why not. */
+/** A caller's permissions. Each method returns undefined if allowed, and otherwise the error. */
 export interface Access {
-  /** True when nothing is refused, so that nobody need look what a request touches. */
+  /** Nothing is refused, so the keys of a request need no check. */
   readonly unlimited: boolean;
   /** What any user may do. */
   any(): EtcdErrorName | undefined;
@@ -16,16 +16,15 @@ export interface Access {
 
 const yes = (): undefined => undefined;
 
-/** That of everybody while authentication is off, and of root. */
+/** The access of root, and of any client while authentication is off. */
 export const UNLIMITED: Access = { unlimited: true, any: yes, root: yes, read: yes, write: yes };
 
-/** That of somebody who has not said who he is, or not believably. */
+/** The access of a client with a missing or invalid token. */
 export function refused(error: EtcdErrorName): Access {
   const no = (): EtcdErrorName => error;
   return { unlimited: false, any: no, root: no, read: no, write: no };
 }
 
-/** That of a user with these grants. */
 export function limited(readable: Grants, writable: Grants): Access {
   return {
     unlimited: false,

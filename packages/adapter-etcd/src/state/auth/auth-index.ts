@@ -18,15 +18,15 @@ import {
 } from './records.ts';
 
 const NOBODY = refused('USER_EMPTY');
-/** His password was changed, or he was deleted: clients log in again and repeat the request. */
+/** The user was deleted or has a new password. On this error, clients authenticate and retry. */
 const OUTDATED = refused('AUTH_OLD_REVISION');
 
-/** Users, roles and settings as requests want them: what may this principal do. */
+/** Indexes users, roles and settings, to look up a principal's permissions. */
 export class AuthIndex implements KeyspaceIndex<AuthRecord> {
   settings: AuthSettings = INITIAL_SETTINGS;
   readonly #roles = new Map<ByteString, Role>();
   readonly #users = new Map<Principal, User>();
-  /** Worked out when first asked for, forgotten with each change. */
+  /** A cache that every change clears. */
   readonly #accesses = new Map<Principal, Access>();
 
   changed(
@@ -45,7 +45,7 @@ export class AuthIndex implements KeyspaceIndex<AuthRecord> {
     if (after?.value.kind === 'role') this.#roles.set(key, after.value);
   }
 
-  /** Of a user whose password is still the one he had when he got this number. */
+  /** Undefined if the user was deleted or has a new password. */
   user(principal: Principal): User | undefined {
     return this.#users.get(principal);
   }
@@ -69,7 +69,7 @@ export class AuthIndex implements KeyspaceIndex<AuthRecord> {
   }
 }
 
-/** Where permissions of that type reach, and those for both. */
+/** The ranges granted with the wanted type or with ReadWrite. */
 function grants(permissions: readonly Permission[], wanted: number): Grants {
   const granted = permissions.filter(
     ({ type }) => type === wanted || type === PermissionType.ReadWrite,

@@ -1,9 +1,6 @@
 import type { KeyRange } from '../../wire/key-range.ts';
 
-/**
- * Keys that somebody may read or write: the union of all ranges granted, so that a request may
- * span grants that touch each other.
- */
+/** The union of a user's granted ranges, so that a request may span adjacent grants. */
 export class Grants {
   /** Disjoint, ascending. */
   readonly #ranges: readonly KeyRange[];
@@ -12,7 +9,7 @@ export class Grants {
     this.#ranges = union(ranges);
   }
 
-  /** True when every key of the range lies in it; of an empty range, its first. */
+  /** True if every key of the range is granted. For an empty range, its start must be. */
   covers({ from, to }: KeyRange): boolean {
     const range = this.#rangeAround(from);
     if (range === undefined) return false;

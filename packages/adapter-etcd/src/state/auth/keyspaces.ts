@@ -5,7 +5,7 @@ import type { Access } from './access.ts';
 import { AuthIndex } from './auth-index.ts';
 import { type AuthRecord, authCodec, type Role, roleKey, type User, userKey } from './records.ts';
 
-/** Users, roles and settings of the etcd server. Their changes take no revision. */
+/** etcd's users, roles and auth settings. Their changes take no revision. */
 export const AUTH: KeyspaceDefinition<AuthRecord> = {
   id: 17,
   name: 'etcd/auth',
@@ -17,9 +17,8 @@ export const AUTH: KeyspaceDefinition<AuthRecord> = {
 };
 
 /**
- * Who holds a simple token, under the token's SHA-256: neither log nor image can be used to log in.
- * A record ends with its deadline, on all members alike, and a cluster restored from a backup knows
- * none of them.
+ * The holders of simple tokens, keyed by the token's SHA-256, so that neither log nor checkpoint
+ * reveals a token. A record expires at its deadline on all members. A restore drops all tokens.
  */
 export const TOKENS: KeyspaceDefinition<Principal> = {
   id: 18,
@@ -38,7 +37,7 @@ export const TOKENS: KeyspaceDefinition<Principal> = {
 let recentReader: StateReader | undefined;
 let recentIndex: AuthIndex | undefined;
 
-/** Every command asks, mostly to hear that authentication is off: the last answer is kept. */
+/** Every command calls this, so the last result is cached. */
 export function authOf(reader: StateReader): AuthIndex {
   if (reader !== recentReader || recentIndex === undefined) {
     recentReader = reader;
@@ -51,7 +50,7 @@ export function isEtcdAuthEnabled(reader: StateReader): boolean {
   return authOf(reader).settings.enabled;
 }
 
-/** What the client of a command may do at its place in the log. */
+/** The permissions of a command's client at the command's position in the log. */
 export function accessOf(tx: Transaction): Access {
   return authOf(tx).accessOf(tx.principal);
 }
@@ -64,7 +63,7 @@ export function roleOf(reader: StateReader, name: ByteString): Role | undefined 
   return reader.get(AUTH, roleKey(name))?.value as Role | undefined;
 }
 
-/** Every user with his name, in byte order. */
+/** All users with their names, in byte order. */
 export function usersOf(reader: StateReader): [ByteString, User][] {
   return listOf(reader, userKey('')) as [ByteString, User][];
 }

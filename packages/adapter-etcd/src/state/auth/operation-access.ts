@@ -8,7 +8,7 @@ import type { Access } from './access.ts';
 
 type Refusal = EtcdErrorName | undefined;
 
-/** Who hangs a key on a lease must be able to revoke it, and with it all its keys. */
+/** Attaching a key to a lease needs write permission for all of the lease's keys. */
 export function refusePut(
   access: Access,
   reader: StateReader,
@@ -30,7 +30,7 @@ export function refuseDelete(access: Access, operation: DeleteOperation): Refusa
   return access.write(range) ?? (operation.previous ? access.read(range) : undefined);
 }
 
-/** Both branches are looked at, whichever will run: else the answer would tell of keys. */
+/** Checks both branches, or a refusal would reveal the result of the comparisons. */
 export function refuseTxn(
   access: Access,
   reader: StateReader,
@@ -69,7 +69,7 @@ function refuseOperation(
   }
 }
 
-/** To change a lease, or to see its keys, one must be allowed to with each key hanging on it. */
+/** Changing a lease or listing its keys needs the permission for each of its keys. */
 export function refuseLeaseKeys(
   access: Access,
   use: 'read' | 'write',

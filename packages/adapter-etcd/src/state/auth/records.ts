@@ -11,11 +11,10 @@ import {
 } from '@lockstep/model';
 import type { ValueCodec } from '@lockstep/state-machine';
 
-/** Whether authentication is on, and what counts its changes. */
 export interface AuthSettings {
   readonly kind: 'settings';
   readonly enabled: boolean;
-  /** One more with each change of users, roles and permissions. */
+  /** Incremented by each change of users, roles and permissions. */
   readonly revision: number;
   /** Highest principal given to a user so far. */
   readonly lastPrincipal: Principal;
@@ -23,9 +22,9 @@ export interface AuthSettings {
 
 export interface User {
   readonly kind: 'user';
-  /** A new one with each password: what was begun under the old one is refused. */
+  /** Changes with each password, so that requests made under the old one are refused. */
   readonly principal: Principal;
-  /** Its bcrypt hash; undefined for a user who has none and logs in by certificate. */
+  /** A bcrypt hash. Undefined for a user that authenticates only by certificate. */
   readonly password: ByteString | undefined;
   /** Names in byte order. */
   readonly roles: readonly ByteString[];
@@ -47,14 +46,13 @@ export interface Role {
 
 export type AuthRecord = AuthSettings | User | Role;
 
-/** Who may do everything: the user of that name must be there, the role of that name grants it. */
+/** The user of this name must exist to enable auth. The role of this name grants everything. */
 export const ROOT: ByteString = 'root';
 
 /** The member itself, for commands that no client asked for. */
 export const MEMBER: Principal = 1;
 const FIRST_USER: Principal = 2;
 
-/** Before the first change. */
 export const INITIAL_SETTINGS: AuthSettings = {
   kind: 'settings',
   enabled: false,
@@ -62,7 +60,7 @@ export const INITIAL_SETTINGS: AuthSettings = {
   lastPrincipal: FIRST_USER - 1,
 };
 
-/** Names are text outside and bytes in here, so that they sort as in etcd. */
+/** Names are stored as UTF-8 bytes, so that they sort as in etcd. */
 export const nameOf = (text: string): ByteString => toByteString(utf8Bytes(text));
 export const textOf = (name: ByteString): string => utf8Text(fromByteString(name));
 

@@ -13,7 +13,7 @@ import { keyRange, prefixEnd } from '../../wire/key-range.ts';
 import { ETCD, valueLeaseId } from '../keyspace.ts';
 import { leaseHex } from './recognize.ts';
 
-/** How the last part of a mirror's key begins. */
+/** The last segment of a mirror's key starts with this. */
 export const MIRROR = 'bridge-';
 
 const CAUSE = {
@@ -31,7 +31,7 @@ const CAUSE = {
     'below another.',
 } as const;
 
-/** The name of the lock that has this location as a place, and of one that is bridged above it. */
+/** Finds the name of the lock that is bridged at a location, or above a key. */
 interface Bridged {
   at(location: ByteString): ByteString | undefined;
   above(key: ByteString): ByteString | undefined;
@@ -74,8 +74,8 @@ function unservedKey(
 }
 
 /**
- * Whether a lock in a single key, from before the strict rules, still has the name. It is in no
- * queue, so nobody may join until it has gone.
+ * True if a single-key lock, taken before the strict level, still holds the name. It is not in the
+ * queue, so no client may join until it is released.
  */
 export function isOccupied(reader: StateReader, location: ByteString): boolean {
   if (reader.featureLevel < STRICT_BRIDGE_LEVEL) return false;
@@ -93,13 +93,13 @@ function hasDeeperKeys(tx: Transaction, location: ByteString): boolean {
   return found;
 }
 
-/** Call it before a put. It undoes the transaction if the key is a claim that cannot be queued. */
+/** Call before a put. Undoes the transaction if the key is a claim that cannot be queued. */
 export function admitPut(tx: Transaction, key: ByteString, leaseId: bigint): void {
   if (!hasBindings(tx) || tx.featureLevel < STRICT_BRIDGE_LEVEL) return;
   const bridged = bridgedKeys(tx);
   const lock = bridged.at(prefixOf(key));
   const queued = lock === undefined ? undefined : tx.get(ETCD, key);
-  // A contender of any age may change its value.
+  // An existing contender may always change its value.
   if (queued !== undefined && valueLeaseId(queued.value) === leaseId) return;
   const unserved = unservedKey(bridged, key, leaseId);
   if (unserved !== undefined) tx.bridge!.reject!(unserved);

@@ -6,7 +6,7 @@ export function leaseHex(id: bigint): string {
   return id.toString(16);
 }
 
-/** Whether a key ends in a slash and what may be a lease id. */
+/** True if the key ends in a slash and what may be a lease id. */
 export function mayBeLockKey(key: ByteString): boolean {
   const last = key.length - 1;
   for (let at = last; at >= 0 && at >= last - 17; at--) {
