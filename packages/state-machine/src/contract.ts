@@ -1,7 +1,6 @@
 /**
- * The contract between the state machine and whoever contributes to it.
- * The state machine knows no protocol: a door contributes an `Extension` of keyspaces, procedures
- * and hooks, and reads through `StateView`.
+ * The contract between the state machine and the adapters. The state machine knows no protocol: an
+ * adapter contributes an `Extension` of keyspaces, procedures and hooks, and reads a `StateView`.
  */
 export * from './contract/coordination.ts';
 export * from './contract/driving.ts';

@@ -10,7 +10,6 @@ import { mark } from '@lockstep/model';
 import type { VoidReason } from './contract.ts';
 import { SystemRow, Table, u64Key } from './image.ts';
 
-/** How far a member's commands have been applied. */
 class DuplicateRow extends SystemRow {
   readonly member: MemberId;
   incarnation: Incarnation = 0;
@@ -47,15 +46,15 @@ export function decodeDuplicate(member: MemberId, reader: BinaryReader): Duplica
   return row;
 }
 
-/** Which commands of a run apply: the first `skip` are duplicates, or all are void for `reason`. */
+/** The first `skip` commands of a run are duplicates. With a `reason`, all of them are void. */
 export interface RunVerdict {
   readonly skip: number;
   readonly reason: VoidReason | undefined;
 }
 
 /**
- * Last sequence applied per (member, incarnation), in state and image: each command
- * applies at most once and in its origin's order. Moved once per run, not per command.
+ * The last applied sequence of each member's incarnation. It ensures that each command is applied
+ * at most once, in its origin's order. It is updated once per run, not per command.
  */
 export class DuplicateTable {
   readonly rows = new Map<MemberId, DuplicateRow>();
@@ -69,7 +68,7 @@ export class DuplicateTable {
     return row;
   }
 
-  /** Judges a numbered run and moves the last sequence past what of it applies. */
+  /** Checks a numbered run, and advances the last sequence past the commands that will apply. */
   admit(member: MemberId, incarnation: Incarnation, first: Sequence, count: number): RunVerdict {
     const row = this.rows.get(member);
     if (row === undefined || incarnation > row.incarnation) return { skip: 0, reason: 'gap' };

@@ -4,13 +4,13 @@ import type { SystemRow } from './image.ts';
 import type { KeyspaceTable } from './keyspace.ts';
 import type { Store } from './store.ts';
 
-/** Background steps in each entry: versions looked at by compaction, rows freed after a clear. */
+/** Limits per entry on the versions that compaction visits, and on rows freed after a clear. */
 const COMPACTION_STEPS_MAX = 1000;
 const FREED_ROWS_MAX = 1000;
 
 /**
- * The end of an entry: a bounded share of background work, then the rows that change once per
- * entry, then meta. Compaction belongs to the state (the quota sees it); freeing does not.
+ * Finishes an entry: does bounded background work, then writes the per-entry rows and the meta row.
+ * Compaction is replicated state, because the quota depends on it. Freeing cleared rows is not.
  */
 export class EntryTail {
   readonly #store: Store;
@@ -39,7 +39,7 @@ export class EntryTail {
     this.#store.measure();
   }
 
-  /** Meta row with the sums as they now are; its own hash is kept beside the sums. */
+  /** Encodes the meta row with the current sums. The row's own hash is not part of those sums. */
   sealMeta(): Uint8Array {
     const { image, meta } = this.#store;
     const { a, b } = this.#store.sums();
@@ -73,7 +73,7 @@ export class EntryTail {
     };
   }
 
-  /** Deletes some rows of generations swapped out, and lets their slots go. */
+  /** Deletes some rows of cleared generations, and releases their slots. */
   #free(): void {
     const { garbage, image } = this.#store;
     // Cleared records no longer count as memory in use, so freeing must outpace new writes.
@@ -97,5 +97,5 @@ export class EntryTail {
   }
 }
 
-/** Table 0 and no more. */
+/** The number of table 0, with an empty key. */
 const META_KEY = '\0\0';

@@ -5,16 +5,16 @@ import type { MachineTransaction } from './transaction.ts';
 
 /** A counter that gains a digit, or an owner with a longer name, is not new data. */
 const SLACK_BYTES = 32;
-/** Sessions, logins, scripts and waiters may take this share of the limit beyond it: a client must
- * be able to connect in order to delete. */
+/** Sessions, authentication tokens, scripts and waiters may exceed the limit by this fraction,
+ * because a client must be able to connect in order to delete. */
 const BOOKKEEPING_RESERVE = 0.05;
-/** Releases and renewals may take this share: they can leave a marker or cache their script. */
+/** The same for releases and renewals, which can leave a marker or cache their script. */
 const RELEASE_RESERVE = 0.1;
 
 /**
- * Whether an uncommitted transaction may stay although the store is full. It is judged by its
- * effect, so that no command can add data unnoticed and no command that frees space is refused.
- * `memoryBefore` is `Store.memoryBytes` from before the transaction.
+ * Whether a transaction may commit although the store is full. Only its effect counts, so no
+ * command can add data unnoticed and no command that frees space is refused. `memoryBefore` is
+ * `Store.memoryBytes` from before the transaction.
  */
 export function fitsWhenFull(tx: MachineTransaction, memoryBefore: number): boolean {
   const { store } = tx;
@@ -42,7 +42,7 @@ export function fitsWhenFull(tx: MachineTransaction, memoryBefore: number): bool
   return dataGrowth <= 0 && bookkeepingBytes(store) + growth <= limit * 2 * reserve;
 }
 
-/** Memory of all that is not users' data: leases, waiters, fences, scripts, users and logins. */
+/** Memory of all but users' data: leases, waiters, fences, scripts, users and their tokens. */
 function bookkeepingBytes(store: Store): number {
   let bytes = store.memoryBytes - store.noteBytes;
   for (const { definition, generation, history, notes } of store.tables) {

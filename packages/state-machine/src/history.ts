@@ -14,13 +14,13 @@ import { RevisionIndex } from './revision-index.ts';
 const SIZE_RANGE = 2 ** 26;
 
 /**
- * The versions of one key as packed pairs (revision, mark): two numbers a version and no object.
- * mark = (sub × 2^26 + size in bytes) × 2 + live.
+ * The versions of one key, as two numbers each to avoid an object per version. The first is the
+ * revision. The second is (sub × 2^26 + size in bytes) × 2 + live.
  */
 export class KeyHistory {
   readonly key: ByteString;
   #versions: number[] = [];
-  /** Numbers at the front that are dropped but not yet cut off: a cut moves the whole list. */
+  /** Dropped numbers at the front. They are cut off lazily, because a cut copies the list. */
   #head = 0;
 
   constructor(key: ByteString) {
@@ -29,7 +29,7 @@ export class KeyHistory {
 
   push(revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
     const mark = (sub * SIZE_RANGE + sizeBytes) * 2 + (live ? 1 : 0);
-    // Most keys have one version: a literal takes two places, a list that grew takes seventeen.
+    // Most keys have one version. A literal allocates two slots, whereas `push` allocates 17.
     if (this.#versions.length === 0) this.#versions = [revision, mark];
     else this.#versions.push(revision, mark);
   }
@@ -75,33 +75,31 @@ export class KeyHistory {
   }
 }
 
-/** What a key takes in memory beyond what it would take with one version less. */
+/** The memory that a key's newest version adds. */
 function lastVersionMemory({ key, count }: KeyHistory): number {
   if (count === 1) return MEMORY_COST.version + MEMORY_COST.historyKey + key.length;
   return MEMORY_COST.version + (count === 2 ? MEMORY_COST.versionList : 0);
 }
 
-/** Told of each version that compaction drops. */
 export interface CompactionSink {
   dropped(revision: Revision, sub: number, sizeBytes: number): void;
 }
 
 /**
- * History of a keyspace: which versions exist. Their values live only in the image, under
- * (keyspace, revision, sub). Compaction takes effect at once for readers; its physical work is
- * a scan of the revision index in bounded steps whose progress is replicated, so that a reloaded
- * member goes on at the same place.
+ * The versions that exist in a keyspace. Their values are only in the checkpoint, under (keyspace,
+ * revision, sub). Compaction takes effect for readers at once. The rows are deleted by a scan of
+ * the revision index in bounded steps. The scan's progress is replicated, so a restarted member
+ * resumes at the same position.
  */
 export class HistoryTable {
   readonly #definition: AnyKeyspace;
   readonly #keys = new OrderedMap<KeyHistory>();
   readonly #index = new RevisionIndex();
   compacted: Revision = 0;
-  /** Estimated memory of all versions. */
   memoryBytes = 0;
   /** True when the scan has reached `compacted`. */
   #scanned = true;
-  /** Changes before this place are no longer in the index, though a version may be kept. */
+  /** Changes before this position have left the index, though their version may still be kept. */
   #scanRevision: Revision = 0;
   #scanSub = 0;
 
@@ -109,7 +107,6 @@ export class HistoryTable {
     this.#definition = definition;
   }
 
-  /** Image key of a version. */
   imageKey(revision: Revision, sub: number): ByteString {
     return versionKey(this.#definition.id, revision, sub);
   }
@@ -136,7 +133,7 @@ export class HistoryTable {
     this.#index.append(revision, sub, live, key);
   }
 
-  /** As `append`, at load: what the scan has passed stays out of the index. */
+  /** Like `append`, at load. Versions that the scan has passed are not added to the index. */
   load(key: KeyHistory, revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
     key.push(revision, sub, live, sizeBytes);
     this.memoryBytes += lastVersionMemory(key);
@@ -174,8 +171,8 @@ export class HistoryTable {
     );
   }
 
-  /** Nothing at or below the compacted revision has a predecessor that readers may see, whether
-   * or not the scan has dropped it yet. */
+  /** Readers must see no predecessor of a version at or below the compacted revision, even if the
+   * scan has not dropped it yet. */
   versionBefore(key: ByteString, revision: Revision): HistoryReference | undefined {
     if (revision <= this.compacted) return undefined;
     const history = this.#keys.get(key);
@@ -192,7 +189,7 @@ export class HistoryTable {
     if (history === undefined || revision <= this.compacted) return versions;
     for (let at = history.find(revision - 1); at >= 0 && versions.length < limit; at--) {
       versions.push(this.#reference(history, at));
-      // Older ones wait for their removal.
+      // Older versions are compacted, even if the scan has not dropped them yet.
       if (history.revision(at) <= this.compacted) break;
     }
     return versions;
@@ -215,7 +212,7 @@ export class HistoryTable {
     this.#scanned = false;
   }
 
-  /** Takes a compaction back; only within its transaction, before any step. */
+  /** Undoes a compaction. Valid only within its transaction, before any `step`. */
   uncompact(revision: Revision, scanned: boolean): void {
     this.compacted = revision;
     this.#scanned = scanned;
@@ -243,8 +240,8 @@ export class HistoryTable {
     return true;
   }
 
-  /** Versions at exactly the compacted revision stay in the index for watchers that start there,
-   * but what they replaced goes. */
+  /** Versions at exactly the compacted revision stay in the index, for watchers that start there.
+   * The versions that they replaced are dropped. */
   #finish(sink: CompactionSink): void {
     this.#index.scan(this.compacted, this.compacted, (key) => {
       this.#dropBefore(key, this.compacted, 0, sink);
@@ -253,7 +250,7 @@ export class HistoryTable {
     this.#scanned = true;
   }
 
-  /** Whatever is older than a version at or below the compacted revision is superseded by it. */
+  /** Drops a key's versions before (revision, sub), which supersedes them. */
   #dropBefore(history: KeyHistory, revision: Revision, sub: number, sink: CompactionSink): void {
     while (history.count > 0) {
       const oldest = history.revision(0);
@@ -262,8 +259,8 @@ export class HistoryTable {
     }
   }
 
-  /** Drops the oldest version, which lies below the compacted revision, if a newer one at or
-   * below that follows it, or if it is a tombstone. */
+  /** Drops the oldest version if it is a tombstone, or if the next version is at or below the
+   * compacted revision. The oldest version must be below the compacted revision. */
   #dropSuperseded(history: KeyHistory, sink: CompactionSink): void {
     invariant(history.count > 0, 'key in the revision index without a version');
     const followed = history.count > 1 && history.revision(1) <= this.compacted;

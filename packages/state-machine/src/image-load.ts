@@ -23,10 +23,10 @@ import { decodeMember } from './system/member-table.ts';
 import { decodeOption } from './system/option-table.ts';
 import { decodeRemoved } from './system/removed-table.ts';
 
-/** Numbers of the keyspace and its generation, in front of a record's key. */
+/** The keyspace and generation numbers before a record's key. */
 const PREFIX_BYTES = 6;
 
-/** Verifies the check of a row, whatever it holds. */
+/** Verifies the checksum of a row of any table. */
 export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): void {
   const text = toByteString(keyBytes);
   invariant(text.length >= 2, () => `image key of ${text.length} bytes`);
@@ -34,19 +34,19 @@ export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array):
   const space = store.tableById(table);
   const key =
     space?.history === undefined
-      ? // Behind the number of the generation.
+      ? // Skip the table and generation numbers.
         text.slice(space === undefined ? 2 : 6)
       : new BinaryReader(value, CHECK_BYTES).byteString();
   store.image.open(table, key, value);
 }
 
 /**
- * Rebuilds a store from image rows in key order: meta and system tables come before keyspaces by
- * their numbers, so that a record finds its generation, lease and compaction progress known.
+ * Rebuilds a store from checkpoint rows in key order. The meta and system tables have the lowest
+ * numbers, so a record's generation, lease and compaction progress are loaded before the record.
  */
 export class ImageLoader {
   readonly #store: Store;
-  /** Keys of generations that a crash left half freed, by prefix. */
+  /** Keys of cleared generations that were not fully freed, by prefix. */
   readonly #stale = new Map<ByteString, ByteString[]>();
   #meta = false;
 
@@ -153,7 +153,7 @@ export class ImageLoader {
       return;
     }
     const { generation } = space;
-    // Made of its own bytes: a part of a longer string would keep all of that.
+    // Build a new string: a slice would keep the whole longer string in memory.
     const name = byteStringFrom(keyBytes, PREFIX_BYTES);
     if (!startsWith(keyBytes, generation.prefix)) {
       const prefix = toByteString(keyBytes.subarray(0, PREFIX_BYTES));
@@ -197,7 +197,7 @@ export class ImageLoader {
     slot.record = decodeRecord(reader, space.definition.codec);
   }
 
-  /** Hangs records on leases and deadlines, tells the indexes, and verifies the hash. */
+  /** Attaches records to their leases, deadlines and indexes, and verifies the state hash. */
   finish(): void {
     const store = this.#store;
     invariant(this.#meta, 'image has no meta row');

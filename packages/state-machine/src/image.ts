@@ -9,9 +9,9 @@ import type { ImageSink } from './contract.ts';
 import { HashSum, StateHasher } from './state-hash.ts';
 
 /**
- * Image layout: a key is the table's number (u16, big-endian) and fields whose byte order is the
- * wanted order; a value is a 32-bit check (lane `a` of the row's hash, little-endian) and the
- * payload. docs/internals/formats.md lists all tables. Numbers are never reused.
+ * The checkpoint's layout. A key is the table's number (u16, big-endian), then fields encoded so
+ * that they sort as bytes. A value is a 32-bit checksum (lane `a` of the row's hash,
+ * little-endian), then the payload. Table numbers are never reused. See docs/internals/formats.md.
  */
 export const Table = {
   Meta: 0,
@@ -26,11 +26,11 @@ export const Table = {
   Fences: 9,
   RemovedMembers: 10,
   // 11 to 15 are the keyspaces of the bridge.
-  /** Keyspaces of doors begin here. */
+  /** The first number for adapters' keyspaces. */
   FirstKeyspace: 16,
 } as const;
 
-/** Bytes of the check in front of each payload. */
+/** The size of the checksum before each payload. */
 export const CHECK_BYTES = 4;
 
 export function u16Key(value: number): ByteString {
@@ -69,8 +69,8 @@ export function versionKey(table: number, revision: number, sub: number): ByteSt
 }
 
 /**
- * A row of one of the machine's own tables. Keeps its hash, so that a change costs one; marked
- * dirty by a change and written once at the end of the transaction.
+ * A row of one of the state machine's own tables. It keeps its hash, so a change needs to hash only
+ * the new value. A change marks it dirty, and it is written once at the end of the transaction.
  */
 export abstract class SystemRow {
   a = 0;
@@ -79,12 +79,12 @@ export abstract class SystemRow {
   removed = false;
 
   abstract get table(): number;
-  /** Key behind the table's number. */
+  /** The key without the table's number. */
   abstract imageKey(): ByteString;
   abstract encode(writer: BinaryWriter): void;
 }
 
-/** Makes rows: bytes, check, hash; and hands them to the sink. */
+/** Encodes rows, adds their checksums and passes them to the sink. */
 export class ImageWriter {
   readonly hasher = new StateHasher();
   /** Sum over the system tables' rows, meta excluded. */
@@ -96,12 +96,12 @@ export class ImageWriter {
     this.#sink = sink;
   }
 
-  /** A writer with room for the check; `seal` ends the row. */
+  /** Begins a row, leaving room for the checksum. `seal` ends it. */
   begin(): BinaryWriter {
     return this.#writer.u32(0);
   }
 
-  /** Ends a row begun: bytes with their check, lanes left in the hasher. */
+  /** Returns the row's bytes with their checksum. The row's hash stays in `hasher`. */
   seal(table: number, key: ByteString): Uint8Array {
     const bytes = this.#writer.cut();
     const { a } = this.hasher.start(table).text(key).finish(bytes, CHECK_BYTES);
@@ -116,12 +116,11 @@ export class ImageWriter {
     this.#sink.set('', key, value);
   }
 
-  /** The row of a live record, behind the prefix of its generation. */
   setRecord(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
     this.#sink.set(prefix, key, value);
   }
 
-  /** Writes or deletes a system row as it now is and moves the sum. */
+  /** Writes or deletes a system row, and updates the hash sum. */
   flush(row: SystemRow): void {
     const key = row.imageKey();
     const full = u16Key(row.table) + key;
@@ -139,7 +138,7 @@ export class ImageWriter {
     this.set(full, bytes);
   }
 
-  /** Takes over the hasher's lanes as those of a row just hashed. */
+  /** Stores the hash in `hasher` as this row's, and adds it to the sum. */
   loadHash(row: SystemRow): void {
     row.a = this.hasher.a;
     row.b = this.hasher.b;
@@ -147,8 +146,8 @@ export class ImageWriter {
   }
 
   /**
-   * Verifies a row's check and returns a reader behind it, the row's lanes left in the hasher.
-   * Throws InvariantError naming table and key.
+   * Verifies a row's checksum and returns a reader of its payload. The row's hash stays in
+   * `hasher`. Throws InvariantError with the table and key.
    */
   open(table: number, key: ByteString, value: Uint8Array): BinaryReader {
     invariant(value.length >= CHECK_BYTES, () => `checkpoint row of table ${table} is cut`);

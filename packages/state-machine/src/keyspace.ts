@@ -16,8 +16,8 @@ import { PartedMap } from './parted-map.ts';
 import { HashSum } from './state-hash.ts';
 
 /**
- * A key's place in a keyspace; the record in it is replaced, the slot stays until a delete. There
- * may be millions: what follows from the record takes no room here.
+ * A key's entry in a keyspace. A put replaces its record, and the slot lasts until a delete. There
+ * may be millions of slots, so they store nothing that can be derived.
  */
 export class Slot implements Timed {
   readonly key: ByteString;
@@ -26,7 +26,7 @@ export class Slot implements Timed {
   /** Hash of the record as last committed. */
   a = 0;
   b = 0;
-  /** As the index of deadlines has it; 0 without one. */
+  /** The deadline in the deadline index, or 0. */
   deadline: ClusterTimeMs = 0;
   position = NOT_TIMED;
 
@@ -44,7 +44,7 @@ export class Slot implements Timed {
   }
 }
 
-/** One of a keyspace that keeps versions. */
+/** A slot in a keyspace with history. */
 export class VersionedSlot extends Slot {
   readonly history: KeyHistory;
 
@@ -54,26 +54,25 @@ export class VersionedSlot extends Slot {
   }
 }
 
-/** Byte order of (keyspace, key): the order in which what hangs on a lease is deleted. */
+/** Orders by (keyspace, key), the order in which a lease's records are deleted. */
 export function compareSlots(x: Slot, y: Slot): number {
   const byTable = x.generation.table.definition.id - y.generation.table.definition.id;
   if (byTable !== 0) return byTable;
   return x.key < y.key ? -1 : x.key > y.key ? 1 : 0;
 }
 
-/** The contents of a keyspace between two clears. Rows of old generations are freed bit by bit. */
+/** The contents of a keyspace between two clears. Old generations are freed incrementally. */
 export class Generation {
   readonly table: KeyspaceTable;
   readonly number: number;
-  /** Image key in front of the record's key. */
+  /** The prefix of its records' checkpoint keys. */
   readonly prefix: ByteString;
   readonly slots = new PartedMap<Slot>();
   readonly ordered: OrderedMap<Slot> | undefined;
   readonly sum = new HashSum();
-  /** Slots that hang on a lease: let go at once by a clear. */
+  /** Slots attached to a lease, which a clear must detach at once. */
   readonly attached = new Set<Slot>();
   liveBytes = 0;
-  /** Estimated memory of the live records. */
   memoryBytes = 0;
 
   constructor(table: KeyspaceTable, number: number) {
@@ -131,10 +130,10 @@ export class KeyspaceTable implements Keyspace {
   }
 }
 
-/** Numbers of a keyspace in the image: generation, last revision, progress of compaction. */
+/** A keyspace's checkpoint row: its generation, last revision and compaction progress. */
 class KeyspaceRow extends SystemRow {
   readonly #keyspace: KeyspaceTable;
-  /** Last revision and generation as written, to see whether they moved. */
+  /** The last revision and the generation as last written, to detect changes. */
   seen: Revision = 0;
   number = 1;
 

@@ -58,7 +58,7 @@ import { TRANSACTION_STEPS_OPTION } from './system/option-table.ts';
 import { systemProcedures } from './system/procedures.ts';
 import { MachineTransaction, type TransactionHead } from './transaction.ts';
 
-/** Expiry transactions at the head of one entry; what is left over waits for the next. */
+/** Limit on the expiries at the start of one entry. The rest wait for the next entry. */
 const EXPIRY_PER_ENTRY_MAX = 1000;
 
 /** Short commands can write much: space is checked within an entry after so many bytes. */
@@ -66,7 +66,7 @@ const UNCHECKED_BYTES_MAX = 64 * 1024;
 /** Rough memory per byte of a command for what it adds beside records: leases, waiters. */
 const COMMAND_COST_FACTOR = 16;
 
-/** Makes a state machine in its bootstrap state; `load` replaces that by an image. */
+/** Creates a state machine in its bootstrap state. `load` replaces that with a checkpoint. */
 export function createStateMachine(options: StateMachineOptions): StateMachine {
   return new Machine(options);
 }
@@ -88,7 +88,7 @@ class Machine extends StoreReader implements StateMachine {
     budget: 0,
   };
   #loader: ImageLoader | undefined;
-  /** False until the bootstrap state stands in the image, or an image was loaded. */
+  /** False until the bootstrap state is written to the checkpoint, or a checkpoint is loaded. */
   #founded = false;
   #entry: LogEntry | undefined;
   #sink: ApplySink | undefined;
@@ -97,11 +97,11 @@ class Machine extends StoreReader implements StateMachine {
   #expired = 0;
   #run = 0;
   #command = 0;
-  /** Commands of the present run below this are duplicates. */
+  /** Commands of the current run below this index are duplicates. */
   #skip = 0;
-  /** True from the judgement of a run led by its incarnation's hello until that has run. */
+  /** True while a run's duplicate check is deferred until its leading hello has been applied. */
   #opening = false;
-  /** Why no command of the present run applies. */
+  /** Why all commands of the current run are void. */
   #refusal: VoidReason | undefined;
   expiryPending = false;
 
@@ -179,7 +179,6 @@ class Machine extends StoreReader implements StateMachine {
     return row?.incarnation === incarnation ? row.lastSequence : 0;
   }
 
-  // ---- applying -----------------------------------------------------------------------------
   begin(index: Index, term: Term, entry: LogEntry, sink: ApplySink): void {
     const { meta } = this.store;
     invariant(this.#entry === undefined, () => `entry ${index} begins inside of ${this.#index}`);
@@ -236,7 +235,7 @@ class Machine extends StoreReader implements StateMachine {
     return false;
   }
 
-  /** What is due first at the entry's time; records of cleared generations are passed over. */
+  /** The first subject that is due at the entry's time. Skips records of cleared generations. */
   #dueSubject() {
     const { deadlines, meta } = this.store;
     for (;;) {
@@ -251,7 +250,7 @@ class Machine extends StoreReader implements StateMachine {
     if (this.#expired >= EXPIRY_PER_ENTRY_MAX) return false;
     const subject = this.#dueSubject();
     if (subject === undefined) {
-      // Commands of this entry may make new deadlines at or before its time: next entry's work.
+      // Deadlines that this entry's commands make due are left to the next entry.
       this.#expired = EXPIRY_PER_ENTRY_MAX;
       return false;
     }
@@ -278,7 +277,7 @@ class Machine extends StoreReader implements StateMachine {
     head.session = undefined;
     head.wanted = false;
     head.readOnly = false;
-    // Expiry has no client who could be told that it was undone.
+    // An expiry must never be undone, so it has no budget.
     head.budget = Number.POSITIVE_INFINITY;
     this.#tx.begin(head);
   }
@@ -291,7 +290,7 @@ class Machine extends StoreReader implements StateMachine {
     invariant(slot.record !== record, () => `expiry left a record of ${definition.name} as it was`);
   }
 
-  /** Judges a run by the duplicate table, once. */
+  /** Checks a run against the duplicate table, once. */
   #admit(run: Run): void {
     this.#command = 0;
     this.#skip = 0;
@@ -323,7 +322,7 @@ class Machine extends StoreReader implements StateMachine {
     else if (command.length === 0) sink.result(origin, incarnation, sequence, voided('empty'));
     else sink.result(origin, incarnation, sequence, this.#execute(run, sequence, command));
     if (!this.#opening) return;
-    // The hello has opened the incarnation, or not: now the table can judge the run it leads.
+    // The hello has been applied, so the duplicate table can now check its run.
     this.#opening = false;
     this.#judge(run);
   }
@@ -413,7 +412,6 @@ class Machine extends StoreReader implements StateMachine {
     return revision;
   }
 
-  // ---- image --------------------------------------------------------------------------------
   load(key: Uint8Array, value: Uint8Array): void {
     invariant(!this.#founded, 'an image is loaded into a machine that has applied entries');
     this.#loader ??= new ImageLoader(this.store);

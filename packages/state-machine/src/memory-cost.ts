@@ -5,9 +5,9 @@ import type { AnyKeyspace, LiveRecord } from './contract.ts';
 export const MEMORY_LIMIT_LEVEL = 3;
 
 /**
- * What each part of the state takes in memory beside its own bytes, rounded up from what V8 uses.
- * Apply refuses writes by this estimate, never by a measurement, so that all members refuse the
- * same ones. Changing a number therefore needs a new feature level.
+ * The memory overhead of each part of the state, rounded up from what V8 uses. Apply refuses writes
+ * by this estimate, never by a measurement, so that all members refuse the same ones. Changing a
+ * number therefore needs a new feature level.
  */
 export const MEMORY_COST = {
   /** Slot, record, and their entries in the table, the deadline index and the adapter's index. */
@@ -26,7 +26,6 @@ export const MEMORY_COST = {
   fence: 160,
 } as const;
 
-/** Estimated memory of a live record; 0 when there is none. */
 export function recordMemory(
   { codec }: AnyKeyspace,
   key: ByteString,

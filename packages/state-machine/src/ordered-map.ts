@@ -1,15 +1,15 @@
 import type { ByteString } from '@lockstep/model';
 import sortedBTree from 'sorted-btree';
 
-// A CommonJS package: Node hands its exports over, in which the class is `default`; bundlers and
-// test runners hand over the class itself.
+// sorted-btree is CommonJS. Node.js imports its exports object, with the class as `default`.
+// Bundlers and test runners import the class itself.
 type BTreeClass = typeof sortedBTree.default;
 const BTree: BTreeClass =
   typeof sortedBTree === 'function' ? (sortedBTree as BTreeClass) : sortedBTree.default;
 
 const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Keys in byte order over a B+ tree. Exact look-ups belong to the Map that stands beside it. */
+/** Keys in byte order, in a B+ tree. Callers keep a Map beside it for fast exact lookups. */
 export class OrderedMap<T> {
   readonly #tree = new BTree<ByteString, T>(undefined, compare);
 
@@ -25,7 +25,7 @@ export class OrderedMap<T> {
     this.#tree.delete(key);
   }
 
-  /** Ascending over from ≤ key < to until `visit` returns false. Must not change meanwhile. */
+  /** Visits from ≤ key < to in order until `visit` returns false. Do not modify it meanwhile. */
   scan(
     from: ByteString,
     to: ByteString | undefined,

@@ -1,21 +1,21 @@
 import { type ByteString, isLongName, NameMap } from '@lockstep/model';
 
 const PARTS = 256;
-/** One more, for keys that are too long to be hashed. */
+/** An extra part for keys that are too long to hash. */
 const LONG_PART = PARTS;
-/** So many characters at a key's end choose its part: that is where names differ that are many. */
+/** The last characters of a key select its part, because similar names usually differ there. */
 const CHARACTERS = 16;
 
 type Part<T> = Map<ByteString, T> | NameMap<T>;
 
 /**
- * A Map in parts. One that is full is copied into another of twice the size in one go, which holds
- * everybody up for 100 ms and more where there are a million keys; a part takes its share of that.
+ * A Map split into parts. A full Map rehashes all entries at once, which stalls the member for 100
+ * ms or more at a million keys. Each part rehashes only its own share.
  */
 export class PartedMap<T> {
   readonly #parts: (Part<T> | undefined)[] = new Array(PARTS + 1).fill(undefined);
   #size = 0;
-  /** The key asked for last, and what is there: a command looks at its key several times. */
+  /** Caches the last lookup, because a command reads its key several times. */
   #key: ByteString | undefined = undefined;
   #item: T | undefined = undefined;
 

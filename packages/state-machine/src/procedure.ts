@@ -14,7 +14,7 @@ import { CORE_OPTIONS } from './system/option-table.ts';
 
 type LeaseEnded = (tx: Transaction, lease: Lease) => void;
 
-/** Procedures, waiter kinds and lease hooks of all extensions, by what the log calls them. */
+/** The procedures, waiter kinds, options and lease hooks of all extensions. */
 export class MachineRegistry {
   readonly leaseKinds: LeaseKinds;
   readonly #procedures = new Map<number, AnyProcedure>();
@@ -67,8 +67,8 @@ export class MachineRegistry {
     this.#procedures.set(key, procedure);
   }
 
-  /** Throws InvariantError when unknown: the log was written by newer software, and skipping the
-   * command would make this member differ from the others. */
+  /** Throws InvariantError for an unknown procedure. Newer software wrote the log, and skipping the
+   * command would make this member diverge. */
   procedure(id: number, version: number): AnyProcedure {
     const procedure = this.#procedures.get(id * 256 + version);
     if (procedure === undefined) {
@@ -84,8 +84,7 @@ export class MachineRegistry {
     return procedure;
   }
 
-  /** Whether these bytes begin as a command known here that a log may hold; so do the none of an
-   * emptied command. */
+  /** Whether a command has a known header and may enter the log. An empty command may. */
   knows(command: Uint8Array): boolean {
     const [low, high, version, flags] = command;
     if (low === undefined) return true;
@@ -112,12 +111,11 @@ export class MachineRegistry {
     return kind;
   }
 
-  /** Undefined when no extension defines it. */
   option(name: string): ClusterOption | undefined {
     return this.#options.get(name);
   }
 
-  /** Every option, by name. */
+  /** Sorted by name. */
   options(): readonly ClusterOption[] {
     return [...this.#options.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }

@@ -36,8 +36,8 @@ export class RecordChange implements ChangeEvent {
 }
 
 /**
- * Makes a change last: bytes, hash, image, history. Of several changes of one record in a
- * transaction only the last is encoded, save where history keeps each.
+ * Commits a change to the size accounting, the state hash, the checkpoint and the history. Without
+ * history, only a record's last change in a transaction is encoded.
  */
 export function commitChange(store: Store, change: RecordChange): void {
   const { slot, record, previous } = change;
@@ -79,7 +79,7 @@ function commitSlot(store: Store, slot: Slot): void {
   image.setRecord(generation.prefix, key, bytes);
 }
 
-/** Takes over lanes of a record whose former ones are already subtracted. */
+/** Sets a slot's hash and adds it to the sum. The old hash must already be subtracted. */
 export function setSlotHash(slot: Slot, a: number, b: number): void {
   slot.a = a;
   slot.b = b;
@@ -90,8 +90,8 @@ const TOMBSTONE = 0;
 const LIVE = 1;
 
 /**
- * A version's row is both history and, while it is the newest, the live record: values are
- * written once. Its hash counts in the state only while it is live and newest.
+ * The newest version's row is also the live record, so a value is written only once. The state hash
+ * includes a row only while it is the newest version and not a tombstone.
  */
 function commitVersion(store: Store, history: HistoryTable, change: RecordChange): void {
   const { slot, record, key, revision } = change;
@@ -107,7 +107,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
   let size = RECORD_OVERHEAD_BYTES + key.length;
   if (record !== undefined) size += codec.sizeBytes(record.value);
   if (record !== undefined && record.modRevision !== revision) {
-    // Only lease or deadline moved: the newest version is written again in its place.
+    // Only the lease or deadline changed, so overwrite the newest version's row.
     const newest = versions.count - 1;
     row = versions.revision(newest);
     sub = versions.sub(newest);

@@ -6,11 +6,10 @@ import { makeRecord } from './record.ts';
 import { RecordChange } from './record-change.ts';
 import type { MachineTransaction } from './transaction.ts';
 
-/** Puts and deletes of one transaction. */
 export class RecordWrites {
   readonly #tx: MachineTransaction;
-  /** Tokens of records deleted in this transaction, by keyspace and key: a key that comes back
-   * must not get the same one again. Undefined while there are none. */
+  /** Tokens of records deleted in this transaction, by keyspace and key. A key that is created
+   * again must get a different token. Allocated on first use. */
   #dropped: NameMap<Token> | undefined = undefined;
 
   constructor(tx: MachineTransaction) {
@@ -56,7 +55,7 @@ export class RecordWrites {
     return record;
   }
 
-  /** Puts a record where there is none, with the revisions it had in another store. */
+  /** Adds an imported record with its original revisions. The key must not exist. */
   restore(table: KeyspaceTable, key: ByteString, record: LiveRecord, sub: number): void {
     invariant(!table.generation.slots.has(key), 'a record is imported where there is one');
     this.#tx.atRevision(record.modRevision, sub);
@@ -94,7 +93,7 @@ export class RecordWrites {
     return keys.length;
   }
 
-  /** Replaces the record of a slot and everything that follows it around. */
+  /** Replaces a slot's record, and updates everything that depends on it. */
   #replace(
     table: KeyspaceTable,
     slot: Slot,
@@ -111,7 +110,6 @@ export class RecordWrites {
     if (table.queues.size !== 0) tx.touchKey(table, slot.key);
   }
 
-  /** Lease, deadline and derived index follow the record. */
   #follow(
     table: KeyspaceTable,
     slot: Slot,
@@ -128,7 +126,6 @@ export class RecordWrites {
     table.index?.changed(slot.key, before, after);
   }
 
-  /** Takes one change back. */
   undo(change: RecordChange): void {
     const { slot, record, previous } = change;
     const { table } = slot.generation;

@@ -10,7 +10,6 @@ import {
 } from '@lockstep/model';
 import type { LiveRecord, ValueCodec } from './contract.ts';
 
-/** A live record with all of its fields. */
 class StoredRecord<V> implements LiveRecord<V> {
   readonly value: V;
   readonly createRevision: Revision;
@@ -40,8 +39,8 @@ class StoredRecord<V> implements LiveRecord<V> {
 }
 
 /**
- * A record as its first put made it, without a lease. Most are that for all their life, and there
- * may be a million: what follows from its revision takes no room.
+ * A record that has had one put and has no lease. Most records stay like this, so it saves memory
+ * by deriving the other fields from its revision.
  */
 abstract class FirstRecord<V> implements LiveRecord<V> {
   abstract readonly value: V;
@@ -79,7 +78,7 @@ class FirstValue<V> extends FirstRecord<V> {
   }
 }
 
-/** Of a lock its owner. */
+/** A `FirstRecord` that stores only its value's string, such as a lock's owner. */
 class FirstText<V> extends FirstRecord<V> {
   readonly text: ByteString;
   readonly plain: Pick<Plain<V>, 'valueOf'>;
@@ -135,7 +134,7 @@ export const RECORD_OVERHEAD_BYTES = 64;
 const HAS_TOKEN = 1;
 const HAS_LEASE = 2;
 const HAS_DEADLINE = 4;
-/** All of them. A higher one says that newer software wrote the record. */
+/** A higher flags byte means that newer software wrote the record. */
 const FLAGS_MAX = HAS_TOKEN | HAS_LEASE | HAS_DEADLINE;
 
 /** Appends a record's fixed fields and value. Fields at their usual value take no bytes. */
@@ -159,7 +158,7 @@ export function encodeRecord<V>(
   codec.encode(writer, record.value);
 }
 
-/** Twin of the above. Throws BinaryFormatError when malformed. */
+/** The inverse of `encodeRecord`. Throws BinaryFormatError if the bytes are malformed. */
 export function decodeRecord<V>(reader: BinaryReader, codec: ValueCodec<V>): LiveRecord<V> {
   const flags = reader.u8();
   if (flags > FLAGS_MAX) throw new UnknownFormatError(`record flags ${flags} are unknown`);

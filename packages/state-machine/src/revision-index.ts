@@ -9,20 +9,19 @@ interface Chunk {
   readonly marks: Uint32Array;
   readonly keys: KeyHistory[];
   count: number;
-  /** Items that are the first of their revision. */
+  /** The number of items that are the first of their revision. */
   starts: number;
 }
 
 /**
- * All changes of a keyspace in (revision, sub) order, for catch-up of watchers and as the work
- * list of compaction. A deque in chunks: appended at the end, popped at the front.
+ * All changes of a keyspace in (revision, sub) order. Watchers catch up from it, and compaction
+ * consumes it. It is a chunked deque: appended at the end and popped at the front.
  */
 export class RevisionIndex {
   #chunks: Chunk[] = [];
   /** Items already popped from the first chunk. */
   #head = 0;
   #firstChunk = 0;
-  /** Revision appended last. */
   #last: Revision = 0;
 
   append(revision: Revision, sub: number, live: boolean, key: KeyHistory): void {
@@ -56,7 +55,6 @@ export class RevisionIndex {
     };
   }
 
-  /** Drops the oldest change. */
   shift(): void {
     this.#head++;
     if (this.#head < CHUNK) return;
@@ -69,8 +67,7 @@ export class RevisionIndex {
     this.#firstChunk = 0;
   }
 
-  /** The `nth` newest revision, each counted once however many changes it has; 0 when there are
-   * fewer. Goes by whole chunks. */
+  /** The `nth` newest distinct revision, or 0 if there are fewer. Skips whole chunks for speed. */
   newest(nth: number): Revision {
     let left = nth;
     for (let c = this.#chunks.length - 1; c >= this.#firstChunk; c--) {
@@ -88,7 +85,7 @@ export class RevisionIndex {
     return 0;
   }
 
-  /** True when the item before that one is of another revision, or dropped. */
+  /** Whether the previous item has another revision or was dropped. */
   #startsAt(c: number, i: number): boolean {
     const revision = this.#chunks[c]!.revisions[i]!;
     if (i > 0) return this.#chunks[c]!.revisions[i - 1] !== revision;

@@ -3,17 +3,17 @@ import type { ByteString } from '@lockstep/model';
 const { imul } = Math;
 
 /**
- * Hash of one image row in two 32-bit lanes made by two different functions, so that what escapes
- * one does not escape the other. Sums of rows are order-free: the state hash is the
- * sum of all rows' lanes, and a change costs one hash. Lane `a` follows MurmurHash3's block step,
- * lane `b` that of xxHash32; both are public-domain constructions, written here from their
- * published steps. Results are left in the fields, because a pair would be garbage per row.
+ * Hashes one checkpoint row into two 32-bit lanes. The lanes use different functions, so a
+ * collision in one is unlikely in the other. The state hash is the sum of all rows' lanes, so it
+ * does not depend on order and a change costs one hash.
+ *
+ * Lane `a` follows the block step of MurmurHash3, and lane `b` that of xxHash32. Both are written
+ * from the published algorithms. Results stay in the fields, to avoid an allocation per row.
  */
 export class StateHasher {
   a = 0;
   b = 0;
 
-  /** Starts from a table's number. */
   start(table: number): this {
     this.a = imul(table + 0x2545f491, 0x9e3779b1) | 0;
     this.b = imul(table ^ 0x5bd1e995, 0x85ebca77) | 0;
@@ -65,7 +65,6 @@ export class StateHasher {
   }
 }
 
-/** A sum of row hashes. */
 export class HashSum {
   a = 0;
   b = 0;
@@ -81,7 +80,6 @@ export class HashSum {
   }
 }
 
-/** Both lanes as 16 hex digits. */
 export function hashText(a: number, b: number): string {
   const lane = (value: number): string => (value >>> 0).toString(16).padStart(8, '0');
   return lane(a) + lane(b);

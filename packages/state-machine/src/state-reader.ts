@@ -29,9 +29,9 @@ import { checkRow } from './image-load.ts';
 import { LATE_REQUESTS_LEVEL } from './lock/lock-lifetimes.ts';
 import type { Store } from './store.ts';
 
-/** Reads of the store, the same for transactions and for views from outside. */
+/** Reads of the store, shared by transactions and views. */
 export class StoreReader implements StateReader {
-  /** For the machine's own procedures; doors see the interface only. */
+  /** For system procedures. Adapters see only the `StateReader` interface. */
   readonly store: Store;
 
   constructor(store: Store) {

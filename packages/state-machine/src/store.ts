@@ -31,13 +31,12 @@ import { initialMember, MemberRow } from './system/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION, OptionRow, QUOTA_OPTION } from './system/option-table.ts';
 import type { RemovedRow } from './system/removed-table.ts';
 
-/** What a deadline ends. */
 type Deadline = Slot | DeadlineEntry<LeaseRow | WaiterRow | LockNoteRow>;
 
-/** Version of the image's layout; a member refuses an image of another. */
+/** The version of the checkpoint's layout. A member refuses any other version. */
 export const IMAGE_FORMAT = 1;
 
-/** Counters and stamps: one row, written at the end of each entry. */
+/** Counters and timestamps in one row, written at the end of each entry. */
 export class MetaRow extends SystemRow {
   clusterId = 0n;
   appliedIndex: Index = 0;
@@ -52,7 +51,7 @@ export class MetaRow extends SystemRow {
   featureLevel = 1;
   /** Last revision that opened or closed a lease, by kind. */
   readonly sessionRevisions: Revision[] = [0, 0, 0, 0, 0, 0, 0, 0];
-  /** Sum over all other rows: what an image must add up to. */
+  /** The hash sum of all other rows, which a loaded checkpoint must match. */
   sumA = 0;
   sumB = 0;
 
@@ -75,12 +74,11 @@ export class MetaRow extends SystemRow {
 }
 
 /**
- * The replicated state in memory, and its image. Only transactions and the machine's entry steps
- * change it; everything else reads.
+ * The replicated state in memory, and its checkpoint writer. Only transactions and the steps of
+ * applying an entry may change it.
  */
 export class Store {
   readonly image: ImageWriter;
-  /** Highest feature level this process knows. */
   readonly featureLevelMax: number;
   meta = new MetaRow();
   readonly tables: readonly KeyspaceTable[];
@@ -92,15 +90,13 @@ export class Store {
   members = new Map<MemberId, MemberRow>();
   removed = new Map<MemberId, RemovedRow>();
   duplicates = new DuplicateTable();
-  /** Bytes of lock notes. */
   noteBytes = 0;
   /** Whether the quota or the memory limit was used up at the last `measure`. */
   outOfSpace = false;
   /** Estimated memory of what was written since the last `measure`. */
   uncheckedBytes = 0;
-  /** Records changed by the present entry. */
   changesInEntry = 0;
-  /** Generations swapped out, freed a little in each entry. */
+  /** Cleared generations. Each entry frees some of their rows. */
   readonly garbage: Garbage[] = [];
   readonly #byId: (KeyspaceTable | undefined)[] = [];
 
@@ -123,7 +119,7 @@ export class Store {
           `keyspace ${name}: history needs an ordered keyspace`,
         );
         const table = new KeyspaceTable(definition);
-        // Without gaps, or V8 would make a hash table of it.
+        // Avoid holes, or V8 would turn the array into a hash table.
         while (this.#byId.length <= id) this.#byId.push(undefined);
         this.#byId[id] = table;
         tables.push(table);
@@ -156,14 +152,14 @@ export class Store {
     );
   }
 
-  /** Forgets the seeds: an image is going to be loaded. */
+  /** Discards the bootstrap state before a checkpoint is loaded. */
   forgetBootstrap(): void {
     this.meta = new MetaRow();
     this.options = new Map();
     this.members = new Map();
   }
 
-  /** Writes the seeds into the image of a fresh store. */
+  /** Writes the bootstrap state to a fresh store's checkpoint. */
   writeBootstrap(): void {
     for (const row of this.options.values()) this.image.flush(row);
     for (const row of this.members.values()) this.image.flush(row);
@@ -197,7 +193,6 @@ export class Store {
     return bytes;
   }
 
-  /** Estimate of what the state takes in memory; see `MEMORY_COST`. */
   get memoryBytes(): number {
     const { leases, queues, fences } = this;
     let bytes = fences.liveBytes + queues.liveBytes + this.noteBytes;
@@ -220,8 +215,8 @@ export class Store {
     return lowest;
   }
 
-  /** Checks quota and memory limit: after each entry and within large ones, so that a small
-   * transaction does not pay for it. */
+  /** Updates `outOfSpace`. It runs after each entry and within large ones, so that small
+   * transactions do not pay for the check. */
   measure(): void {
     const quota = Number(this.options.get(QUOTA_OPTION.name)?.value ?? 0) || QUOTA_OPTION.default;
     const applies = quota > 0 && this.meta.featureLevel >= (QUOTA_OPTION.since ?? 0);
@@ -276,7 +271,7 @@ export class Store {
   }
 }
 
-/** Rows of an old generation still in the image. `slots` is undefined when found at load. */
+/** A cleared generation's rows that are still on disk. `generation` is undefined after a load. */
 export interface Garbage {
   readonly keys: IterableIterator<ByteString>;
   readonly prefix: ByteString;

@@ -44,7 +44,7 @@ import { StoreReader } from './state-reader.ts';
 import type { Store } from './store.ts';
 import { OptionRow } from './system/option-table.ts';
 
-/** Who and what a transaction runs for; filled in anew for each. */
+/** The origin and limits of a transaction. One object is reused for all transactions. */
 export interface TransactionHead {
   origin: MemberId;
   incarnation: Incarnation;
@@ -52,15 +52,15 @@ export interface TransactionHead {
   principal: Principal;
   session: CommandSession | undefined;
   wanted: boolean;
-  /** A procedure that writes nothing; a write is a programmer error. */
+  /** If true, any write is a programming error. */
   readOnly: boolean;
   /** Steps it may spend. */
   budget: number;
 }
 
 /**
- * The one transaction of a machine, begun afresh for each command and expiry. Writes go straight
- * into the store, so that reads see them; undo puts everything back, commit makes rows and hashes.
+ * The single transaction object, reused for each command and expiry. Writes go straight to the
+ * store, so reads see them. `undo` reverts them, and `commit` writes their rows and hashes.
  */
 export class MachineTransaction extends StoreReader implements Transaction {
   origin: MemberId = 0;
@@ -89,8 +89,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   #events: StateEvent[] | undefined = undefined;
   #rows: SystemRow[] = [];
   #atCommit: (() => void)[] = [];
-  /** Changes and how to take other steps back, in order. Kept between transactions with its
-   * length, because a list made anew costs more than the put it is made for. */
+  /** Record changes and undo functions, in order. Reused: a new array costs more than a put. */
   readonly #steps: (RecordChange | (() => void) | undefined)[] = [];
   #stepCount = 0;
 
@@ -121,15 +120,13 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.bridge.begin();
   }
 
-  /** After the procedure or the expiry: hands over what it has freed. Throws BridgeRefusal. */
+  /** Serves the waiters after the procedure or expiry has run. Throws BridgeRefusal. */
   finish(mayRefuse: boolean): void {
     if (this.bridge.isActive) this.bridge.finish(mayRefuse);
     else this.waiterWrites.serve();
   }
 
-  // ---- bookkeeping shared by the writers ----------------------------------------------------
-
-  /** Before any write that takes no revision. */
+  /** Call this before any write that takes no revision. */
   writing(): void {
     invariant(!this.readOnly, 'a read-only procedure writes');
   }
@@ -153,14 +150,14 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return this.store.meta.revision;
   }
 
-  /** Takes a further revision: one key gets a second token. */
+  /** Takes another revision, for a key that gets a second token in this transaction. */
   anotherRevision(): Revision {
     this.taken = ++this.store.meta.revision;
     this.sub = 0;
     return this.taken;
   }
 
-  /** Goes on at a revision of another store, not below the present one. */
+  /** Continues at an imported record's revision, which must not be below the current one. */
   atRevision(revision: Revision, sub: number): void {
     const { meta } = this.store;
     invariant(revision >= meta.revision, () => `revision ${revision} after ${meta.revision}`);
@@ -169,7 +166,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.sub = sub;
   }
 
-  /** Takes a revision far ahead; every keyspace and session counts as changed by it. */
+  /** Jumps to a higher revision. It becomes the last revision of every keyspace and lease kind. */
   jumpRevision(to: Revision): void {
     const { meta, tables } = this.store;
     this.writing();
@@ -186,15 +183,13 @@ export class MachineTransaction extends StoreReader implements Transaction {
     });
   }
 
-  /** Notes a change made; it is committed or undone with the transaction. */
   changed(change: RecordChange): void {
     this.tell(change);
     this.#steps[this.#stepCount++] = change;
   }
 
-  /** Adds an event for the subscribers. */
   tell(event: StateEvent): void {
-    // Most transactions have one event: a literal of one is far smaller than a list that grew.
+    // Most transactions have one event, and a literal allocates far less than `push` does.
     if (this.#events === undefined) this.#events = [event];
     else this.#events.push(event);
   }
@@ -211,17 +206,16 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.#rows.push(row);
   }
 
-  /** How to take the step just made back. */
+  /** Registers a function that reverts the write just made. */
   undoWith(step: () => void): void {
     this.#steps[this.#stepCount++] = step;
   }
 
-  /** What must happen only if the transaction stays. */
+  /** Registers work that runs only if the transaction commits. */
   atCommit(step: () => void): void {
     this.#atCommit.push(step);
   }
 
-  /** Changes of this transaction so far. */
   changes(): RecordChange[] {
     const steps = this.#steps.slice(0, this.#stepCount);
     return steps.filter((step) => step instanceof RecordChange);
@@ -260,7 +254,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   #clear(): void {
-    // A kept step would keep records alive; a list that grew large is not worth keeping.
+    // Stale steps would keep records in memory. Shrink the array too if it grew large.
     if (this.#steps.length > 1024) this.#steps.length = 0;
     for (let i = Math.min(this.#stepCount, this.#steps.length) - 1; i >= 0; i--) {
       this.#steps[i] = undefined;
@@ -270,8 +264,6 @@ export class MachineTransaction extends StoreReader implements Transaction {
     if (this.#atCommit.length > 0) this.#atCommit = [];
     if (this.kinds.length > 0) this.kinds.length = 0;
   }
-
-  // ---- records ------------------------------------------------------------------------------
 
   put<V>(
     keyspace: KeyspaceDefinition<V>,
@@ -312,8 +304,6 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.undoWith(() => history.uncompact(compacted, scanned));
   }
 
-  // ---- leases -------------------------------------------------------------------------------
-
   grantLease(kind: LeaseKind, id: bigint, ttlMs: number, payload: Uint8Array): Lease {
     return this.leaseWrites.grant(kind, id, ttlMs, copyBytes(payload));
   }
@@ -336,8 +326,6 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return this.leaseWrites.attach(handle, ttlMs);
   }
 
-  // ---- waiters, locks, fences, options ------------------------------------------------------
-
   enqueueWaiter(
     kind: string,
     keyspace: AnyKeyspace,
@@ -359,7 +347,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return true;
   }
 
-  /** Told of each changed key, for the queues. */
+  /** Schedules the key's queue to be served. */
   touchKey(table: KeyspaceTable, key: ByteString): void {
     this.waiterWrites.touch(table, key);
   }

@@ -3,20 +3,17 @@ import type { KeyspaceDefinition, LiveRecord } from './contract.ts';
 import { CHECK_BYTES } from './image.ts';
 import { decodeRecord } from './record.ts';
 
-/** One version of a key, as the image holds it. */
+/** One version of a key, as the checkpoint stores it. */
 export interface VersionRow<V> {
   readonly key: ByteString;
   readonly revision: Revision;
-  /** Place within the revision. */
+  /** The position among the changes of its revision. */
   readonly sub: number;
   /** Undefined for a tombstone. */
   readonly record: LiveRecord<V> | undefined;
 }
 
-/**
- * Reads a row of a keyspace with history out of a view of the image. The check in front of it is
- * the caller's to verify (`checkRow`).
- */
+/** Decodes a checkpoint row of a keyspace with history. Verify it with `checkRow` first. */
 export function readVersionRow<V>(
   { codec }: KeyspaceDefinition<V>,
   imageKey: Uint8Array,

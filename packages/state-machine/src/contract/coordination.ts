@@ -19,11 +19,11 @@ export interface Lease {
   readonly id: bigint;
   readonly ttlMs: number;
   readonly deadline: ClusterTimeMs;
-  /** Counts attachments (ZooKeeper); a command with another epoch is void. */
+  /** Increases with each attachment (ZooKeeper). A command with another epoch is void. */
   readonly epoch: number;
-  /** Door's own bytes (password); the machine never looks inside. */
+  /** The adapter's own bytes, such as a password. The state machine does not interpret them. */
   readonly payload: Uint8Array;
-  /** Records hanging on it. */
+  /** The number of attached records. */
   readonly keyCount: number;
   /** Member and incarnation that opened or last attached it. A RedisConnection lease ends with
    * that incarnation. */
@@ -31,9 +31,9 @@ export interface Lease {
   readonly incarnation: Incarnation;
 }
 
-/** Somebody queued for keys: LOCK ACQUIRE … BLOCK, BLPOP. Replicated, FIFO per key. */
+/** A client queued for keys, as by LOCK ACQUIRE … BLOCK or BLPOP. Replicated, FIFO per key. */
 export interface Waiter {
-  /** Replicated counter: queue order. */
+  /** From a replicated counter. It defines the queue order. */
   readonly id: number;
   /** Names the `WaiterKind` that serves it. */
   readonly kind: string;
@@ -41,11 +41,11 @@ export interface Waiter {
   readonly keys: readonly ByteString[];
   readonly origin: MemberId;
   readonly incarnation: Incarnation;
-  /** Sequence of the command that queued it; how its origin finds the client. */
+  /** Sequence of the command that queued it. The origin finds the client by it. */
   readonly request: Sequence;
-  /** Cluster time; 0 waits for ever. */
+  /** 0 means no deadline. */
   readonly deadline: ClusterTimeMs;
-  /** Queued at (cluster time), for LOCK QUEUE. */
+  /** When it was queued, for LOCK QUEUE. */
   readonly since: ClusterTimeMs;
   readonly args: Uint8Array;
 }
@@ -53,29 +53,28 @@ export interface Waiter {
 export interface WaiterKind {
   readonly name: string;
   /**
-   * True when one waiter that stays queued means that no later one of this kind on the same key
-   * can be served (locks): the queue is then not asked further. Default false: all are asked.
+   * If true, a waiter that stays queued blocks later waiters of this kind on the same key, as for
+   * locks. By default, every waiter is tried.
    */
   readonly strict?: boolean;
   /**
-   * Called at the end of a transaction that changed one of its keys, oldest waiter first. Serves
-   * it (writes through `tx`) and returns a result, or returns undefined and it stays queued, or
-   * returns `WAITER_CANCELLED` and it leaves the queue with outcome `cancelled`. `changed` has
-   * those of its keys, among others.
+   * Called at the end of a transaction that changed one of the waiter's keys, oldest waiter first.
+   * Returns a result after serving the waiter through `tx`, undefined to leave it queued, or
+   * `WAITER_CANCELLED` to remove it. `changed` has its changed keys, and may have others.
    */
   serve(tx: Transaction, waiter: Waiter, changed: Pick<ReadonlySet<ByteString>, 'has'>): unknown;
 }
 
-/** Returned by `WaiterKind.serve` for a waiter that can never be served any more. */
+/** Returned by `WaiterKind.serve` for a waiter that can no longer be served. */
 export const WAITER_CANCELLED: unique symbol = Symbol('waiter cancelled');
 
 /**
- * What is known of a lock beside its record: kept by the lock table under the record's key and
- * token, gone when the record is deleted or gets another token.
+ * A lock's metadata, stored by the lock table under the record's key and token. It is removed when
+ * the record is deleted or gets a new token.
  */
 export interface LockNote {
   readonly token: Token;
-  /** When the present owner got the lock: cluster time and wall stamp. */
+  /** When the current holder got the lock. */
   readonly acquiredAt: ClusterTimeMs;
   readonly acquiredWall: WallTimeMs;
   /** Member through which it was taken. */
@@ -84,15 +83,15 @@ export interface LockNote {
   readonly holds: number;
   /** Owner's own bytes (META of LOCK ACQUIRE). */
   readonly meta: Uint8Array;
-  /** Holders of a shared lock, in the order in which they came; undefined: it is exclusive. */
+  /** The holders of a shared lock in arrival order; undefined for an exclusive lock. */
   readonly sharers?: readonly Sharer[];
-  /** Asked for or extended since the grant: a holder may know of it, whoever was told of that. */
+  /** Requested again or extended since the grant, so a client may know that it holds the lock. */
   readonly askedAgain?: true;
-  /** Present once a second connection has asked for or extended the lock: the lifetimes promised
-   * beside the record's own. Since feature level 3. */
+  /** The promised lifetimes other than the record's own. Present once a second connection has
+   * requested or extended the lock. Since feature level 3. */
   readonly lifetimes?: readonly Lifetime[];
-  /** Of a full shared lock: when the next share lapses and the queue is served again; 0 never.
-   * Since feature level 3. */
+  /** For a full shared lock: when the next share expires and the queue is served again, or 0. Since
+   * feature level 3. */
   readonly wakeAt?: ClusterTimeMs;
 }
 
@@ -102,13 +101,13 @@ export interface Lifetime {
   readonly deadline: ClusterTimeMs;
 }
 
-/** One holder of a shared lock: each has a time of its own. */
+/** One holder of a shared lock. Each holder has its own deadline. */
 export interface Sharer {
   readonly owner: ByteString;
   readonly deadline: ClusterTimeMs;
 }
 
-/** One row of `lockstep locks`: a view for people, sorted by name. */
+/** One row of `lockstep locks`. Rows are sorted by name. */
 export interface LockRow {
   /** Name of the adapter through which the lock was taken. */
   readonly door: string;
@@ -118,6 +117,6 @@ export interface LockRow {
   /** Milliseconds of lease or TTL left; undefined when it has none. */
   readonly leaseMsLeft: number | undefined;
   readonly waiters: number;
-  /** Its holder was lost, and nobody gets it before the time left is over. */
+  /** The holder was lost, and no client can take the lock for `leaseMsLeft` (a lock-delay). */
   readonly closed?: true;
 }

@@ -17,8 +17,7 @@ import type { LiveRecord } from './record.ts';
 
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
-  /** Not applied: duplicate, gap, old incarnation, session gone or moved, malformed, over budget,
-   * empty. A refusal of the bridge has a `cause`. */
+  /** Not applied. A refusal by the bridge also has a `cause`. */
   | { readonly kind: 'void'; readonly reason: VoidReason; readonly cause?: string };
 
 export type VoidReason =
@@ -28,7 +27,7 @@ export type VoidReason =
   | 'empty'
   | 'session-expired'
   | 'session-moved'
-  /** Its bytes are no command of that procedure: damaged on the way, or made by a faulty peer. */
+  /** The command could not be decoded: it was damaged, or a faulty peer made it. */
   | 'malformed'
   /** Undone, because it would have added to a full store. */
   | 'no-space'
@@ -36,7 +35,7 @@ export type VoidReason =
   | 'bridged'
   | 'budget';
 
-/** Where apply reports; called synchronously, in log order. */
+/** Receives the results of apply, synchronously and in log order. */
 export interface ApplySink {
   /** Whether this member's client waits for that command's result. */
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean;
@@ -49,15 +48,15 @@ export interface ApplySink {
     sequence: Sequence,
     outcome: CommandOutcome,
   ): void;
-  /** Keep-alives of one group were applied; `alive[i]` tells of `group.leases[i]`. */
+  /** A group of renewals was applied. `alive[i]` says whether `group.leases[i]` still exists. */
   renewed(group: RenewalGroup, alive: readonly boolean[]): void;
 }
 
-/** Receives what changes in the image; coalesced per key by the receiver. Bytes are handed over. */
+/** Receives the checkpoint's changed rows, owns their bytes, and coalesces them by key. */
 export interface ImageSink {
   /**
-   * The row's key is `prefix + key`, and always comes divided in the same place: a record's own key
-   * is hashed already, and to join the two would cost as much as the rest of a small write.
+   * The row's key is `prefix + key`, always split at the same offset. The parts stay separate
+   * because V8 has already hashed `key`, and joining them would double the cost of a small write.
    */
   set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void;
 }
@@ -66,7 +65,7 @@ export interface StateMachineOptions {
   readonly extensions: readonly Extension[];
   readonly image: ImageSink;
   readonly bootstrap: Bootstrap;
-  /** Highest feature level that counts as known; for tests. Default: that of this software. */
+  /** For tests: the highest supported feature level. Default: `FEATURE_LEVEL`. */
   readonly featureLevelMax?: number;
 }
 
@@ -81,44 +80,44 @@ export interface Bootstrap {
     observer?: boolean;
   }[];
   readonly options: Readonly<Record<string, number | string | boolean>>;
-  /** Left out: the option's default until the first entry sets it. */
+  /** If omitted, the option's default applies until the first entry sets it. */
   readonly electionTimeoutMs?: number;
 }
 
 export interface StateMachine extends StateView {
   /**
-   * Begins an entry: renewals and due expiry come first, then its commands, one transaction per
-   * `next()`. Resumable so that the driver may let heartbeats pass between transactions.
+   * Begins an entry. Renewals are applied first, then due expiries, then commands. Each `next()`
+   * runs one transaction, so that the caller can send heartbeats in between.
    */
   begin(index: Index, term: Term, entry: LogEntry, sink: ApplySink): void;
-  /** Runs the next transaction of the entry; false when the entry is finished (then hash, applied
-   * index and stamps are in the image sink too). */
+  /** Runs the entry's next transaction. Returns false when the entry is finished. By then, the
+   * state hash, applied index and timestamps have been written to the checkpoint sink. */
   next(): boolean;
   /** Earliest deadline of a lease, record or waiter; 0 when none. The leader ticks when it passes,
    * and again while `expiryPending`. */
   readonly nextDeadline: ClusterTimeMs;
-  /** True when the last entry left due expiry over (bounded per entry). */
+  /** Whether the last entry reached its limit on expiries and left some that are due. */
   readonly expiryPending: boolean;
-  /** True while compaction or the freeing of a cleared keyspace has work left. It goes on with
-   * every entry; an idle leader may tick for it. */
+  /** Whether compaction, or the freeing of a cleared keyspace, has work left. Every entry does some
+   * of that work, so an idle leader may tick for it. */
   readonly backgroundPending: boolean;
-  /** Last sequence applied of that member's incarnation; 0 when unknown. Where to resend from. */
+  /** The last applied sequence of a member's incarnation, or 0. Resending starts after it. */
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
 
-  /** False for bytes that no command known here begins with: a leader keeps them out of the log,
-   * where they would stop every member. */
+  /** Whether a command's header is known. The leader keeps unknown commands out of the log, where
+   * they would stop every member. */
   knows(command: Uint8Array): boolean;
-  /** Feature level that a command known here needs, when the cluster is not there yet; else 0. */
+  /** The feature level that a known command needs, if the cluster is still below it; else 0. */
   levelWanted(command: Uint8Array): number;
 
-  /** Rebuilds the state from image records in key order; then `loaded` verifies the state hash. */
+  /** Rebuilds the state from checkpoint rows in key order. Call `loaded` after the last row. */
   load(key: Uint8Array, value: Uint8Array): void;
-  /** Throws InvariantError with both hashes when the image does not match its hash. */
+  /** Throws InvariantError with both hashes if the loaded state does not match its state hash. */
   loaded(): void;
-  /** Verifies the check of an image row without taking it in. Throws InvariantError, or
-   * BinaryFormatError, when the row is damaged. */
+  /** Verifies a checkpoint row's checksum without loading the row. Throws InvariantError or
+   * BinaryFormatError if it is damaged. */
   checkRow(key: Uint8Array, value: Uint8Array): void;
-  /** Image key and value decoder of a history version, for the replica's reader. */
+  /** The checkpoint key and the decoder of a history version, which the replica reads from disk. */
   historyKey(reference: HistoryReference): ByteString;
   decodeHistory(reference: HistoryReference, value: Uint8Array): LiveRecord;
 }

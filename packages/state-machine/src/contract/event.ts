@@ -10,7 +10,7 @@ import type {
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { AnyKeyspace, LiveRecord } from './record.ts';
 
-/** A change of a door's keyspace, in order. */
+/** A put or delete in an adapter's keyspace. */
 export interface ChangeEvent {
   readonly kind: 'change';
   readonly keyspace: AnyKeyspace;
@@ -25,32 +25,32 @@ export interface ChangeEvent {
   readonly previousNote?: LockNote | undefined;
 }
 
-/** Emptied as a whole (FLUSHDB); no single change events are given. */
+/** A whole keyspace was emptied (FLUSHDB). Its keys get no change events. */
 export interface ClearEvent {
   readonly kind: 'clear';
   readonly keyspace: AnyKeyspace;
   readonly revision: Revision;
 }
 
-/** A lease or session is no more; its keys' changes came before, in the same transaction. */
+/** A lease has ended. The changes of its keys are earlier events of the same transaction. */
 export interface LeaseEndedEvent {
   readonly kind: 'lease-ended';
   readonly lease: Lease;
   readonly cause: 'expired' | 'revoked';
 }
 
-/** What a procedure or hook says to its own door on every member (publish, notification, watch). */
+/** A message from a procedure or hook to its adapter on every member, such as a watch event. */
 export interface DoorEvent {
   readonly kind: 'door';
   readonly door: string;
   readonly payload: unknown;
 }
 
-/** A queued waiter got what it waited for, or its time ran out. Only its origin replies. */
+/** A waiter has left its queue. Only its origin replies to the client. */
 export interface WaiterEvent {
   readonly kind: 'waiter';
   readonly waiter: Waiter;
-  /** `replaced`: another command has taken its place. */
+  /** `replaced`: another command has taken over its position. */
   readonly outcome: 'served' | 'timed-out' | 'cancelled' | 'replaced';
   /** Result of `serve`; undefined unless served. */
   readonly result: unknown;
@@ -58,13 +58,13 @@ export interface WaiterEvent {
 
 export type StateEvent = ChangeEvent | ClearEvent | LeaseEndedEvent | DoorEvent | WaiterEvent;
 
-/** One transaction as event subscribers see it, before its command's call-back. */
+/** One transaction as subscribers see it. They get it before the command's callback runs. */
 export interface AppliedTransaction {
   /** Last revision taken by it; 0 when it took none. */
   readonly revision: Revision;
   readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
-  /** The command's origin and number; origin 0 for expiry and the leader's own commands. */
+  /** The command's origin and sequence. Origin 0 means expiry or the leader's own command. */
   readonly origin: MemberId;
   readonly sequence: Sequence;
   readonly events: readonly StateEvent[];

@@ -5,8 +5,8 @@ import type { AnyKeyspace } from './record.ts';
 import type { Transaction } from './writing.ts';
 
 /**
- * A named, versioned step of the replicated state. Its rules: log and state only; decide
- * every branch and error before the first write; no order from Map or Set history.
+ * A named, versioned function that a command runs at apply. It may depend only on the log and the
+ * state, never on Map or Set order. It must decide every branch and error before its first write.
  */
 export interface Procedure<A = unknown, R = unknown> {
   /** See ProcedureFamily; (id, version) is unique and never reused. */
@@ -15,14 +15,14 @@ export interface Procedure<A = unknown, R = unknown> {
   readonly name: string;
   /** Writes nothing: runs only on the member whose client waits, takes no revision. */
   readonly readOnly: boolean;
-  /** Feature level from which it may be written; left out: that of the first release. */
+  /** The feature level that it needs. Default: 1. */
   readonly since?: number;
-  /** Applied to the state of a stopped member only: no leader takes it into a log. */
+  /** Applied only to the state of a stopped member. A leader never accepts it into the log. */
   readonly offline?: boolean;
-  /** Views into the log entry: copy what is stored. Throws BinaryFormatError: the command is then
-   * void on every member, since all decode alike. */
+  /** Bytes are views on the log entry, so copy any that are stored. A BinaryFormatError voids the
+   * command on every member, since all members decode alike. */
   decode(reader: BinaryReader): A;
-  /** The result goes to the origin's door; errors a client can cause are results, not throws. */
+  /** The result goes to the origin's adapter. Return errors that a client can cause. */
   run(tx: Transaction, args: A): R;
 }
 
@@ -34,21 +34,21 @@ export class BudgetExceeded extends Error {
   override name = 'BudgetExceeded';
 }
 
-/** Option that changes what apply does: replicated, seeded at formation. */
+/** A replicated option that changes what apply does. Its initial value is set at bootstrap. */
 export interface ClusterOption<T extends number | string | boolean = number | string | boolean> {
   readonly name: string;
   readonly default: T;
   readonly doc: string;
-  /** Feature level from which it may be set; left out: that of the first release. */
+  /** The feature level that it needs. Default: 1. */
   readonly since?: number;
-  /** Least and greatest value of a number; numbers are whole. */
+  /** The inclusive range of a number option. Numbers must be integers. */
   readonly min?: number;
   readonly max?: number;
   /** The only texts that are accepted. */
   readonly choices?: readonly string[];
   /** The only characters that a text may be made of. */
   readonly alphabet?: string;
-  /** Which texts are accepted, when none of the above tells; `words` says so to people. */
+  /** A custom check for a text. `words` describes the accepted form in error messages. */
   readonly form?: { readonly fits: (text: string) => boolean; readonly words: string };
 }
 
@@ -61,7 +61,7 @@ export interface LeaseKindRules {
   readonly endsWithIncarnation: boolean;
 }
 
-/** What a door contributes. */
+/** What an adapter adds to the state machine. */
 export interface Extension {
   readonly name: string;
   readonly keyspaces: readonly AnyKeyspace[];
@@ -73,8 +73,8 @@ export interface Extension {
   /** The kinds of leases that its procedures grant. */
   readonly leaseKinds?: readonly LeaseKindRules[];
   /**
-   * Runs inside the transaction in which a lease of that kind ends, before it is removed: deletes
-   * the records that hang on it. Left out: they are deleted in (keyspace, key) order.
+   * A hook by lease kind that must delete the attached records. It runs in the transaction that
+   * ends the lease, before the lease is removed. Default: delete them in (keyspace, key) order.
    */
   readonly leaseEnded?: ReadonlyMap<LeaseKind, (tx: Transaction, lease: Lease) => void>;
 }

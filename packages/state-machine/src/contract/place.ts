@@ -6,15 +6,15 @@ import type { Transaction } from './writing.ts';
 /** How the clients of one keyspace take part in bridged locks. See docs/internals/bridge.md. */
 export type PlaceKind = QueuePlace | KeyPlace;
 
-/** How operators write and protect a kind of place. Only the admin port uses it, never apply. */
+/** How operators spell and protect a kind of place. Only the admin port uses it, never apply. */
 export interface PlaceAddress {
-  /** The location of a lock's name, if the binding names no places. Left out: none. */
+  /** The location for a lock's name if the binding names no places. If omitted, there is none. */
   defaultLocation?(name: ByteString): ByteString;
-  /** A location as it is stored, from what a person typed. Left out: the same. */
+  /** Converts a location as an operator typed it to its stored form. Default: unchanged. */
   normalize?(typed: ByteString, isPattern?: boolean): ByteString;
   /** What clients add to a location to name their key. Shown to people. */
   readonly suffix?: string;
-  /** What a client passes to its library, and the protocol's word for that. Left out: a key. */
+  /** What a client passes to its library, and the protocol's word for it. Default: a key. */
   usage?(location: ByteString): { readonly what: string; readonly key: ByteString };
   /** Why clients would not contend at a location that is written like this. */
   misspelling?(location: ByteString): Misspelling | undefined;
@@ -37,15 +37,15 @@ export interface Misspelling {
 }
 
 interface Place extends PlaceAddress {
-  /** As `lockstep bridge` and the lock listings call it. */
+  /** Its name in `lockstep bridge` and the lock listings. */
   readonly name: string;
-  /** It has no other kind of place. */
+  /** A keyspace has at most one kind of place. */
   readonly keyspace: AnyKeyspace;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
   /** A record's key as its client wrote it. Left out: the key and the `suffix`. */
   clientKey?(key: ByteString): ByteString;
-  /** Who owns a contender's record, for people. */
+  /** The owner of a contender's record, for display. */
   ownerOf(reader: StateReader, key: ByteString): ByteString;
   /** Deletes a mirror, or a contender's record. False if that is impossible. */
   remove(tx: Transaction, key: ByteString): boolean;
@@ -118,7 +118,7 @@ export interface Mirrored {
   readonly isLost?: boolean;
 }
 
-/** The location is one key, and whoever has its record holds the lock. */
+/** The location is one key, and the client that owns its record holds the lock. */
 export interface KeyPlace extends Place {
   readonly form: 'key';
   /**
@@ -168,7 +168,7 @@ export interface BridgeRequests {
    * command that `mayBeRelease` does not show that its claimant will come again.
    */
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease?: boolean): void;
-  /** A client waits for this key and needs no turn. The bridge is not removed under it. */
+  /** A client waits for this key and needs no turn. The bridge is not removed while it waits. */
   watched?(keyspace: AnyKeyspace, key: ByteString): void;
   /** The holder of this key is about to write it. A new value keeps the ticket. */
   renews?(keyspace: AnyKeyspace, key: ByteString): void;

@@ -22,7 +22,7 @@ import type {
   LiveRecord,
 } from './record.ts';
 
-/** A version of a key in a keyspace with history; its value is fetched after apply. */
+/** A version of a key in a keyspace with history. Its value is read from disk, outside apply. */
 export interface HistoryReference {
   readonly keyspace: AnyKeyspace;
   readonly key: ByteString;
@@ -34,16 +34,16 @@ export interface HistoryReference {
 
 /** Reads common to views and transactions. All results are live records, never copies. */
 export interface StateReader {
-  /** Current revision: of the last transaction that took one. */
+  /** The revision of the last transaction that took one. */
   readonly revision: Revision;
-  /** Cluster time and wall stamp of the entry being or last applied. */
+  /** Cluster time and wall time of the entry being applied, or else of the last one. */
   readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
 
   keyspace<V>(definition: KeyspaceDefinition<V>): Keyspace<V>;
   index<I extends KeyspaceIndex>(definition: AnyKeyspace): I;
   get<V>(keyspace: KeyspaceDefinition<V>, key: ByteString): LiveRecord<V> | undefined;
-  /** Live keys in it. */
+  /** The number of live keys. */
   size(keyspace: AnyKeyspace): number;
   /**
    * Ascending over from ≤ key < to (`to` undefined: to the end) until `visit` returns false.
@@ -65,25 +65,25 @@ export interface StateReader {
 
   lease(handle: LeaseHandle): Lease | undefined;
   leaseById(kind: LeaseKind, id: bigint): Lease | undefined;
-  /** Soonest deadline first, then id. */
+  /** Sorted by deadline, then id. */
   leases(kind: LeaseKind): readonly Lease[];
   leaseCount(kind: LeaseKind): number;
   /** Records of that keyspace that are attached to a lease. */
   leasedCount(keyspace: AnyKeyspace): number;
   /**
-   * For listings outside of procedures that span turns of the event loop. These three come in no
-   * order, and the state may change while they are iterated: what stays is visited once, what is
-   * deleted and made again perhaps twice.
+   * These three are for listings outside procedures that span several iterations. They are
+   * unordered, and the state may change meanwhile. An item that stays is visited once. One that is
+   * deleted and created again may be visited twice.
    */
   eachRecord<V>(keyspace: KeyspaceDefinition<V>): Iterable<readonly [ByteString, LiveRecord<V>]>;
   eachLease(kind: LeaseKind): Iterable<Lease>;
   eachLeaseKey(handle: LeaseHandle): Iterable<{ keyspace: AnyKeyspace; key: ByteString }>;
-  /** Records hanging on a lease in (keyspace, key) order. */
+  /** The records attached to a lease, in (keyspace, key) order. */
   leaseKeys(
     handle: LeaseHandle,
   ): readonly { readonly keyspace: AnyKeyspace; readonly key: ByteString }[];
 
-  /** Places in a key's queue, without listing it. */
+  /** The length of a key's queue. From feature level 3, one claimant's requests count once. */
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number;
   /** Queue of a key, oldest first. */
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[];
@@ -101,28 +101,27 @@ export interface StateReader {
     visit: (resource: ByteString, token: Token) => boolean | undefined,
     from?: ByteString,
   ): void;
-  /** Lock table's note on a record; undefined when it was not taken through the lock table. */
+  /** A record's lock note; undefined if the record was not taken through the lock table. */
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined;
-  /** How many records have a lock note, and how many places the lock queues have. */
+  /** The number of records with a lock note, and of claimants in lock queues. */
   lockCounts(keyspace: AnyKeyspace): { readonly notes: number; readonly waiters: number };
-  /** Bytes counted against the quota: records, history, queues, notes and fences. Within a
-   * transaction: as it stood before. */
+  /** Bytes counted against the quota: records, history, queues, notes and fences. A transaction's
+   * record changes count only after its commit. */
   readonly liveBytes: number;
-  /** True when the quota or the memory limit was used up at the last check: what would add to the
-   * state is refused; deletes pass. */
+  /** Whether the quota or the memory limit was reached at the last check. Writes that add to the
+   * state are then refused, but deletes succeed. */
   readonly outOfSpace: boolean;
-  /** Replicated feature level. */
   readonly featureLevel: number;
   option<T extends number | string | boolean>(option: ClusterOption<T>): T;
   members(): readonly MemberRecord[];
-  /** Those that were removed, in ascending order of id; the newest thousand. */
+  /** The newest thousand removed members, in ascending order of id. */
   removedMembers(): readonly RemovedMember[];
   /** Highest id given to a member so far; ids only grow. */
   readonly lastMember: MemberId;
 
   /** Oldest revision that can be read of a keyspace with history; 0 before any compaction. */
   compactedRevision(keyspace: AnyKeyspace): Revision;
-  /** True while what was compacted is still being removed from the image (etcd's `physical`). */
+  /** Whether compacted versions are still being deleted from disk (etcd's `physical`). */
   compacting(keyspace: AnyKeyspace): boolean;
   /**
    * The version of each key in [from, to) at `revision`, ascending, tombstones left out.
@@ -136,12 +135,12 @@ export interface StateReader {
     visit: (reference: HistoryReference) => boolean | undefined,
   ): void;
   /**
-   * The revision of the `keep`-th newest change of a keyspace with history, counting revisions that
-   * changed it and no others: compacted there, the last `keep` can still be read. 0 when fewer are
-   * kept. What a running compaction has not removed yet still counts.
+   * The `keep`-th newest revision that changed this keyspace, or 0 if fewer are kept. Compacting at
+   * it keeps the last `keep` readable. Revisions that a running compaction has not yet removed
+   * still count.
    */
   historyRevision(keyspace: AnyKeyspace, keep: number): Revision;
-  /** All changes with first ≤ revision ≤ last in (revision, sub) order: catch-up of watchers. */
+  /** Changes with first ≤ revision ≤ last, in (revision, sub) order, for watchers to catch up. */
   changesBetween(
     keyspace: AnyKeyspace,
     first: Revision,
@@ -160,13 +159,13 @@ export interface StateReader {
 export interface MemberRecord {
   readonly id: MemberId;
   readonly name: string;
-  /** 64-bit id shown by the etcd door. */
+  /** The 64-bit member id in the etcd protocol. */
   readonly etcdId: bigint;
   /** '' in a member of an ensemble until another member has given a hint. */
   readonly peerAddress: string;
   /** `peerAddress` is only a hint: an address that a member was configured with overrides it. */
   readonly peerAddressIsHint?: boolean;
-  /** Published client addresses by door: `etcd`, `zookeeper`, `redis`, `admin`; from `hello`. */
+  /** Client addresses from `hello`, by protocol, such as `etcd` or `admin`. */
   readonly addresses: Readonly<Record<string, string>>;
   readonly learner: boolean;
   /** A learner that is meant to stay one, so the limit on learners does not count it. */
@@ -178,11 +177,11 @@ export interface MemberRecord {
   readonly featureLevel: number;
   readonly incarnation: Incarnation;
   readonly dataDirectory: string;
-  /** Most `memoryBytes` that the member can hold; 0 or left out: any amount. */
+  /** The highest `memoryBytes` that the member can hold. 0 or omitted: no limit. */
   readonly memoryLimitBytes?: number;
 }
 
-/** Tombstone of a member: neither its id nor its data directory is let in again. */
+/** The tombstone of a member. Neither its id nor its data directory may join again. */
 export type RemovedMember = Pick<
   MemberRecord,
   'id' | 'name' | 'etcdId' | 'peerAddress' | 'dataDirectory'
@@ -192,7 +191,7 @@ export type RemovedMember = Pick<
 export interface OptionSetting {
   readonly option: ClusterOption;
   readonly value: number | string | boolean;
-  /** False while it is the default because nobody has set it. */
+  /** False while the option has never been set. */
   readonly isSet: boolean;
 }
 

@@ -10,26 +10,26 @@ import type {
 import type { Transaction } from './writing.ts';
 
 /**
- * A live record. Immutable: a change replaces it, so that readers may keep it. Fields may be
- * computed: a spread (`{ ...record }`) would lose them, `withValue` does not.
+ * A live record. It is immutable, so readers may keep it. Fields may be getters: copy it with
+ * `withValue`, because a spread would lose them.
  */
 export interface LiveRecord<V = unknown> {
   readonly value: V;
-  /** Revision at which this life of the key began (etcd create revision, ZooKeeper czxid). */
+  /** The revision at which the key was last created (etcd create revision, ZooKeeper czxid). */
   readonly createRevision: Revision;
   /** Revision of the last put (etcd mod revision). */
   readonly modRevision: Revision;
-  /** Puts in this life; 1 at creation (etcd version). */
+  /** The number of puts since the creation, starting at 1 (etcd version). */
   readonly version: number;
   /** Fencing token: revision at which the present owner got the record. */
   readonly token: Token;
-  /** Lease the record hangs on; 0 none. Ends with it. */
+  /** The lease that the record is attached to and ends with, or 0. */
   readonly lease: LeaseHandle;
   /** Cluster time at which the record expires; 0 never. */
   readonly deadline: ClusterTimeMs;
 }
 
-/** Turns a record's value into image bytes and back; also what the state hash covers. */
+/** Encodes a record's value for the checkpoint. The state hash covers the same bytes. */
 export interface ValueCodec<V> {
   encode(writer: BinaryWriter, value: V): void;
   /** Must copy bytes it keeps. */
@@ -39,45 +39,45 @@ export interface ValueCodec<V> {
   /** Upper estimate of what the value takes in memory, where that is more than `sizeBytes`. It
    * must be the same for a decoded copy. */
   memoryBytes?(value: V): number;
-  /** Given where many values are a text and no more: a record keeps the text alone, and makes the
-   * value anew for whoever reads it. */
+  /** An optimization for values that are just a string. The record stores only the string, and
+   * builds the value on each read. */
   readonly plain?: {
-    /** Undefined when there is more to the value. */
+    /** Undefined if the value is more than a string. */
     textOf(value: V): ByteString | undefined;
     valueOf(text: ByteString): V;
-    /** For a value that `valueOf` would not make from its text: what does. */
+    /** Another `valueOf`, for a value that the default one would not rebuild from its string. */
     variantOf?(value: V): { valueOf(text: ByteString): V } | undefined;
   };
 }
 
 export interface KeyspaceDefinition<V = unknown> {
-  /** Table number in the image, 16 … 65535, never reused. Below 16 is the state machine's own. */
+  /** Checkpoint table number, 16 to 65535, never reused. Lower ones belong to the state machine. */
   readonly id: number;
   /** `etcd`, `zookeeper`, `redis/0` … */
   readonly name: string;
   /** Keeps every version until compaction (etcd). */
   readonly history: boolean;
   readonly codec: ValueCodec<V>;
-  /** True when its changes take no revision (scripts): records carry the present one
-   * and no token of theirs fences anything. */
+  /** If true, changes take no revision (as for scripts). Records carry the current revision, and
+   * their tokens cannot be used for fencing. */
   readonly unnumbered?: boolean;
-  /** True for an unnumbered keyspace that holds parts of users' values: a full store refuses them
-   * like keys, while it keeps a reserve for other unnumbered records. */
+  /** True for an unnumbered keyspace that holds parts of users' values. A full store refuses them
+   * like keys, whereas other unnumbered records may use a reserve. */
   readonly holdsElements?: boolean;
-  /** Feature level from which it may be written; left out: that of the first release. */
+  /** The feature level that it needs. Default: 1. */
   readonly since?: number;
-  /** True when a cluster made from a backup begins without its records: logins. */
+  /** If true, a restore from backup drops its records, as for authentication tokens. */
   readonly leftByRestore?: boolean;
-  /** Ordered keyspaces answer `range`; the others only exact keys (and `scan`). */
+  /** Only ordered keyspaces support `range`. */
   readonly ordered: boolean;
   /**
-   * False when replacing `before` by `after` keeps the owner, so that the token stays. Left out:
-   * the token is the create revision for the whole life of the key.
+   * Whether replacing `before` by `after` changes the owner, and so takes a new token. If omitted,
+   * the token stays the create revision.
    */
   readonly changesOwner?: (before: V, after: V) => boolean;
   /**
-   * What LOCK needs of a value: its owner (undefined: not a kind that can be a lock) and a value
-   * for an owner. Left out: the keyspace holds no locks of the lock table.
+   * Converts between a value and a lock's owner. `ownerOf` is undefined for a type of value that
+   * cannot be a lock. If omitted, the lock table cannot use this keyspace.
    */
   readonly lock?: {
     ownerOf(value: V): ByteString | undefined;
@@ -85,21 +85,19 @@ export interface KeyspaceDefinition<V = unknown> {
   };
   /** Runs instead of a plain delete when a record's deadline passes; must delete the record. */
   readonly expired?: (tx: Transaction, key: ByteString, record: LiveRecord<V>) => void;
-  /** Derived, member-local index (children, SCAN buckets); told of each change, also at load. */
+  /** Makes a derived, member-local index, which is notified of each change, also at load. */
   readonly index?: (keyspace: Keyspace<V>) => KeyspaceIndex<V>;
 }
 
-/** A keyspace of any value type. */
 // biome-ignore lint/suspicious/noExplicitAny: values are invariant, tables of mixed ones need it.
 export type AnyKeyspace = KeyspaceDefinition<any>;
 
-/** A keyspace of one state machine; made by the machine from its definition. */
 export interface Keyspace<V = unknown> {
   readonly definition: KeyspaceDefinition<V>;
 }
 
-/** Kept beside a keyspace, rebuilt at load, made anew by a clear, never in the image; must not hold
- * what a procedure can see in an order that depends on history. */
+/** A keyspace's derived index. It is not checkpointed, but rebuilt at load and after a clear.
+ * Procedures must not be able to see its insertion order, which can differ between members. */
 export interface KeyspaceIndex<V = unknown> {
   changed(
     key: ByteString,

@@ -20,22 +20,22 @@ import type { StateReader } from './reading.ts';
 import type { AnyKeyspace, KeyspaceDefinition, LiveRecord } from './record.ts';
 
 export interface PutOptions {
-  /** Lease to hang the record on; left out: keeps the present one (`NO_LEASE` detaches). */
+  /** The lease to attach the record to. Default: keep the current one. `NO_LEASE` detaches it. */
   readonly lease?: LeaseHandle;
-  /** Deadline in cluster time; left out: keeps the present one (0 removes it). */
+  /** Default: keep the current deadline. 0 removes it. */
   readonly deadline?: ClusterTimeMs;
-  /** Overrides the keyspace's rule: `new` forces a token (RENAME), `keep` keeps it. */
+  /** Overrides `changesOwner`: `new` takes a new token (RENAME), and `keep` keeps the old one. */
   readonly token?: 'new' | 'keep';
-  /** False keeps modRevision and version (only lease or deadline move); the revision is taken
-   * all the same. Default true. */
+  /** False keeps modRevision and version, for a change of only the lease or deadline. A revision is
+   * still taken. Default: true. */
   readonly touch?: boolean;
-  /** Of a new record that takes the place of a deleted one in a queue: that one's. */
+  /** For a new record that takes a deleted record's position in a queue: that record's revision. */
   readonly createRevision?: Revision;
 }
 
 /**
- * The view handed to a procedure: reads see its own writes. The first write takes the next
- * revision; a second token for one key takes another one.
+ * A procedure's view of the state. Reads see its own writes. The first write takes the next
+ * revision. Giving one key a second token takes another revision.
  */
 export interface Transaction extends StateReader {
   readonly origin: MemberId;
@@ -43,11 +43,11 @@ export interface Transaction extends StateReader {
   readonly sequence: Sequence;
   readonly principal: Principal;
   readonly session: CommandSession | undefined;
-  /** True only on the member whose client waits: results nobody reads need not be built. */
+  /** True only on the member whose client waits. Other members need not build the result. */
   readonly wanted: boolean;
   /** Its procedure must not write. */
   readonly readOnly: boolean;
-  /** Log index and term of the entry; seeds for what must look random (SPOP). */
+  /** The entry's index and term, usable as seeds for deterministic randomness (SPOP). */
   readonly entryIndex: Index;
   readonly entryTerm: Term;
   /** The revision that writes of this transaction carry (taken on the first of them). */
@@ -69,23 +69,23 @@ export interface Transaction extends StateReader {
     to: ByteString | undefined,
     deleted?: (key: ByteString, record: LiveRecord) => void,
   ): number;
-  /** Empties a keyspace by a generation swap, O(1) here and freed in the background. */
+  /** Empties a keyspace by starting a new generation. The old one is freed in the background. */
   clear(keyspace: AnyKeyspace): void;
   /** Drops history below `revision` of a keyspace with history. */
   compact(keyspace: AnyKeyspace, revision: Revision): void;
   /** Takes the next revision although no record changes (ZooKeeper session open and close). */
   takeRevision(): Revision;
 
-  /** Opens a lease; its handle is returned. The caller has checked that (kind, id) is free. */
+  /** The caller must have checked that (kind, id) is free. */
   grantLease(kind: LeaseKind, id: bigint, ttlMs: number, payload: Uint8Array): Lease;
-  /** Ends a lease with all that hangs on it, in this transaction. */
+  /** Ends a lease and deletes its records, in this transaction. */
   revokeLease(handle: LeaseHandle): void;
   /** Sets the deadline to now + ttl, as a renewal in the entry's head does. */
   renewLease(handle: LeaseHandle): void;
-  /** Attaches a session to its newest connection: next epoch, renewed, perhaps a new ttl. */
+  /** Attaches a session to a new connection: increments its epoch and renews it. */
   attachLease(handle: LeaseHandle, ttlMs?: number): Lease;
 
-  /** Queues a waiter for this command; its origin is told by a WaiterEvent. */
+  /** Queues a waiter for this command. A WaiterEvent later reports the outcome. */
   enqueueWaiter(
     kind: string,
     keyspace: AnyKeyspace,
@@ -93,13 +93,13 @@ export interface Transaction extends StateReader {
     deadline: ClusterTimeMs,
     args: Uint8Array,
   ): Waiter;
-  /** Gives its place to this command, of the same claimant; its origin is told `replaced`. */
+  /** Gives a waiter's position to this command of the same claimant. Its outcome is `replaced`. */
   replaceWaiter(id: number, deadline: ClusterTimeMs, args: Uint8Array): Waiter;
-  /** Takes a waiter out of its queues; its origin is told `cancelled`. False when there is none. */
+  /** Removes a waiter, with the outcome `cancelled`. Returns false if there is none. */
   removeWaiter(id: number): boolean;
-  /** Sets or removes the lock table's note on a present record; it must carry its token. */
+  /** Sets or removes the lock note of an existing record. The note must have the record's token. */
   setLockNote(keyspace: AnyKeyspace, key: ByteString, note: LockNote | undefined): void;
-  /** Raises a mark to `token` if that is higher; the caller has compared before. */
+  /** Raises a resource's high-water mark to `token`, if that is higher. */
   raiseFence(resource: ByteString, token: Token): void;
   removeFence(resource: ByteString): boolean;
   setOption(option: ClusterOption, value: number | string | boolean): void;

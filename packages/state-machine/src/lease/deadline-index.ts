@@ -1,32 +1,32 @@
 import type { ClusterTimeMs } from '@lockstep/model';
 
-/** Width of a bucket. Small enough that sorting one is quick, large enough that few are open. */
+/** Small enough that a bucket sorts quickly, and large enough to need few buckets. */
 const BUCKET_MS = 64;
 
 interface Bucket {
   readonly entries: Timed[];
-  /** Entries stand latest first, so that the soonest is popped. */
+  /** Whether the entries are sorted latest first, so that the soonest can be popped. */
   sorted: boolean;
-  /** Soonest deadline inside; −1 when it left and must be looked for. */
+  /** The bucket's soonest deadline, or −1 if it must be recomputed. */
   soonest: ClusterTimeMs;
 }
 
 /**
- * What the index holds. Order among equal deadlines: table number, then id within the table.
- * Records are there themselves: there may be millions of them.
+ * An entry of the index. Equal deadlines are ordered by table number, then id. Slots implement this
+ * interface directly, because there may be millions of them.
  */
 export interface Timed {
   readonly table: number;
   readonly id: number | string;
   deadline: ClusterTimeMs;
-  /** In the bucket of its deadline. */
+  /** The index in its bucket's `entries`. */
   position: number;
 }
 
-/** Position of what the index does not hold. */
+/** The position of an entry that is not in the index. */
 export const NOT_TIMED = -1;
 
-/** The deadline of something else. */
+/** An entry for a subject other than a slot: a lease, waiter or lock note. */
 export class DeadlineEntry<S = unknown> implements Timed {
   readonly subject: S;
   readonly table: number;
@@ -51,13 +51,12 @@ function compareLatestFirst(x: Timed, y: Timed): number {
 }
 
 /**
- * Deadlines of leases, records and waiters in time buckets. Adding, moving and removing cost O(1);
- * a bucket is sorted only when its time has come. An entry leaves with its subject, so nothing
- * dead is ever due.
+ * Deadlines of leases, records and waiters in time buckets. Adding, moving and removing cost O(1),
+ * and a bucket is sorted only when it is due. An entry is removed together with its subject.
  */
 export class DeadlineIndex<T extends Timed> {
   readonly #buckets = new Map<number, Bucket>();
-  /** Binary min-heap of bucket numbers; one whose bucket is empty is dropped when it surfaces. */
+  /** A binary min-heap of bucket numbers. An empty bucket is dropped when it reaches the top. */
   readonly #heap: number[] = [];
 
   /** Sets an entry's deadline; 0 takes it out. */
@@ -81,7 +80,7 @@ export class DeadlineIndex<T extends Timed> {
     bucket.entries.push(entry);
   }
 
-  /** Takes an entry out; it keeps its deadline for whoever still looks at it. */
+  /** Removes an entry, but leaves its `deadline` field readable. */
   remove(entry: T): void {
     if (entry.position === NOT_TIMED) return;
     this.#remove(entry, this.#buckets.get(bucketOf(entry.deadline))!);
@@ -123,7 +122,7 @@ export class DeadlineIndex<T extends Timed> {
     }
     entry.position = NOT_TIMED;
     if (entry.deadline !== bucket.soonest) return;
-    // In a sorted bucket the new last one is the soonest: no need to look for it.
+    // In a sorted bucket the last entry is the soonest, so no search is needed.
     bucket.soonest =
       bucket.sorted && entries.length > 0 ? entries[entries.length - 1]!.deadline : -1;
   }

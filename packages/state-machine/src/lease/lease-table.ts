@@ -14,8 +14,8 @@ import { SystemRow, Table, u64Key } from '../image.ts';
 import { compareSlots, type Slot } from '../keyspace.ts';
 import { DeadlineEntry } from './deadline-index.ts';
 
-/** A lease and its row in the image. The deadline has a row of its own: a keep-alive rewrites
- * twelve bytes and no payload. */
+/** A lease and its checkpoint row. The deadline has a separate row, so a renewal rewrites twelve
+ * bytes and not the payload. */
 export class LeaseRow extends SystemRow implements Lease {
   readonly handle: LeaseHandle;
   readonly kind: LeaseKind;
@@ -25,7 +25,7 @@ export class LeaseRow extends SystemRow implements Lease {
   readonly payload: Uint8Array;
   origin: MemberId;
   incarnation: Incarnation;
-  /** Undefined until a record first hangs on it: most sessions have none. */
+  /** Allocated on the first attach, because most sessions have no records. */
   #slots: Set<Slot> | undefined = undefined;
   readonly timer: DeadlineEntry<LeaseRow>;
   readonly deadlineRow: LeaseDeadlineRow;
@@ -87,7 +87,7 @@ export class LeaseRow extends SystemRow implements Lease {
     writer.varint(this.origin).varint(this.incarnation).bytes(this.payload);
   }
 
-  /** What hangs on it in (keyspace, key) order. */
+  /** The attached records in (keyspace, key) order. */
   sortedSlots(): Slot[] {
     return this.#slots === undefined ? [] : [...this.#slots].sort(compareSlots);
   }
@@ -114,7 +114,6 @@ class LeaseDeadlineRow extends SystemRow {
   }
 }
 
-/** Twin of `LeaseRow.encode`. */
 export function decodeLease(handle: LeaseHandle, reader: BinaryReader): LeaseRow {
   const kind = reader.u8() as LeaseKind;
   const id = reader.i64();
@@ -126,7 +125,7 @@ export function decodeLease(handle: LeaseHandle, reader: BinaryReader): LeaseRow
   return new LeaseRow(handle, kind, id, ttlMs, epoch, payload, origin, incarnation);
 }
 
-/** Leases by handle and, each kind apart, by the protocol's id. */
+/** Leases by handle, and by kind and protocol id. */
 export class LeaseTable {
   readonly #byHandle = new Map<LeaseHandle, LeaseRow>();
   readonly #byId = new Map<LeaseKind, Map<bigint, LeaseRow>>();
@@ -158,7 +157,7 @@ export class LeaseTable {
     this.#byId.get(lease.kind)?.delete(lease.id);
   }
 
-  /** Soonest deadline first, then id. */
+  /** Sorted by deadline, then id. */
   ofKind(kind: LeaseKind): LeaseRow[] {
     return [...(this.#byId.get(kind)?.values() ?? [])].sort(
       (x, y) => x.deadline - y.deadline || (x.id < y.id ? -1 : x.id > y.id ? 1 : 0),
@@ -169,7 +168,6 @@ export class LeaseTable {
     return this.#byId.get(kind)?.size ?? 0;
   }
 
-  /** Leases of a kind in no promised order. */
   each(kind: LeaseKind): Iterable<LeaseRow> {
     return this.#byId.get(kind)?.values() ?? [];
   }

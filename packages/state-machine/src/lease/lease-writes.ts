@@ -8,7 +8,7 @@ import {
 import type { MachineTransaction } from '../transaction.ts';
 import { LeaseRow } from './lease-table.ts';
 
-/** Leases opened, moved and ended by one transaction. */
+/** Grants, renews and ends leases within a transaction. */
 export class LeaseWrites {
   readonly #tx: MachineTransaction;
 
@@ -16,7 +16,7 @@ export class LeaseWrites {
     this.#tx = tx;
   }
 
-  /** `payload` is owned by the table from here. A ttl of 0 never expires. */
+  /** Takes ownership of `payload`. A lease with a TTL of 0 never expires. */
   grant(kind: LeaseKind, id: bigint, ttlMs: number, payload: Uint8Array): LeaseRow {
     const tx = this.#tx;
     const { meta, leases } = tx.store;
@@ -84,7 +84,7 @@ export class LeaseWrites {
     return lease;
   }
 
-  /** Ends a lease with all that hangs on it: its kind's hook deletes that, or byte order does. */
+  /** Ends a lease. Its kind's hook deletes the records; without one, they go in key order. */
   end(lease: LeaseRow, cause: 'expired' | 'revoked'): void {
     const tx = this.#tx;
     const { store } = tx;

@@ -4,8 +4,7 @@ import type { Store } from '../store.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../system/option-table.ts';
 import type { LeaseRow } from './lease-table.ts';
 
-/** Keep-alives in an entry's head: deadline = now + ttl for what is alive at this place in the
- * log, before anything expires. */
+/** Applies an entry's renewals before any expiry: each live lease's deadline becomes now + TTL. */
 export function renewGroups(store: Store, groups: readonly RenewalGroup[], sink: ApplySink): void {
   for (const group of groups) {
     const alive: boolean[] = [];
@@ -21,9 +20,9 @@ export function renewGroups(store: Store, groups: readonly RenewalGroup[], sink:
 }
 
 /**
- * After an election without orderly transfer clients need time to find the new leader: leases of
- * the given kinds are lifted to min(ttl, 2 × election timeout). Deadlines of keys are absolute and
- * member leases have their own margin, so neither moves.
+ * After an unplanned election, clients need time to find the new leader. Leases of the given kinds
+ * get at least min(TTL, 2 × election timeout) from now. Deadlines of keys are absolute and member
+ * leases have their own margin, so neither changes.
  */
 export function liftAfterElection(store: Store, kinds: readonly LeaseKind[]): void {
   const option = store.options.get(ELECTION_TIMEOUT_OPTION.name)?.value;

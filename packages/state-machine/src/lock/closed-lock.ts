@@ -2,9 +2,9 @@ import { type ByteString, EMPTY_BYTES, NO_LEASE } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction } from '../contract.ts';
 
 /**
- * A lock whose holder was lost can stay closed for a while, since that holder may still be at work
- * (Chubby's and Consul's lock-delay). Its record stays, with `value` that is nobody's: so whoever
- * wants the lock finds it taken, however he asks, and the queue gets it when that record expires.
+ * Keeps a lock closed after its holder was lost, since that holder may still be working (Chubby's
+ * and Consul's lock-delay). The record stays, with a `value` that names no owner. Every kind of
+ * request therefore finds the lock taken, and the queue is served when the record expires.
  */
 export function closeLock(
   tx: Transaction,

@@ -2,7 +2,6 @@ import { type BinaryWriter, type ByteString, NameMap, type Token } from '@lockst
 import { SystemRow, Table } from '../image.ts';
 import { OrderedMap } from '../ordered-map.ts';
 
-/** High-water mark of one resource. */
 export class FenceRow extends SystemRow {
   readonly resource: ByteString;
   token: Token;
@@ -26,10 +25,10 @@ export class FenceRow extends SystemRow {
   }
 }
 
-/** Bytes a mark counts against the quota, beyond its name. */
+/** Bytes that a high-water mark counts against the quota, in addition to its name. */
 const FENCE_OVERHEAD_BYTES = 64;
 
-/** Highest token seen by each resource. Survives the locks; removed by command only. */
+/** The highest token that each resource has seen. It outlives locks; only a command removes it. */
 export class FenceTable {
   readonly #rows = new NameMap<FenceRow>();
   readonly #ordered = new OrderedMap<FenceRow>();

@@ -2,7 +2,7 @@ import { type ByteString, invariant, type Token } from '@lockstep/model';
 import type { MachineTransaction } from '../transaction.ts';
 import { FenceRow } from './fence-table.ts';
 
-/** Raises a resource's mark; a mark never falls. Takes a revision when it changes. */
+/** A high-water mark never falls. Raising it takes a revision. */
 export function raiseFence(tx: MachineTransaction, resource: ByteString, token: Token): void {
   const { fences } = tx.store;
   const present = fences.get(resource);
@@ -24,7 +24,7 @@ export function raiseFence(tx: MachineTransaction, resource: ByteString, token: 
   });
 }
 
-/** Removes a mark; false when there is none. */
+/** Returns false if the resource has no high-water mark. */
 export function removeFence(tx: MachineTransaction, resource: ByteString): boolean {
   const { fences } = tx.store;
   const row = fences.get(resource);

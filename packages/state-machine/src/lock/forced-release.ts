@@ -20,7 +20,7 @@ export interface HeldRecord {
 export class ForcedRelease {
   readonly holders: readonly HeldRecord[];
   readonly by: string;
-  /** Empty: none was given. */
+  /** Empty if none was given. */
   readonly reason: string;
 
   constructor(holders: readonly HeldRecord[], by: string, reason: string) {
@@ -63,5 +63,5 @@ export function forcedReleaseProcedure(
   };
 }
 
-/** The `door` of the event that reports a fenced write. Its payload is the adapter's name. */
+/** The name under which a fenced write is emitted. The event's payload is the adapter's name. */
 export const FENCED_WRITE = 'fenced-write';

@@ -2,7 +2,6 @@ import { type ByteString, invariant, type MemberId } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, Transaction } from '../contract.ts';
 import type { LockClaim } from './lock-waiter.ts';
 
-/** The lock facet of a keyspace; InvariantError when it has none. */
 export function lockFacet(keyspace: AnyKeyspace): NonNullable<AnyKeyspace['lock']> {
   invariant(keyspace.lock !== undefined, () => `keyspace ${keyspace.name} holds no locks`);
   return keyspace.lock;
@@ -31,10 +30,10 @@ export function grantLock(
   return record;
 }
 
-/** Members of the first release queue an owner as often as it asks, and note nothing of it. */
+/** Below this level, each repeated request queues separately and `askedAgain` is not stored. */
 export const ASKING_AGAIN_LEVEL = 2;
 
-/** Of a shared lock whoever asks counts: a share that ended comes again under the same token. */
+/** On a shared lock any owner's request counts: an ended share can return under the same token. */
 export function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
   const note = tx.lockNote(keyspace, name);
   if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;

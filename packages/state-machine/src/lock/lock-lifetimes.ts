@@ -8,11 +8,11 @@ import type { AnyKeyspace, Lifetime, LiveRecord, StateReader, Transaction } from
  *
  * So once a second connection has asked for a lock, a request adds a lifetime and never removes
  * one. The lock lasts until the last of them ends. The record carries the lifetime with the latest
- * deadline; the note keeps the others, for the case that the record's lease ends first. One that
- * has run out stays while its lease lasts: it may be the holder's own, which an extension renews.
+ * deadline; the note keeps the others, in case the record's lease ends first. An expired lifetime
+ * stays while its lease lasts: it may be the holder's own, which an extension renews.
  */
 
-/** Feature level from which late requests take nothing back. */
+/** From this feature level on, a late request cannot shorten a lock's lifetime. */
 export const LATE_REQUESTS_LEVEL = 3;
 
 /** Whether a request comes on the connection that the lock was granted to. */
@@ -54,7 +54,7 @@ export function extendLifetimes(
   keepLifetimes(tx, keyspace, name, [...present, ...extended]);
 }
 
-/** The lease of a lock ends: moves the lock to another lifetime. False when it has none left. */
+/** Moves a lock to another lifetime when its lease ends. Returns false if none is left. */
 export function outliveLease(
   tx: Transaction,
   keyspace: AnyKeyspace,

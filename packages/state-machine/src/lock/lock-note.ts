@@ -16,7 +16,7 @@ const HAS_LIFETIMES = 2;
 const HAS_WAKE_AT = 4;
 const KNOWN_FLAGS = ASKED_AGAIN | HAS_LIFETIMES | HAS_WAKE_AT;
 
-/** A lock's note in the image, under (keyspace, key). */
+/** A lock note's checkpoint row, keyed by (keyspace, key). */
 export class LockNoteRow extends SystemRow {
   readonly space: KeyspaceTable;
   readonly key: ByteString;
@@ -42,7 +42,7 @@ export class LockNoteRow extends SystemRow {
   encode(writer: BinaryWriter): void {
     const { token, acquiredAt, acquiredWall, origin, holds, meta, sharers } = this.note;
     writer.f64(token).f64(acquiredAt).f64(acquiredWall).varint(origin).varint(holds).bytes(meta);
-    // Feature level 2: who shares it, and whether it was asked for again.
+    // Feature level 2 adds the sharers and `askedAgain`.
     const { askedAgain, lifetimes, wakeAt } = this.note;
     const flags =
       (askedAgain ? ASKED_AGAIN : 0) | (lifetimes ? HAS_LIFETIMES : 0) | (wakeAt ? HAS_WAKE_AT : 0);

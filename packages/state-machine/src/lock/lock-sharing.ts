@@ -12,16 +12,15 @@ import { LATE_REQUESTS_LEVEL, mayBeLate } from './lock-lifetimes.ts';
 import type { LockClaim } from './lock-waiter.ts';
 
 /**
- * Holders of one lock, and their names; whoever comes later waits as for an exclusive one. Each
- * that joins goes through all others, and a whole queue of them may join in one transaction.
+ * Limits on a shared lock's holders and the bytes of their names. Further clients must wait. Each
+ * join visits all other holders, and a whole queue may join in one transaction.
  */
 const SHARERS_MAX = 1000;
 const SHARERS_BYTES_MAX = 32 * 1024;
 
 /**
- * Holders of a shared lock whose time has not passed; undefined when it is free or exclusive. Its
- * record shows their names with commas between, ends with the last of them, and keeps the token of
- * the moment at which the first took it.
+ * The unexpired holders of a shared lock; undefined if it is free or exclusive. The record's value
+ * is their comma-separated names. It expires with the last holder and keeps its first token.
  */
 export function sharersOf(
   reader: StateReader,
@@ -32,7 +31,7 @@ export function sharersOf(
   return sharers?.filter(({ deadline }) => deadline > reader.time);
 }
 
-/** Takes or joins a shared lock, or gives a holder its time anew; undefined when it cannot. */
+/** Takes or joins a shared lock, or renews a holder's share. Undefined if that is not possible. */
 export function shareLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -42,7 +41,7 @@ export function shareLock(
 ): LiveRecord | undefined {
   const sharer: Sharer = { owner: claim.owner, deadline: tx.time + claim.ttlMs };
   const present = sharersOf(tx, keyspace, name);
-  // Nobody may come to the token of holders who have all lost it, though their record is there yet.
+  // All shares have expired, but the record is still there. A new holder must not get its token.
   if (present?.length === 0) {
     if (keyspace.expired === undefined) tx.delete(keyspace, name);
     else keyspace.expired(tx, name, tx.get(keyspace, name)!);
@@ -52,7 +51,7 @@ export function shareLock(
     tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, sharers: [sharer] });
     return record;
   }
-  // Somebody has it alone, or its end has closed it.
+  // The lock is held exclusively, or its expiry has closed it.
   if (present === undefined || present.length === 0) return undefined;
   const others = present.filter(({ owner }) => owner !== claim.owner);
   if (!mayBeLate(tx, keyspace, name, claim.sender)) {
@@ -63,7 +62,7 @@ export function shareLock(
   return keepSharers(tx, keyspace, name, others.concat(longer), { lifetimes: [] });
 }
 
-/** The head of the queue found no room: has the queue served again when the next share lapses. */
+/** Called when a shared lock is full. Schedules serving its queue when the next share expires. */
 export function wakeAtNextLapse(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
   const sharers = sharersOf(tx, keyspace, name) ?? [];
   if (sharers.length === 0 || tx.featureLevel < LATE_REQUESTS_LEVEL) return;
@@ -72,7 +71,7 @@ export function wakeAtNextLapse(tx: Transaction, keyspace: AnyKeyspace, name: By
   if (note.wakeAt !== wakeAt) tx.setLockNote(keyspace, name, { ...note, wakeAt });
 }
 
-/** Gives one share back; the lock is free with the last. False when `owner` has none. */
+/** Releases one share; the last one frees the lock. Returns false if `owner` has none. */
 export function releaseShare(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -104,7 +103,7 @@ function keepSharers(
   return record;
 }
 
-/** Names with commas between. Those who were there before need not be joined again. */
+/** The comma-separated names. A new holder is appended, to avoid joining all names again. */
 function ownersOf(
   tx: Transaction,
   keyspace: AnyKeyspace,

@@ -29,28 +29,27 @@ import {
 } from './lock-waiter.ts';
 
 /**
- * The lock table: what LOCK procedures do with records of a keyspace that has a `lock` facet.
- * A lock is an ordinary record whose value is its owner, so a lock taken by a plain
- * SET NX is the same lock. Whatever deletes the record hands it over to the queue at the end of
- * the same transaction. All functions decide first, then write.
+ * The lock table: the LOCK operations on a keyspace that defines `lock`. A lock is an ordinary
+ * record whose value is its owner, so a plain SET NX takes the same lock. When the record is
+ * deleted, the queue is served in that transaction. Every function decides before it writes.
  */
 
-/** Requests of one owner that may wait in its place at a time. */
+/** Limit on one owner's waiting requests, which share one position in the queue. */
 export const REQUESTS_PER_PLACE_MAX = 16;
 
 export interface AcquireRequest extends LockClaim {
-  /** Opens the lease to hang the lock on instead of `lease`. Called only once it is decided that
-   * the lock is granted, extended or queued for. */
+  /** Opens a lease to use instead of `lease`. Called only once it is certain that the request is
+   * granted, extends the lock or is queued. */
   readonly openLease?: () => LeaseHandle;
-  /** An owner that holds the lock already takes it once more and must release it as often. */
+  /** The current holder acquires the lock again, and must release it as many times. */
   readonly reentrant?: boolean;
-  /** Takes a free name past its queue, where the option lock-barging allows it. */
+  /** Takes a free lock ahead of its queue, if the option lock-barging allows it. */
   readonly unfair?: boolean;
-  /** How to queue when it is held; left out: refuse. */
+  /** How to queue if the lock is held. If omitted, the request is refused. */
   readonly wait?: {
     /** Cluster time at which waiting ends; 0 never. */
     readonly deadline: ClusterTimeMs;
-    /** Longest queue to join; Infinity has no bound of its own. */
+    /** The request is refused if the queue is this long. Infinity means no limit. */
     readonly queueMax: number;
   };
 }
@@ -65,13 +64,13 @@ export type AcquireOutcome =
     }
   | { readonly kind: 'held'; readonly record: LiveRecord | undefined }
   | { readonly kind: 'queued'; readonly waiter: Waiter }
-  /** `ofOwner`: the owner's own place is full, not the queue. */
+  /** `ofOwner`: the owner has reached `REQUESTS_PER_PLACE_MAX`. */
   | { readonly kind: 'queue-full'; readonly length: number; readonly ofOwner?: true }
   /** The record is of a kind that cannot be a lock. */
   | { readonly kind: 'wrong-type' };
 
-/** Takes a lock: absent → granted; same owner → extended, token kept; held → refused, or
- * queued: in the place that the owner has already, or else in the last. */
+/** Grants a free lock, and extends the owner's own lock under the same token. If another owner
+ * holds it, the request is refused or queued. An owner that already waits keeps its position. */
 export function acquireLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -95,7 +94,7 @@ export function acquireLock(
       const isHeld = owner === request.owner && !isClosed(tx, keyspace, name);
       if (isHeld) return reacquire(tx, keyspace, name, record, leased(request));
     } else if (request.shared === true) {
-      // Whoever waits for it alone is not passed by newcomers.
+      // A new sharer may not overtake the queue, or exclusive waiters would starve.
       const isIn = sharers.some((sharer) => sharer.owner === request.owner);
       const joined =
         isIn || mayTake(tx, keyspace, name, request.unfair === true)
@@ -110,11 +109,11 @@ export function acquireLock(
   if (request.wait === undefined) return { kind: 'held', record };
   const { deadline, queueMax } = request.wait;
   const length = tx.waiterCount(keyspace, name);
-  // Nobody can tell whether the connection that asked before is still there.
+  // The owner may already wait, on a connection that may or may not still be open.
   const isKnown = tx.featureLevel >= ASKING_AGAIN_LEVEL;
   const former = isKnown ? tx.lockWaiter(keyspace, name, claimantOf(request)) : undefined;
   if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
-  // Either request may be the one that was given up: both wait, and both are served.
+  // The client may have abandoned either request, so both wait and both are served.
   const joins = former !== undefined && request.sender !== undefined;
   if (joins && requestsOf(tx, keyspace, name, request) >= REQUESTS_PER_PLACE_MAX) {
     return { kind: 'queue-full', length, ofOwner: true };
@@ -144,7 +143,7 @@ function requestsOf(
   return count;
 }
 
-/** The request with its lease open: the first write of an acquisition. */
+/** Opens the request's lease, if it has `openLease`. This is an acquisition's first write. */
 function leased(request: AcquireRequest): AcquireRequest {
   return request.openLease === undefined ? request : { ...request, lease: request.openLease() };
 }
@@ -177,7 +176,7 @@ function reacquire(
   return { kind: 'granted', token: extended.token, record: extended, holds };
 }
 
-/** Moves deadline and lease, nothing else: the owner stays, so the token stays. */
+/** Changes only the deadline and lease. The owner is the same, so the token stays. */
 function prolong(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -191,9 +190,9 @@ function prolong(
 }
 
 /**
- * Whether somebody outside of the queue may take a free name (option lock-barging). The hand-over
- * happens in the transaction that frees a lock, so a free name with a queue is seen only inside
- * that transaction (MULTI, a script).
+ * Whether a client outside the queue may take a free lock (option lock-barging). The queue is
+ * served in the transaction that frees a lock, so a free lock with waiters is visible only inside
+ * that transaction, as in MULTI or a script.
  */
 export function mayTake(
   reader: StateReader,
@@ -205,7 +204,7 @@ export function mayTake(
   const bridged = mayTakeBridged(reader, keyspace, name, { canQueue });
   if (bridged !== undefined) return bridged;
   if (reader.waiterCount(keyspace, name) === 0) return true;
-  // Others may wait there for a list: they want no lock.
+  // Waiters of other kinds, such as BLPOP, do not compete for the lock.
   const queue = reader.waiters(keyspace, name);
   if (!queue.some(({ kind }) => kind === LOCK_WAITER_KIND)) return true;
   return unfair && reader.option(LOCK_BARGING_OPTION) === 'yes';
@@ -218,9 +217,9 @@ export type ReleaseOutcome =
   /** Free, held by another owner, under another token, or not a lock. */
   | { readonly kind: 'not-held' };
 
-/** Frees a lock of `owner` (and under `token`, if given). The next in the queue gets it in this
- * transaction. Given `keep`, it gives back all acquisitions beyond that many instead of one, so
- * that a second copy of the request changes nothing. */
+/** Releases one hold of `owner`, under `token` if given. If that frees the lock, the next waiter
+ * gets it in this transaction. With `keep`, it releases all holds above that number instead, so a
+ * repeated request changes nothing. */
 export function releaseLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -249,8 +248,8 @@ export function releaseLock(
   return { kind: 'released', token: record.token };
 }
 
-/** Sets a held lock's lifetime to `ttlMs` from now; a request that may be late only lengthens it.
- * False when it is not held so. */
+/** Sets a lock's lifetime to `ttlMs` from now. A request that may be late can only lengthen it.
+ * Returns false unless `owner` holds the lock, under `token` if given. */
 export function extendLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -272,8 +271,8 @@ export function extendLock(
   return true;
 }
 
-/** Takes a lock away from whoever holds it, or opens a closed one; given a delay, it is closed for
- * that long. Returns the token it was held under; 0 when it was free. */
+/** Takes a lock from its holder, or opens a closed lock. With `delayMs`, the lock stays closed for
+ * that long. Returns the lock's token, or 0 if it was free. */
 export function forceLock(
   tx: Transaction,
   keyspace: AnyKeyspace,
@@ -302,7 +301,7 @@ export function cancelLockWaiters(
   const mine = tx
     .waiters(keyspace, name)
     .filter(({ kind, args }) => kind === LOCK_WAITER_KIND && decodeClaim(args).owner === owner);
-  // Newest first: a later request of an owner takes the id of an earlier one that leaves.
+  // Newest first, because an owner's later request inherits the id of a removed earlier one.
   for (const waiter of mine.reverse()) tx.removeWaiter(waiter.id);
   return mine.length > 0;
 }
@@ -341,7 +340,7 @@ export interface LockInfo {
   /** Cluster time at which it expires; 0 never. */
   readonly deadline: ClusterTimeMs;
   readonly lease: LeaseHandle;
-  /** 0: its holder was lost, and it is closed until `deadline`. */
+  /** 0 means that the holder was lost, and the lock is closed until `deadline`. */
   readonly holds: number;
   readonly shared: boolean;
   readonly meta: Uint8Array;
@@ -373,7 +372,7 @@ export function lockInfo(
   };
 }
 
-/** Lock waiters of a name, oldest first; of several requests in one place, the oldest. */
+/** A lock's waiters, oldest first. Of requests that share a position, only the oldest is listed. */
 export function lockQueue(
   reader: StateReader,
   keyspace: AnyKeyspace,

@@ -13,21 +13,20 @@ import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
 import { addLifetime, LATE_REQUESTS_LEVEL, type Sender } from './lock-lifetimes.ts';
 import { shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 
-/** What a contender asks for; kept with its waiter until it is served. */
+/** A request for a lock. It is stored with its waiter until the waiter is served. */
 export interface LockClaim {
   readonly owner: ByteString;
-  /** Lifetime from the grant on; 0 never expires. */
+  /** The lifetime from the grant; 0 means no expiry. */
   readonly ttlMs: number;
-  /** Lease the lock hangs on, of a SESSION lock; 0 none. */
+  /** The lease of a SESSION lock, or 0. */
   readonly lease: LeaseHandle;
   readonly meta: Uint8Array;
-  /** Others may hold it as well, if they ask for it so. */
+  /** Other owners that also request a shared lock may hold it at the same time. */
   readonly shared?: boolean;
   /** Given when requests can arrive late; not kept with a waiter. Needs feature level 3. */
   readonly sender?: Sender | undefined;
 }
 
-/** Result of a served lock waiter. */
 export interface LockGrant {
   readonly token: Token;
 }
@@ -51,15 +50,14 @@ export function decodeClaim(args: Uint8Array): LockClaim {
   return reader.remaining === 0 ? claim : { ...claim, shared: true };
 }
 
-/** Who has one place in a queue: an owner, apart for sharing and for having the lock alone. */
+/** Identifies a position in a queue. An owner's shared and exclusive requests queue separately. */
 export function claimantOf({ owner, shared }: LockClaim): string {
   return (shared === true ? 's' : 'x') + owner;
 }
 
-/** Name of the waiters that the lock table queues. */
 export const LOCK_WAITER_KIND = 'lock';
 
-/** Hands a lock over to the head of its queue, in the transaction that freed it. */
+/** Grants a lock to the head of its queue, in the transaction that freed it. */
 export const LOCK_WAITER: WaiterKind = {
   name: LOCK_WAITER_KIND,
   strict: true,

@@ -42,13 +42,13 @@ export function setLockNote(
   });
 }
 
-/** A share of a full lock has lapsed: its queue is served at the end of this transaction. */
+/** A share of a full lock has expired, so its queue is served at the end of this transaction. */
 export function wakeQueue(tx: MachineTransaction, { space, key, note }: LockNoteRow): void {
   setLockNote(tx, space.definition, key, { ...note, wakeAt: 0 });
   tx.touchKey(space, key);
 }
 
-/** A note goes with its record, or when that gets another token. Returns the former note. */
+/** Removes a note if its record was deleted or has a new token. Returns the previous note. */
 export function dropStaleNote(
   tx: MachineTransaction,
   table: KeyspaceTable,

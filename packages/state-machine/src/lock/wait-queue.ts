@@ -17,11 +17,10 @@ import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from './lock-waiter.ts';
 /** Waiters of one key by id. Ids only grow and a waiter joins once, so the Map's order is queue
  * order, also after a reload in id order. */
 export class KeyQueue extends Map<number, WaiterRow> {
-  /** How many waiters of each kind; counted exactly, so that it is the same after a reload. */
+  /** Waiters by kind. The counts are exact, so they are the same after a reload. */
   readonly #kinds = new Map<string, number>();
 
-  /** Ids of lock waiters, ascending. From feature level 3 on those of one claimant share the
-   * place of the oldest. */
+  /** Waiter ids by claimant, ascending. From feature level 3 on, they share one position. */
   readonly #claimants = new Map<string, Set<number>>();
 
   join(waiter: WaiterRow): void {
@@ -43,7 +42,7 @@ export class KeyQueue extends Map<number, WaiterRow> {
     else this.#kinds.set(waiter.kind, left);
   }
 
-  /** The kind of all its waiters; undefined when they are of several. */
+  /** The kind of all its waiters; undefined if there are several kinds. */
   get onlyKind(): string | undefined {
     return this.#kinds.size === 1 ? this.#kinds.keys().next().value : undefined;
   }
@@ -52,7 +51,7 @@ export class KeyQueue extends Map<number, WaiterRow> {
     return this.#claimants.size;
   }
 
-  /** Lock waiters that have an older one of the same claimant. */
+  /** The number of lock waiters whose claimant has an older waiter. */
   get repeats(): number {
     return (this.#kinds.get(LOCK_WAITER_KIND) ?? 0) - this.#claimants.size;
   }
@@ -63,13 +62,12 @@ export class KeyQueue extends Map<number, WaiterRow> {
     return undefined;
   }
 
-  /** The oldest waiter. */
   get head(): WaiterRow | undefined {
     return this.values().next().value;
   }
 }
 
-/** A queued waiter; immutable but for its place in queues and image. */
+/** A queued waiter and its checkpoint row. The `Waiter` fields are immutable. */
 export class WaiterRow extends SystemRow implements Waiter {
   readonly id: number;
   readonly kind: string;
@@ -81,7 +79,7 @@ export class WaiterRow extends SystemRow implements Waiter {
   readonly deadline: ClusterTimeMs;
   readonly since: ClusterTimeMs;
   readonly args: Uint8Array;
-  /** Of a lock waiter. */
+  /** Set only for lock waiters. */
   readonly claimant: string | undefined;
   readonly space: KeyspaceTable;
   readonly timer: DeadlineEntry<WaiterRow>;
@@ -126,7 +124,7 @@ export class WaiterRow extends SystemRow implements Waiter {
   }
 }
 
-/** Twin of `encode`; `spaceOf` finds a keyspace by number. */
+/** The inverse of `WaiterRow.encode`. `spaceOf` finds a keyspace by number. */
 export function decodeWaiter(
   id: number,
   reader: BinaryReader,
@@ -149,13 +147,12 @@ export function decodeWaiter(
   });
 }
 
-/** All waiters by id, and by key in their keyspaces. */
 export class WaitQueues {
   readonly byId = new Map<number, WaiterRow>();
-  /** By the number of the command that queued them; members count alike, so some share it. */
+  /** By the sequence of the command that queued them. Different members can use the same one. */
   readonly #byRequest = new Map<Sequence, Set<WaiterRow>>();
   liveBytes = 0;
-  /** Places in queues: a waiter has one for each of its keys. */
+  /** Queue entries in total. A waiter has one for each of its keys. */
   places = 0;
 
   #enter(waiter: WaiterRow): void {
@@ -188,7 +185,7 @@ export class WaitQueues {
     if (same?.size === 0) this.#byRequest.delete(waiter.request);
   }
 
-  /** Puts a waiter of the same id, kind, keys and claimant in the place of another. */
+  /** Replaces a waiter by one with the same id, kind, keys and claimant. */
   exchange(former: WaiterRow, waiter: WaiterRow): void {
     this.#exit(former);
     this.#enter(waiter);
@@ -224,8 +221,8 @@ export class WaitQueues {
     return found.sort((x, y) => x.id - y.id);
   }
 
-  /** Waiters of a member's incarnations below `below`. Newest first, the order in which to remove
-   * them: a later request of an owner takes the id of an earlier one that leaves. */
+  /** The waiters of a member's incarnations below `below`, newest first. Remove them in that order,
+   * because an owner's later request inherits the id of a removed earlier one. */
   ofIncarnations(origin: MemberId, below: Incarnation): WaiterRow[] {
     const found: WaiterRow[] = [];
     for (const waiter of this.byId.values()) {

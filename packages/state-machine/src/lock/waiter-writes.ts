@@ -14,7 +14,6 @@ import { WaiterRow } from './wait-queue.ts';
 
 type TouchedKeys = Map<KeyspaceTable, NameMap<true>>;
 
-/** Waiters queued, served and removed by one transaction. */
 export class WaiterWrites {
   readonly #tx: MachineTransaction;
   #touched: TouchedKeys = new Map();
@@ -23,7 +22,7 @@ export class WaiterWrites {
     this.#tx = tx;
   }
 
-  /** `args` are owned by the queue from here. */
+  /** Takes ownership of `args`. */
   enqueue(
     kind: string,
     keyspace: AnyKeyspace,
@@ -58,7 +57,7 @@ export class WaiterWrites {
     return waiter;
   }
 
-  /** Touches no key: what could not be served before cannot be now. */
+  /** Does not serve the queue again, since a replacement cannot make a waiter servable. */
   replace(id: number, deadline: ClusterTimeMs, args: Uint8Array): WaiterRow {
     const tx = this.#tx;
     const { store, origin, incarnation, sequence: request } = tx;
@@ -83,7 +82,7 @@ export class WaiterWrites {
       to.removed = false;
     };
     exchange(former, waiter);
-    // Both have one key in the image: the one that stays is written last.
+    // Both rows have the same checkpoint key, so the one that stays must be written last.
     tx.touchRow(former);
     tx.touchRow(waiter);
     tx.undoWith(() => exchange(waiter, former));
@@ -92,7 +91,7 @@ export class WaiterWrites {
   remove(waiter: WaiterRow, outcome: 'served' | 'timed-out' | 'cancelled', result: unknown): void {
     const tx = this.#tx;
     tx.writing();
-    // An owner keeps its place while any of its requests waits.
+    // An owner keeps its position while any of its requests waits.
     const heir = outcome === 'served' ? undefined : this.#repeatOf(waiter, waiter.id);
     this.#drop(heir ?? waiter);
     if (heir !== undefined) {
@@ -101,7 +100,7 @@ export class WaiterWrites {
     }
     tx.tell({ kind: 'waiter', waiter, outcome, result });
     tx.bridge.waiterChanged(waiter);
-    // Whoever stands behind it on a key that is free already may have been waiting for it alone.
+    // This waiter may have been all that blocked the next one, so serve its queues again.
     if (tx.registry.waiterKind(waiter.kind).strict === true) {
       for (const key of waiter.keys) this.touch(waiter.space, key);
     }
@@ -127,13 +126,12 @@ export class WaiterWrites {
     return space.queues.get(keys[0]!)?.oldestOf(claimant, after);
   }
 
-  /** Ends a waiter whose time has run out. */
   expire(waiter: WaiterRow): void {
     mark('waiter expired');
     this.remove(waiter, 'timed-out', undefined);
   }
 
-  /** A key changed: its queue is asked at the end of the transaction. */
+  /** Schedules a changed key's queue to be served at the end of the transaction. */
   touch(table: KeyspaceTable, key: ByteString): void {
     if (!table.queues.has(key)) return;
     const keys = this.#touched.get(table);
@@ -146,8 +144,8 @@ export class WaiterWrites {
   }
 
   /**
-   * Serves the queues of changed keys, oldest waiter first, until no change is left to look at:
-   * what one waiter writes may be what another waits for.
+   * Serves the queues of changed keys, oldest waiter first. It repeats until no key changes,
+   * because serving one waiter may write what another waits for.
    */
   serve(): void {
     while (this.#touched.size > 0) {
@@ -158,9 +156,9 @@ export class WaiterWrites {
   }
 
   /**
-   * Waiters of the touched keys, each once, oldest first. Of a queue that is strict throughout
-   * only the head: when it is served, that touches the key, and the next has its turn in the next
-   * round. So a hand-over costs the same however long the queue is.
+   * The waiters of the touched keys, each once, oldest first. If a queue has only one strict kind,
+   * only its head is a candidate. Serving the head touches the key, so the next round tries the
+   * next waiter. Passing a lock on therefore costs the same for any queue length.
    */
   #candidates(touched: TouchedKeys): WaiterRow[] {
     const { registry } = this.#tx;
@@ -186,7 +184,7 @@ export class WaiterWrites {
     const kind = tx.registry.waiterKind(waiter.kind);
     if (kind.strict === true && !isAhead(waiter, touched)) return;
     const changed = touched.get(waiter.space)!;
-    // The other requests of its owner have their turn with it, wherever they are stored.
+    // The owner's other requests are served with it, wherever they are in the queue.
     let next: WaiterRow | undefined = waiter;
     while (next !== undefined && this.#ask(next, changed)) next = this.#repeatOf(waiter, 0);
   }
@@ -203,7 +201,7 @@ export class WaiterWrites {
   }
 }
 
-/** Whether no earlier waiter of the same kind stands in the queue of one of its touched keys. */
+/** Whether the waiter is the first of its kind in the queue of one of its touched keys. */
 function isAhead(waiter: WaiterRow, touched: TouchedKeys): boolean {
   const keys = touched.get(waiter.space);
   for (const key of waiter.keys) {

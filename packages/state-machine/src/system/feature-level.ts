@@ -1,13 +1,13 @@
 /**
- * What a cluster may write depends on its feature level, replicated and never lowered.
- * The leader raises it once every member on record, learners too, has said that it knows more;
- * until then nothing newer is written, so that a member may still go back to older software.
+ * The feature level says what a cluster may write. It is replicated and never lowered.
+ * The leader raises it once every member, including learners, has announced a higher one.
+ * Until then nothing newer is written, so a member can still roll back to older software.
  * A new cluster does not wait for members that have not started: its first entry sets the level.
  *
  * 1. The first release.
- * 2. Adding members, tombstones of removed ones, joint configurations; and what names it as its
- *    own: users and quotas among the procedures and options, collections among Redis' commands.
- * 3. Lifetimes and wake times in lock notes, shared places in lock queues, LOCK
+ * 2. Adding members, tombstones of removed ones, joint configurations; the procedures and options
+ *    for users and quotas; Redis's collection commands.
+ * 3. Lifetimes and wake times in lock notes, shared positions in lock queues, LOCK
  *    FENCES, KEEP and FORCE TOKEN, the option redis-future-tokens; members' memory limits and the
  *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
  *    subscriber counts; free scans in etcd transactions; observers, peer address hints and
@@ -15,8 +15,8 @@
  * 4. Not released yet. Bridged locks queue or refuse whatever could be a claim.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
- * as `level`. Code that writes other new things (kinds of entries, frames, image rows) asks
- * `StateView.featureLevel` first.
+ * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
+ * checks `StateView.featureLevel` first.
  */
 export const FEATURE_LEVEL = 4;
 

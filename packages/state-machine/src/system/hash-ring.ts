@@ -3,8 +3,8 @@ import { hashText } from '../state-hash.ts';
 
 const SIZE = 4096;
 
-/** State hashes after the latest entries: what a hash check from the log is compared with. Not
- * part of the state: a member that was just started knows none and checks nothing. */
+/** The state hashes after the latest entries, for comparison with hash checks in the log. They are
+ * not replicated state, so a member that has just started has none to compare. */
 export class HashRing {
   readonly #indexes = new Float64Array(SIZE);
   readonly #lanes = new Int32Array(2 * SIZE);

@@ -18,7 +18,7 @@ import { ELECTION_TIMEOUT_OPTION } from './option-table.ts';
 
 export const HELLO = ProcedureFamily.System + 1;
 
-/** First command of an incarnation: who it is and what it can do. */
+/** The first command of an incarnation. It announces the member's identity and capabilities. */
 export interface Hello {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
@@ -28,7 +28,7 @@ export interface Hello {
   readonly featureLevel: number;
   /** UUID of the data directory; the first hello binds it to the member. */
   readonly dataDirectory: string;
-  /** Published client addresses by door. */
+  /** Published client addresses by protocol. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 
@@ -39,7 +39,7 @@ export interface Hello {
  */
 export type HelloOutcome = 'accepted' | 'old' | 'unknown-member' | 'other-directory' | 'too-old';
 
-/** Command bytes; number it 1 in the new incarnation's first run, or let the leader make it. */
+/** The command needs sequence 1 in the incarnation's first run, unless the leader makes it. */
 export function encodeHello(hello: Hello): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), HELLO, 1);
   writer.varint(hello.member).varint(hello.incarnation).bytes(utf8Bytes(hello.name));
@@ -98,7 +98,6 @@ function runHello(tx: MachineTransaction, hello: Hello): HelloOutcome {
   return 'accepted';
 }
 
-/** Replaces a member's record. */
 export function setMember(
   tx: MachineTransaction,
   row: MemberRow,

@@ -14,14 +14,14 @@ const IMPORT = ProcedureFamily.System + 34;
 
 export interface ImportedRecord<V> {
   readonly key: ByteString;
-  /** Place within its last revision. */
+  /** The position among the changes of its `modRevision`. */
   readonly sub: number;
   readonly record: Omit<LiveRecord<V>, 'token' | 'deadline'>;
 }
 
 /**
- * Records as another store had them, with their own revisions, in ascending order of the last ones.
- * Their leases are there already, the keys are not. Never proposed: for states made from a backup.
+ * Imports records with their original revisions, in ascending order of `modRevision`. Their leases
+ * must exist, and their keys must not. Never proposed: it only builds a state from a backup.
  */
 export function encodeImport<V>(
   keyspace: KeyspaceDefinition<V>,
@@ -54,7 +54,7 @@ interface Import {
   readonly rows: readonly { key: ByteString; sub: number; bytes: Uint8Array }[];
 }
 
-/** Result: how many there were. */
+/** Result: the number of records imported. */
 export const importProcedure: Procedure<Import, number> = {
   id: IMPORT,
   version: 1,

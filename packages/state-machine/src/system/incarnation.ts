@@ -1,8 +1,8 @@
 import { type Incarnation, type MemberId, mark } from '@lockstep/model';
 import type { MachineTransaction } from '../transaction.ts';
 
-/** A member's incarnation lives no longer: its waiters and the locks of its connections go, and
- * what it still sends is void. */
+/** Ends a member's incarnation. Its waiters and its connections' locks are removed, and its later
+ * commands are void. */
 export function endIncarnation(tx: MachineTransaction, member: MemberId): void {
   const row = tx.store.duplicates.rows.get(member);
   if (row === undefined) return;
@@ -16,7 +16,7 @@ export function endIncarnation(tx: MachineTransaction, member: MemberId): void {
   endBelow(tx, member, row.incarnation + 1);
 }
 
-/** Opens an incarnation: the former ones end, and its commands are counted from 1. */
+/** Ends a member's earlier incarnations, and numbers the new one's commands from 1. */
 export function openIncarnation(
   tx: MachineTransaction,
   member: MemberId,

@@ -90,7 +90,7 @@ export function decodeMember(id: MemberId, reader: BinaryReader): MemberRow {
   });
 }
 
-/** Addresses by door in the order of their names, so that equal ones have equal bytes. */
+/** Sorted by protocol name, so that equal addresses have equal bytes. */
 export function encodeAddresses(
   writer: BinaryWriter,
   addresses: Readonly<Record<string, string>>,
@@ -115,7 +115,6 @@ export function initialMember(member: Bootstrap['members'][number]): MemberRecor
   return { ...newMember(id, name, etcdId, peerAddress, observer), ...(observer && { observer }) };
 }
 
-/** The record with a new peer address or role; what is left out stays. */
 export function updatedMember(
   record: MemberRecord,
   changes: Partial<Pick<MemberRecord, 'peerAddress' | 'learner' | 'zookeeperServer'>>,
@@ -129,7 +128,6 @@ export function updatedMember(
   };
 }
 
-/** A member as it is before its first hello. */
 export function newMember(
   id: MemberId,
   name: string,

@@ -2,12 +2,12 @@ import type { MemberId } from '@lockstep/model';
 import type { MemberRecord } from '../contract.ts';
 import type { UpdateMember } from './membership.ts';
 
-/** Learners there may be at once: each costs the leader a whole log (etcd's default as well). */
+/** Each learner costs the leader a copy of the whole log. The limit is also etcd's default. */
 export const LEARNERS_MAX = 1;
 /** Observers that may be added. Each costs the leader as much as a learner does. */
 export const OBSERVERS_MAX = 64;
 
-/** Why a change of membership is refused; nothing has changed then. */
+/** Why a membership change is refused. A refused change has no effect. */
 export type MembershipRefusal =
   | 'unknown-member'
   | 'no-learner'
@@ -16,7 +16,7 @@ export type MembershipRefusal =
   | 'too-many-learners'
   | 'too-few-started';
 
-/** It has said hello at least once. */
+/** Whether the member has sent a hello at least once. */
 export const hasStarted = (record: MemberRecord): boolean => record.incarnation > 0;
 
 const votersOf = (records: readonly MemberRecord[]): MemberRecord[] =>
@@ -28,8 +28,8 @@ function enoughStarted(voters: readonly MemberRecord[]): boolean {
 }
 
 /**
- * What is checked before a member is added (etcd's strict reconfiguration check): a voter that has
- * not started yet must not cost the majority. The second member of a cluster of one is let in.
+ * etcd's strict reconfiguration check: the started voters must still be a majority after a voter is
+ * added. A cluster of one may always add its second member, once the first has started.
  */
 export function addRefusal(
   records: readonly MemberRecord[],
@@ -51,7 +51,7 @@ export function addRefusal(
   return started >= Math.floor((voters.length + 1) / 2) + 1 ? undefined : 'too-few-started';
 }
 
-/** A learner becomes a voter: enough of the voters there are then must have started. */
+/** A majority of the voters after the promotion must have started. */
 export function promoteRefusal(
   records: readonly MemberRecord[],
   member: MemberId,
@@ -62,7 +62,7 @@ export function promoteRefusal(
   return enoughStarted([...votersOf(records), promoted]) ? undefined : 'too-few-started';
 }
 
-/** Enough of those that stay must have started; the last voter is never removed. */
+/** A majority of the remaining voters must have started, so the last voter is never removed. */
 export function removeRefusal(
   records: readonly MemberRecord[],
   member: MemberId,
@@ -74,7 +74,7 @@ export function removeRefusal(
   return enoughStarted(staying) ? undefined : 'too-few-started';
 }
 
-/** A member moves to another address, or is a learner from now on, or none any more. */
+/** Checks a change of address, a promotion or a demotion. */
 export function updateRefusal(
   records: readonly MemberRecord[],
   { member, peerAddress, learner }: UpdateMember,

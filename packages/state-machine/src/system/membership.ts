@@ -25,15 +25,15 @@ const ADD_MEMBER = ProcedureFamily.System + 6;
 const UPDATE_MEMBER = ProcedureFamily.System + 7;
 const REMOVE_MEMBER = ProcedureFamily.System + 8;
 
-/** Version 1 changed the records unconditionally. Nobody could write it but a removal, which must
- * still be possible while an older member holds an upgrade back. */
+/** Version 1 changed the records without checks, and only removals were ever written with it. It
+ * stays, because a member must be removable while it holds back the feature level. */
 const VERSION = 2;
 /** Version 3 of adding and updating appends ZooKeeper's server line. */
 const WITH_SERVER = 3;
 /** Feature level of version 2, tombstones and joint configurations. */
 export const MEMBERSHIP_LEVEL = 2;
 
-/** What became of a change; every member decides it alike at its place in the log. */
+/** Every member reaches the same outcome at apply. */
 export type MembershipOutcome =
   | { readonly kind: 'changed'; readonly member: MemberId }
   | { readonly kind: 'refused'; readonly reason: MembershipRefusal };
@@ -114,11 +114,11 @@ const addMember: Procedure<AddMember, MembershipOutcome> = {
   },
 };
 
-/** New peer address or role; what is left out stays. */
+/** A new peer address or role. Omitted fields stay unchanged. */
 export interface UpdateMember {
   readonly member: MemberId;
   readonly peerAddress?: string;
-  /** False promotes a learner: the proposer has seen that it is caught up, which no log tells. */
+  /** False promotes a learner. The proposer must check that it has caught up; apply cannot. */
   readonly learner?: boolean;
   /** As in `AddMember`. */
   readonly zookeeperServer?: string;
@@ -160,7 +160,7 @@ const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
   },
 };
 
-/** In the version that a cluster of that feature level knows. */
+/** Uses the procedure version that a cluster at feature level `level` supports. */
 export function encodeRemoveMember(member: MemberId, level = MEMBERSHIP_LEVEL): Uint8Array {
   const version = level < MEMBERSHIP_LEVEL ? 1 : VERSION;
   return writeCommandHead(new BinaryWriter(16), REMOVE_MEMBER, version).varint(member).take();
@@ -185,7 +185,7 @@ const removeMember: Procedure<MemberId, MembershipOutcome> = {
   },
 };
 
-/** Forgets a member, whatever that does to the cluster. */
+/** Version 1 removes a member without checks and leaves no tombstone. */
 const removeMember1: Procedure<MemberId, MembershipOutcome> = {
   id: REMOVE_MEMBER,
   version: 1,
@@ -216,7 +216,7 @@ function forget(tx: MachineTransaction, row: MemberRow): void {
   });
 }
 
-/** The tombstone; the oldest of too many goes. */
+/** Adds a tombstone, and drops the oldest one above the limit. */
 function bury(tx: MachineTransaction, { record }: MemberRow): void {
   const { removed } = tx.store;
   const { id, name, etcdId, peerAddress, dataDirectory } = record;

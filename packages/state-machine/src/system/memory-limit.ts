@@ -6,7 +6,7 @@ import { setMember } from './hello.ts';
 
 const SET_MEMORY_LIMIT = ProcedureFamily.System + 15;
 
-/** Publishes how much state the submitting member can hold; 0: any amount. */
+/** Publishes how much state the submitting member can hold. 0 means no limit. */
 export function encodeSetMemoryLimit(bytes: number): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), SET_MEMORY_LIMIT, 1).varint(bytes).take();
 }

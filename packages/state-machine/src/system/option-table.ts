@@ -13,7 +13,7 @@ import { SystemRow, Table } from '../image.ts';
 
 export type OptionValue = number | string | boolean;
 
-/** Options that the machine itself reads. Doors add theirs through their extensions. */
+/** The options that the state machine itself reads. Adapters add theirs through extensions. */
 export const CORE_OPTIONS = {
   electionTimeoutMs: {
     name: 'election-timeout',
@@ -51,7 +51,6 @@ export const CORE_OPTIONS = {
   },
 } as const satisfies Record<string, ClusterOption>;
 
-/** The election timeout that seeds `CORE_OPTIONS.electionTimeoutMs`. */
 export const ELECTION_TIMEOUT_OPTION: ClusterOption<number> = CORE_OPTIONS.electionTimeoutMs;
 export const TRANSACTION_STEPS_OPTION: ClusterOption<number> = CORE_OPTIONS.transactionSteps;
 export const LOCK_BARGING_OPTION: ClusterOption<string> = CORE_OPTIONS.lockBarging;

@@ -24,7 +24,7 @@ export function encodePeerAddressHint(member: MemberId, peerAddress: string): Ui
   return writer.varint(member).bytes(utf8Bytes(peerAddress)).take();
 }
 
-/** The first hint stays, and a hint never replaces an address. */
+/** Only sets an empty address, so the first hint stays and never replaces a real address. */
 export const hintPeerAddress: Procedure<PeerAddressHint, undefined> = {
   id: HINT_PEER_ADDRESS,
   version: 1,

@@ -30,8 +30,8 @@ const CHECK_HASH = ProcedureFamily.System + 5;
 const ADVANCE_REVISION = ProcedureFamily.System + 9;
 const SEED_OPTION = ProcedureFamily.System + 10;
 
-/** Takes a waiter back whose client is gone or tired; `request` is the sequence of the command
- * that queued it, in this very incarnation. */
+/** Cancels the waiter of a client that has disconnected or given up. `request` is the sequence of
+ * the command that queued it, in the same incarnation. */
 export function encodeReleaseWaiter(request: Sequence): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), RELEASE_WAITER, 1).varint(request).take();
 }
@@ -52,11 +52,11 @@ const releaseWaiter: Procedure<Sequence, boolean> = {
   },
 };
 
-/** The proposer has looked at `acceptsOption`; it is looked at again at apply. */
+/** The proposer should check `acceptsOption`. Apply checks it again. */
 export const encodeSetOption = (name: string, value: OptionValue): Uint8Array =>
   encodeOption(SET_OPTION, name, value);
 
-/** The same for what flags say: it counts only while nobody has set the option. */
+/** Sets an option from a command-line flag, but only if the option has never been set. */
 export const encodeSeedOption = (name: string, value: OptionValue): Uint8Array =>
   encodeOption(SEED_OPTION, name, value);
 
@@ -86,7 +86,7 @@ const setOption: Procedure<SetOption, SetOptionOutcome> = {
   run(transaction: Transaction, { name, value }: SetOption): SetOptionOutcome {
     const tx = transaction as MachineTransaction;
     const option: ClusterOption | undefined = tx.registry.option(name);
-    // What older members on record would answer, who do not know it.
+    // Answer as older members do, which do not know the option.
     if (option === undefined || (option.since ?? 0) > tx.featureLevel) return 'unknown-option';
     if (typeof value !== typeof option.default) return 'wrong-type';
     if (!acceptsOption(option, value)) return 'out-of-range';
@@ -119,8 +119,8 @@ export function encodeInitialFeatureLevel(level: number): Uint8Array {
 }
 
 /**
- * Void (false) unless every member on record, learners too, said hello with that level. Version 2
- * leaves out the members that have never said hello.
+ * Returns false unless every member, including learners, has announced that level in its hello.
+ * Version 2 ignores members that have never sent a hello.
  */
 const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
   id: RAISE_FEATURE_LEVEL,
@@ -135,7 +135,7 @@ const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
     if (level <= before) return false;
     const members = tx.members().filter((member) => version === 1 || member.featureLevel > 0);
     if (members.some((member) => member.featureLevel < level)) return false;
-    // The members on record allow it, but this process may be older than what they ran then.
+    // The member records allow the level, but this process may run older software than they say.
     tx.store.checkFeatureLevel(level);
     meta.featureLevel = level;
     tx.undoWith(() => {
@@ -157,8 +157,8 @@ interface CheckHash {
 }
 
 /**
- * Throws InvariantError on a member whose own hash at that index differs: it must stop.
- * A member that no longer or not yet knows its hash there compares nothing.
+ * Stops a member whose own hash at that index differs, by throwing InvariantError. A member that
+ * does not have its hash for that index skips the check.
  */
 function checkHash(ring: HashRing): Procedure<CheckHash, undefined> {
   return {
@@ -178,13 +178,12 @@ function checkHash(ring: HashRing): Procedure<CheckHash, undefined> {
   };
 }
 
-/** After a restore from backup: no revision and no token given out since the backup was made may
- * come again, so the counter jumps far ahead. */
+/** Raises the revision, so that a restored cluster repeats no revision or token. */
 export function encodeAdvanceRevision(to: Revision): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), ADVANCE_REVISION, 1).varint(to).take();
 }
 
-/** Result: false when the counter is there already. */
+/** Result: false if the revision is already at least that high. */
 const advanceRevision: Procedure<Revision, boolean> = {
   id: ADVANCE_REVISION,
   version: 1,
@@ -198,7 +197,7 @@ const advanceRevision: Procedure<Revision, boolean> = {
   },
 };
 
-/** The machine's own procedures; the ring is that of the machine they are made for. */
+/** The state machine's own procedures. `ring` must belong to the same state machine. */
 export function systemProcedures(ring: HashRing): AnyProcedure[] {
   return [
     helloProcedure,

@@ -24,23 +24,23 @@ import {
 const REFOUND = ProcedureFamily.System + 32;
 
 export interface Refound extends RevisionStep {
-  /** The survivor: the only member of the new cluster, with a vote. */
+  /** The surviving member, which becomes the new cluster's only voter. */
   readonly member: MemberId;
   readonly clusterId: bigint;
-  /** Where later members reach it; '' keeps what is on record. */
+  /** The address at which later members reach it. '' keeps the recorded address. */
   readonly peerAddress: string;
 }
 
 /**
- * Makes the state that of a new cluster of one member, after a majority was lost for ever. Never
- * proposed: `lockstep recover` applies it to a stopped member's state, outside of any log.
+ * Turns the state into that of a new cluster of one member, after a majority is permanently lost.
+ * Never proposed: `lockstep recover` applies it to a stopped member's state, outside the log.
  */
 export function encodeRefound({ member, clusterId, peerAddress, ...step }: Refound): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(64), REFOUND, 1).varint(member).i64(clusterId);
   return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step).take();
 }
 
-/** Result: the revision from which the new cluster goes on; 0 when the member is not on record. */
+/** Result: the new cluster's first revision, or 0 if the member is unknown. */
 export const refoundProcedure: Procedure<Refound, Revision> = {
   id: REFOUND,
   version: 1,
@@ -69,7 +69,7 @@ export const refoundProcedure: Procedure<Refound, Revision> = {
   },
 };
 
-/** No tombstone: to the new cluster that member never was, and another cluster id keeps it out. */
+/** Leaves no tombstone, because the new cluster id already keeps that member out. */
 export function forgetMember(tx: MachineTransaction, member: MemberId): void {
   const { members, leases } = tx.store;
   const row = members.get(member)!;

@@ -9,10 +9,10 @@ import {
 import type { RemovedMember } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../image.ts';
 
-/** Tombstones kept, the newest. Ids never come again, so an older one is unknown, not forgotten. */
+/** Only the newest tombstones are kept. Ids are never reused, so an older one is just unknown. */
 export const REMOVED_MEMBERS_MAX = 1000;
 
-/** What is remembered of a member that was removed. */
+/** The tombstone of a removed member. */
 export class RemovedRow extends SystemRow {
   readonly id: MemberId;
   readonly record: RemovedMember;

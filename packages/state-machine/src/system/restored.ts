@@ -21,12 +21,12 @@ import {
 
 const RESTORED = ProcedureFamily.System + 33;
 
-/** The cluster that goes on from a backup. */
+/** The new cluster that starts from a backup. */
 export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> & RevisionStep;
 
 /**
- * Makes a state that came out of a backup that of a new cluster. Its members have ids that nobody
- * on record had. Never proposed: each of them applies it to the backup, outside of any log.
+ * Turns a backup's state into that of a new cluster, whose member ids were never used before. Never
+ * proposed: each new member applies it to the backup, outside the log.
  */
 export function encodeRestored({ clusterId, members, ...step }: RestoredCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), RESTORED, 1);
@@ -39,9 +39,9 @@ export function encodeRestored({ clusterId, members, ...step }: RestoredCluster)
 }
 
 /**
- * Result: the revision from which the new cluster goes on, unless it commits a higher
- * floor first. History before it is compacted, so that a watcher that has seen more than
- * the backup holds is told so, instead of missing what was lost.
+ * Result: the new cluster's first revision, unless it commits a higher floor first. Earlier history
+ * is compacted, so that a watcher that is ahead of the backup gets an error instead of silently
+ * missing the lost changes.
  */
 export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
   id: RESTORED,

@@ -38,7 +38,7 @@ export function revisionFloor(
   state: { readonly revision: Revision; readonly wall: WallTimeMs },
   nowMs: WallTimeMs,
 ): RevisionFloor {
-  // An etcd snapshot has no time.
+  // An etcd snapshot has no wall time.
   const then = Math.max(floorAt(state.wall), FLOOR_MIN);
   const now = floorAt(nowMs);
   if (now <= then || now >= REVISION_PRINTABLE_MAX) {
