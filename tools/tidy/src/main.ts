@@ -2,12 +2,14 @@ import { checkBoundaries, readGraph } from './boundaries.ts';
 import { checkLinks } from './links.ts';
 import { checkSources } from './sources.ts';
 import { checkStructure, readImports } from './structure.ts';
+import { checkAllWords } from './words.ts';
 
 const root = process.cwd();
 const findings = [
   ...checkBoundaries(readGraph(root)),
   ...checkStructure(readImports(root)),
   ...checkSources(root),
+  ...checkAllWords(root),
   ...checkLinks(root),
 ];
 for (const { where, why } of findings) console.error(`${where}: ${why}`);
