@@ -2,11 +2,11 @@
 export interface AdministrativeAct {
   /** A verb and its object, such as `release lock`. */
   readonly action: string;
-  /** What it was done to. It may be clients' text. */
+  /** The object of the action. It may be text that a client supplied. */
   readonly subject: string;
   readonly caller: string;
   readonly reason?: string | undefined;
-  /** The request timed out, and may still be applied. Left out: it was applied. */
+  /** Set if the request timed out and may still be applied. */
   readonly outcome?: 'unknown' | undefined;
 }
 

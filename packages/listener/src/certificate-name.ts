@@ -1,7 +1,9 @@
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 
-/** The common name a certificate is for; of several the last, as in Go. A socket that is closed
- * already gives null for it, one without a certificate an empty object. */
+/**
+ * The certificate's common name; the last of several, as in Go. Node.js gives null for a closed
+ * socket, and an empty object for a socket without a certificate.
+ */
 export function commonNameOf(certificate: Partial<PeerCertificate> | null): string | undefined {
   const name = certificate?.subject?.CN as string | string[] | undefined;
   return Array.isArray(name) ? name.at(-1) : name;

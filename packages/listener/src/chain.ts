@@ -1,4 +1,3 @@
-// What a certificate is for, and who issued it.
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls';
@@ -15,7 +14,7 @@ export function allows(certificate: PeerCertificate, usage: keyof typeof USAGES)
 const KEY_USAGE = /^(?:..)*?0603551d0f(?:0101ff)?040[45]030[23]0[0-7](..)/;
 const SIGNATURE_OR_AGREEMENT = 0x88;
 
-/** Why OpenSSL does not take the certificate from a client, although etcd may. */
+/** Why OpenSSL rejects this as a client certificate, although etcd may accept it. */
 export function clientUsageFault(certificate: PeerCertificate): string | undefined {
   if (!allows(certificate, 'clientAuth')) return 'its extended key usage lacks clientAuth';
   const [, bits = 'ff'] = KEY_USAGE.exec(certificate.raw.toString('hex')) ?? [];
@@ -24,8 +23,8 @@ export function clientUsageFault(certificate: PeerCertificate): string | undefin
 }
 
 /**
- * Without DNS names, Node.js takes the common name for a host. That holds for a server's
- * certificate only: a client may be called like a host.
+ * Without DNS names, Node.js treats the common name as a host name. Allow that only for server
+ * certificates: a client's common name may look like a host name.
  */
 export function namesHost(certificate: PeerCertificate, host: string): boolean {
   // Node.js ignores a wildcard above a single label, such as `*.lockstep` for a Kubernetes service.
@@ -53,8 +52,8 @@ export function presentedChain(leaf: PeerCertificate): PeerCertificate[] {
 }
 
 /**
- * The certificate and all its issuers, by signature, among those presented and `others`. Undefined
- * when they reach none of the `trusted`: the other side has hidden an issuer behind a namesake.
+ * The certificate and all its issuers, verified by signature. Undefined if the chain reaches no
+ * trusted CA: the other side may have replaced an issuer with another of the same name.
  */
 export function provenChain(
   leaf: PeerCertificate,

@@ -2,14 +2,14 @@ import type { Server } from 'node:net';
 import { HandshakePool } from './handshakes.ts';
 import { openFilesMax } from './open-files.ts';
 
-/** For the log, the state, the other members and whoever looks after this one. */
+/** File descriptors reserved for the log, the checkpoint, peers and the admin port. */
 const OWN_FILES = 256;
 
 /** Connections of each port that is open to clients. */
 const ports = new Map<Server, number>();
 let clientsMax: number | undefined;
 
-/** With fewer files left, an unfinished TLS handshake gives way to each new connection. */
+/** With fewer descriptors left, each new connection evicts an unfinished TLS handshake. */
 const SPARE_FILES = 16;
 const handshakes = new HandshakePool();
 
@@ -18,9 +18,9 @@ export const clientHandshakesOf = (server: Server): HandshakePool | undefined =>
   ports.has(server) ? handshakes : undefined;
 
 /**
- * Keeps files of this process free of clients. When another member goes, all of its clients come
- * here; one that then cannot open the next segment of its log stops, and they all go on to the
- * last member. Connections beyond are closed at once, so that their clients try elsewhere.
+ * Keeps clients from using up the file descriptors. When a member fails, its clients move to the
+ * others, and a member that cannot open its next log segment stops too. Excess connections are
+ * closed at once, so that their clients try another member.
  */
 export function keepFilesFree(server: Server): void {
   const count = (change: number): void => {
@@ -37,12 +37,12 @@ export function keepFilesFree(server: Server): void {
   server.on('close', () => ports.delete(server));
 }
 
-/** Whatever one port does not use, the others may. Returns how many files are left. */
+/** Lets each port use the descriptors that the others do not. Returns how many are left. */
 function share(): number {
   clientsMax ??= clientFilesMax();
   let left = clientsMax;
   for (const clients of ports.values()) left -= clients;
-  // Node takes 0 for no limit.
+  // Node.js treats 0 as no limit.
   for (const [server, clients] of ports) server.maxConnections = Math.max(1, clients + left);
   return left;
 }

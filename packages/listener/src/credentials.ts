@@ -25,23 +25,23 @@ import {
   type TlsPaths,
 } from './tls-files.ts';
 
-/** Files, and who may come. */
+/** The TLS files, and the rules for which certificates are accepted. */
 export interface CredentialOptions extends TlsPaths {
   /** Common names of admin certificates. With `adminCaFile`, a certificate must match both. */
   readonly adminNames?: readonly string[];
   /** The handshake admits clients without a trusted certificate: the server has to check. */
   readonly isCertificateOptional?: boolean;
-  /** Common names; empty: any. */
+  /** Accepted common names. An empty list accepts any. */
   readonly allowedNames?: readonly string[];
-  /** Host names or addresses, one of which the certificate must be for; empty: any. */
+  /** The certificate must name one of these hosts or addresses. An empty list accepts any. */
   readonly allowedHosts?: readonly string[];
   /** Given for the credentials of the peer port. */
   readonly member?: MemberOptions | undefined;
   readonly minVersion?: SecureContextOptions['minVersion'];
   readonly maxVersion?: SecureContextOptions['maxVersion'];
-  /** Cipher suites as OpenSSL writes them; left out: the strong ones that Node.js offers. */
+  /** Cipher suites in OpenSSL's notation. Default: those of Node.js. */
   readonly ciphers?: string | undefined;
-  /** Renewals, and why one was not taken. */
+  /** Receives certificate renewals, failed reloads and refused connections. */
   readonly log: (text: string) => void;
 }
 
@@ -57,17 +57,16 @@ interface Loaded extends TlsFiles {
 }
 
 /**
- * A certificate with its key, and whom it trusts; for listeners and for those who dial. Files that
- * were renewed count from the next handshake on, without a restart. Broken ones do not: the former
- * stay in force and the log says why.
+ * A certificate, its key and the trusted CAs, for incoming and outgoing connections. Renewed files
+ * take effect at the next handshake. If they are invalid, that is logged and the old ones stay.
  */
 export class Credentials {
   readonly options: CredentialOptions;
   readonly #reloaded: Reloaded<Loaded>;
-  /** As of the last look at the files, which every connection takes before its handshake. */
+  /** The files as last checked. Every connection checks them before its handshake. */
   #loaded: Loaded;
 
-  /** Throws TlsFileError when the files are not there, not readable or do not belong together. */
+  /** Throws TlsFileError if the files are missing, unreadable or do not match. */
   constructor(options: CredentialOptions) {
     this.options = options;
     const { certFile, log } = options;
@@ -80,22 +79,21 @@ export class Credentials {
     this.#loaded = this.#reloaded.value;
   }
 
-  /** What the files hold; another object once one was renewed. */
+  /** The current file contents. A renewal produces a new object. */
   get files(): TlsFiles {
     return this.#refresh();
   }
 
-  /** What is in force; another object once it was renewed. */
+  /** The current TLS context options. A renewal produces a new object. */
   get secrets(): SecureContextOptions {
     return this.#refresh().secrets;
   }
 
-  /** Where to say whom they keep out. */
   get log(): (text: string) => void {
     return this.options.log;
   }
 
-  /** Whether clients must show a certificate. */
+  /** Whether clients must present a certificate. */
   get asksClients(): boolean {
     return this.options.trustedCaFile !== undefined;
   }
@@ -109,7 +107,7 @@ export class Credentials {
     return this.options.isCertificateOptional === true;
   }
 
-  /** Whether a certificate is judged by its issuers too, which a resumed session does not have. */
+  /** Whether the checks need a certificate's issuers, which a resumed session does not have. */
   get needsChain(): boolean {
     return this.options.revokedFile !== undefined || this.options.member !== undefined;
   }
@@ -125,7 +123,7 @@ export class Credentials {
     return admin.certificates.some((ca) => isIssuedBy(leaf, ca));
   }
 
-  /** For one connection to a server, whose certificate must be for the host dialled. */
+  /** Options for one outgoing connection. The server's certificate must name the target host. */
   get dialling(): ConnectionOptions {
     return {
       ...this.secrets,
@@ -153,7 +151,7 @@ export class Credentials {
       : client;
   }
 
-  /** Why a member with the same settings refuses a connection from this one with that pair. */
+  /** Why a member with the same settings would refuse a connection that presents this pair. */
   objectionTo({ chain }: KeyPair): string | undefined {
     const certificate = chain[0]!.toLegacyObject();
     const fault = clientUsageFault(certificate);
@@ -165,7 +163,7 @@ export class Credentials {
     return this.#mayBeClient(certificate) ? `it does not name the host ${host}` : undefined;
   }
 
-  /** Why a verified certificate, with its issuers, is trusted no more. */
+  /** Why a verified certificate fails the revocation check, which also covers its issuers. */
   revocation(certificate: PeerCertificate): string | undefined {
     const { revoked } = this.#loaded;
     if (revoked === undefined) return undefined;
@@ -177,7 +175,7 @@ export class Credentials {
     return `${at === 0 ? about : `an issuer of ${about}`} is revoked (CERT_REVOKED)`;
   }
 
-  /** Why somebody with a certificate that is trusted may not come all the same. */
+  /** Why the allowed lists reject a trusted certificate. */
   refusal(certificate: PeerCertificate): string | undefined {
     const { allowedNames = [], allowedHosts = [] } = this.options;
     const name = commonNameOf(certificate) ?? '';
@@ -188,8 +186,8 @@ export class Credentials {
   }
 
   /**
-   * Whether a certificate that the peer port has verified is a member's whatever host it names: it
-   * has passed an allowed list, has this member's own key, or cannot be a client's.
+   * Whether a verified certificate is a member's regardless of the hosts it names: it has passed an
+   * allowed list, has this member's own key, or cannot be a client's.
    */
   isMember(certificate: PeerCertificate): boolean {
     if (this.#hasAllowedList) return true;
@@ -200,7 +198,7 @@ export class Credentials {
 
   #mayBeClient(certificate: PeerCertificate): boolean {
     const { own, client } = this.#loaded;
-    // Members that connect with their server certificate never present such a one.
+    // Members that connect with their server certificate never present a client-only one.
     if (client === undefined && !allows(certificate, 'serverAuth')) return true;
     const clients = this.options.member?.clients?.files;
     const clientCas = clients === undefined ? [] : casOf(clients);

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 
-/** What may still be under way when the other side learns that we are done. */
+/** How much the other side may still send after this side has ended the connection. */
 const LATE_BYTES_MAX = 1 << 20;
 const SILENCE_MS_MAX = 10_000;
 
 /**
- * Sends what is left, then closes. Closing at once could destroy an answer on its way, so that what
- * still comes in is thrown away for a while; whoever never stops is cut off.
+ * Sends what is left, then closes. Closing with unread input could reset the connection and lose a
+ * reply, so late input is read and discarded, up to a limit.
  */
 export function endSocket(socket: Socket): void {
   let late = 0;

@@ -1,13 +1,13 @@
-// TLS handshakes under way. They cost a stranger nothing, so they end in time, and give way.
+// Unfinished TLS handshakes cost an unauthenticated client nothing, so they are limited.
 import type { Socket } from 'node:net';
 import type { Server } from 'node:tls';
 
-/** From the connection on. Node's own limit starts again with every byte, and closes nothing. */
+/** Counted from the connect. Node.js's own timeout restarts with every byte and closes nothing. */
 const HANDSHAKE_MS_MAX = 10_000;
-/** So many of the oldest handshakes are compared when one has to give way. */
+/** How many of the oldest handshakes are candidates for eviction. */
 const CANDIDATES_MAX = 64;
 
-/** Is told of each TLS handshake twice: that it has begun, and how it ended. */
+/** Called twice for each TLS handshake: when it begins and when it ends. */
 export type OnHandshake = (step: 'begun' | 'done' | 'failed') => void;
 
 interface Handshake {
@@ -15,7 +15,7 @@ interface Handshake {
   abort(reason: string): void;
 }
 
-/** The handshakes of the ports that share a number of files. */
+/** The unfinished handshakes of ports that share a budget of file descriptors. */
 export class HandshakePool {
   /** Oldest first. */
   readonly #pending = new Set<Handshake>();
@@ -39,7 +39,7 @@ export class HandshakePool {
     else this.#byAddress.set(handshake.address, left);
   }
 
-  /** Ends an old handshake of the address that has the most. The only one is left alone. */
+  /** Evicts an old handshake of the address that has the most. Never evicts the only one. */
   makeRoom(): void {
     if (this.#pending.size < 2) return;
     let chosen: Handshake | undefined;
@@ -56,7 +56,7 @@ export class HandshakePool {
   }
 }
 
-/** Ends the handshakes that take too long, have to give way, or outlast the server. */
+/** Ends handshakes that time out, are evicted, or are unfinished when the server closes. */
 export function watchHandshakes(
   server: Server,
   poolOf: () => HandshakePool,
@@ -94,7 +94,7 @@ export function watchHandshakes(
     pool.add(handshake);
   });
   server.prependListener('secureConnection', (socket) => shaking.get(nameOf(socket))?.end('done'));
-  // Whoever closes a server ends the connections it was given, and waits for all.
+  // `close` waits for all sockets, but its caller can end only those that finished the handshake.
   const close = server.close.bind(server);
   server.close = (done) => {
     for (const { socket } of shaking.values()) socket.destroy();

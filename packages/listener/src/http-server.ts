@@ -3,7 +3,6 @@ import { createServer as createHttpsServer } from 'node:https';
 import type { Credentials } from './credentials.ts';
 import { type Admit, secure, tlsOptions } from './secure-server.ts';
 
-/** An HTTP server, over TLS when there are credentials. */
 export function createHttpServer(
   options: ServerOptions,
   credentials: Credentials | undefined,

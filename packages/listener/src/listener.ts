@@ -9,36 +9,34 @@ import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket
 import { trustUnixServer } from './trust.ts';
 
 export interface ListenOptions {
-  /** `host:port`, where port 0 takes a free one; or, without credentials, `unix://PATH`. */
+  /** `host:port` (port 0 picks a free one) or, without credentials, `unix://PATH`. */
   readonly address: string;
   /** The flag that sets the address, for errors. */
   readonly flag: string;
-  /** Left out: plain TCP. */
+  /** Omit for plain TCP. */
   readonly credentials?: Credentials | undefined;
   /** Application protocols that a TLS client may choose from, the preferred one first. */
   readonly protocols?: readonly string[];
   readonly onHandshake?: OnHandshake;
 }
 
-/** The port for TLS of a door that has a plain one as well. */
+/** The TLS port of an adapter that also has a plain port. */
 export interface SecureAddress {
   /** `host:port`; port 0 takes a free one. */
   readonly address: string;
   readonly credentials: Credentials;
 }
 
-/** A port that is listened on. */
 export interface Listener {
   /** 0 for a Unix socket. */
   readonly port: number;
-  /** As given, the port as chosen. */
+  /** The requested address, with the port that was actually bound. */
   readonly address: string;
-  /** Takes nothing new; done when the last connection is gone. */
+  /** Stops accepting connections. Calls `done` when the last one has closed. */
   close(done: () => void): void;
 }
 
-/** Listens for clients, over TLS when there are credentials. Fails with ADDRESS_IN_USE or
- * INVALID_OPTION. */
+/** Listens for clients, over TLS if configured. Fails with ADDRESS_IN_USE or INVALID_OPTION. */
 export function listen(
   options: ListenOptions,
   onSocket: (socket: Socket) => void,
@@ -50,9 +48,9 @@ export function listen(
 }
 
 /**
- * Connections that wait to be taken; Node lets 511. When a member goes, all of its clients come to
- * the others at once: those that find no room ask again after seconds, then after more, and
- * meanwhile their sessions end. Linux cuts it to `net.core.somaxconn`, 4096 by default.
+ * Size of the accept queue (Node.js's default is 511). When a member fails, all its clients
+ * reconnect at once. Those that do not fit retry after seconds, and their sessions may expire.
+ * Linux caps the value at `net.core.somaxconn`, 4096 by default.
  */
 const BACKLOG = 4096;
 
@@ -89,7 +87,7 @@ export function bind(
   else start();
 }
 
-/** An address as Node takes it, or what is wrong with it. */
+/** Parses an address into options for `server.listen`, or returns the error. */
 export function placeOf(
   address: string,
 ): { path: string } | { host: string; port: number } | Error {
@@ -105,10 +103,7 @@ export function placeOf(
   return isValid ? { host, port } : new Error('use HOST:PORT');
 }
 
-/**
- * Listens at several addresses as if they were one, whose address and port are the first one's.
- * When one of them cannot be had, none is.
- */
+/** Binds all addresses or none. The listener reports the first address and port. */
 export function listenAll(
   [first, ...others]: readonly (ListenOptions & { onSocket(socket: Socket): void })[],
   done: (error: LockstepError | undefined, listener?: Listener) => void,
@@ -136,11 +131,7 @@ function closeBoth(one: Listener, other: Listener, done: () => void): void {
   other.close(closed);
 }
 
-/**
- * A client whose machine or network went away says nothing, and one that only listens is sent
- * nothing: after so long a silence the kernel asks whether it is there, and closes when nobody
- * answers.
- */
+/** Idle time before TCP keep-alive probes. They detect a vanished client that is sent nothing. */
 const SILENCE_MS = 300_000;
 const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: SILENCE_MS };
 

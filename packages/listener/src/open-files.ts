@@ -2,17 +2,17 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 
 const DIRECTORY = '/proc/self/fd';
 
-/** Files that this process has open; undefined where the operating system does not tell. */
+/** The number of open file descriptors; undefined if the operating system does not report it. */
 export function openFiles(): number | undefined {
   try {
-    // Linux from 6.2 on knows the number; before that each of tens of thousands is looked at.
+    // Linux 6.2 and later report the count as the size. Older kernels need a slow listing.
     return statSync(DIRECTORY).size || readdirSync(DIRECTORY).length - 1;
   } catch {
     return undefined;
   }
 }
 
-/** Files that it may have open; without an end where nobody tells. */
+/** The limit on open file descriptors; infinite if the operating system does not report it. */
 export function openFilesMax(): number {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');

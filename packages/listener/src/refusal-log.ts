@@ -1,6 +1,6 @@
-/** The same reason is said once in this time; how often it came meanwhile is said with the next. */
+/** Each reason is logged once per interval. The next line reports the number of repeats. */
 const REPEAT_MS = 60_000;
-/** Whoever finds ever new ways of being refused fills no log. */
+/** Lines per window, so that a client cannot flood the log by varying the reason. */
 const LINES_MAX = 20;
 const LINES_WINDOW_MS = 10_000;
 const REASONS_MAX = 100;
@@ -10,7 +10,7 @@ interface Reason {
   times: number;
 }
 
-/** Who was refused and why, at a bounded rate: refused peers come again and again. */
+/** Logs refused connections at a bounded rate, because refused peers keep retrying. */
 export class RefusalLog {
   readonly #say: (text: string) => void;
   readonly #nowMs: () => number;

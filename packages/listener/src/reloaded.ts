@@ -12,7 +12,7 @@ export interface ReloadOptions<T> {
 /** Passwords or tokens that are all valid, and that may change at any time. */
 export type Secrets = Pick<Reloaded<readonly string[]>, 'value' | 'latest'>;
 
-/** What some files hold, read again when one of them has changed. */
+/** A value read from files, and read again when one of them changes. */
 export class Reloaded<T> {
   readonly #options: ReloadOptions<T>;
   #seen: string;
@@ -40,12 +40,12 @@ export class Reloaded<T> {
     return this.#value;
   }
 
-  /** The value as of the last look at the files. */
+  /** The last value read, without checking the files. */
   get latest(): T {
     return this.#value;
   }
 
-  /** A watch may miss files that are replaced by links. */
+  /** Uses `stat`, because a file watcher may miss files that are replaced through symlinks. */
   #look(): string {
     return this.#options.files.map(fingerprint).join(' ');
   }

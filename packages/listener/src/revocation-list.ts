@@ -1,5 +1,5 @@
 // OpenSSL's own check refuses everyone once a list is past its nextUpdate, or while any CA of the
-// chain has no list. As in etcd, the file is the operator's word: it refuses what it lists, only.
+// chain has no list. As in etcd, this check refuses only the certificates that the file lists.
 import type { X509Certificate } from 'node:crypto';
 import { comparableName, type Element, elementsOf, sequenceOf, TAG, timeOf } from './der.ts';
 import { isDer, pemBlocks } from './pem.ts';
@@ -64,7 +64,7 @@ export function isRevoked(certificate: X509Certificate, lists: readonly Revocati
     const [number, name] = [serialOf(serial), comparableName(issuer)];
     return lists.some((list) => list.issuer === name && list.serials.has(number));
   } catch {
-    // OpenSSL also takes certificates that are not strictly DER. Those cannot be cleared.
+    // OpenSSL accepts certificates that are not strict DER. They cannot be checked, so refuse them.
     return true;
   }
 }

@@ -9,7 +9,7 @@ import { openFilesMax } from './open-files.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { noteCertificate } from './trust.ts';
 
-/** Unfinished handshakes of a port that uses the member's own files, and their share of all. */
+/** Limits on unfinished handshakes of a non-client port: a count, and a share of descriptors. */
 const OWN_HANDSHAKES_MAX = 128;
 const OWN_HANDSHAKES_SHARE = 1 / 16;
 const TICKET_KEYS_BYTES = 48;
@@ -22,7 +22,7 @@ interface SecureHooks {
   readonly admit?: Admit | undefined;
 }
 
-/** Options with which a TLS server is made that `secure` then watches over. */
+/** Options for creating a TLS server that is then passed to `secure`. */
 export function tlsOptions(credentials: Credentials): TlsOptions {
   // A renegotiation could replace the certificate that was checked.
   const { SSL_OP_NO_RENEGOTIATION, SSL_OP_NO_TICKET } = constants;
@@ -34,10 +34,7 @@ export function tlsOptions(credentials: Credentials): TlsOptions {
   };
 }
 
-/**
- * Keeps a server at the newest certificate, turns away who is not allowed, and says who was. `log`
- * gets few lines, however many come.
- */
+/** Makes a server reload renewed certificates, refuse disallowed clients and log refusals. */
 export function secure<S extends Server>(
   server: S,
   credentials: Credentials,
@@ -70,17 +67,17 @@ export function secure<S extends Server>(
       return;
     }
     if (refusal !== undefined) refused(socket.remoteAddress, refusal);
-    // Nobody else listens to it, and an error without a listener ends the process.
+    // A refused socket can still emit an error, which would end the process without a listener.
     socket.on('error', () => {});
     socket.destroy();
   });
-  // An HTTPS server would tell it as an error of HTTP.
+  // An HTTPS server would report TLS errors as HTTP client errors.
   server.removeAllListeners('tlsClientError');
   server.on('tlsClientError', (error: Error & { reason?: string; code?: string }, socket) => {
-    // Of a certificate that is not trusted the library says only that the connection is gone.
+    // For an untrusted certificate, `error` reports only that the connection was closed.
     const { authorizationError, remoteAddress } = socket;
     socket.destroy();
-    // Whoever merely looks whether the port is open is none to speak of.
+    // Do not log health checks that only test whether the port is open.
     if (!authorizationError && error.code === 'ECONNRESET') return;
     refused(remoteAddress, String(authorizationError ?? error.reason ?? error.message));
   });
@@ -104,15 +101,16 @@ function followRenewals(server: Server, credentials: Credentials): void {
   });
 }
 
-/** A Node.js server drops the option `allowPartialTrustChain`, and takes no ready context. */
+/** A Node.js server ignores `allowPartialTrustChain`, and does not accept a prepared context. */
 function trustIntermediates(server: Server): void {
   const { _sharedCreds } = server as Server & { _sharedCreds?: SecureContext };
   _sharedCreds?.context.setAllowPartialTrustChain?.();
 }
 
 /**
- * OpenSSL does not look at the certificates of a session that it resumes. So all tickets end when
- * the first certificate behind one does. The result notes a certificate; true: it has expired.
+ * OpenSSL does not check certificates when it resumes a session, so all tickets are invalidated
+ * when the first of their certificates expires. The returned function records a certificate, and
+ * returns true if it has expired.
  */
 function endSessionsAtExpiry(server: Server): (certificate: PeerCertificate) => boolean {
   let firstExpiryMs = Number.POSITIVE_INFINITY;

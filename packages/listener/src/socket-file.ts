@@ -1,7 +1,7 @@
 import { lstat, unlink } from 'node:fs';
 import { connect } from 'node:net';
 
-/** What the system keeps of a socket's path. Node would cut a longer one off without a word. */
+/** The system's limit on a socket path. Node.js would silently truncate a longer one. */
 export const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 
 /**
@@ -10,13 +10,13 @@ export const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
  */
 export function socketPathOf(address: string): string | undefined {
   const path = /^unix:\/\/(.+)$/.exec(address)?.[1];
-  // Node would take a bare number for a port.
+  // Node.js would treat a bare number as a port.
   return path === undefined || path.startsWith('/') ? path : `./${path}`;
 }
 
 /**
- * Removes the socket that a killed process has left. One that is listened on stays, as does any
- * other kind of file, and whatever cannot be removed: binding then says that the path is in use.
+ * Removes a socket file left by a killed process. Live sockets and other kinds of file stay. If the
+ * path is not freed, binding reports that it is in use.
  */
 export function removeStaleSocket(path: string, done: () => void): void {
   const probe = connect({ path }, () => {

@@ -11,11 +11,11 @@ export interface TlsPaths {
   /** Presented on outgoing connections, in place of `certFile`. */
   readonly clientCertFile?: string | undefined;
   readonly clientKeyFile?: string | undefined;
-  /** Who signs the certificates of the other side. Left out: clients are asked for none. */
+  /** The CAs that sign the other side's certificates. If omitted, clients need no certificate. */
   readonly trustedCaFile?: string | undefined;
   /** The CAs that issue admin certificates. They are trusted for clients too. */
   readonly adminCaFile?: string | undefined;
-  /** Certificates that are trusted no more, in PEM or DER. */
+  /** Certificate revocation lists, in PEM or DER. */
   readonly revokedFile?: string | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface TlsFiles {
   readonly trusted: Certificates | undefined;
   readonly admin: Certificates | undefined;
   readonly revoked: readonly RevocationList[] | undefined;
-  /** Of CA files, whose other certificates are used all the same. */
+  /** Problems in CA files. The valid certificates in those files are still used. */
   readonly problems: readonly TlsFileError[];
 }
 

@@ -27,7 +27,7 @@ export const ADMINISTRATION_REFUSED =
   'log in, or present an admin certificate; a local connection or any client certificate ' +
   'is enough only if the member has no admin token, --admin-ca-file or --admin-names';
 
-/** A missing address does not show a Unix socket: a TCP socket that was reset has none either. */
+/** A missing address does not imply a Unix socket: a TCP socket that was reset has none either. */
 const unixSockets = new WeakSet<Socket>();
 
 /** Trusts the clients of a server that listens on a Unix socket. */
