@@ -1,42 +1,46 @@
 import type { MemberId } from '@lockstep/model';
 import type { Handshake } from './handshake.ts';
 
-/** A member whose frames make no sense is not listened to for so long. */
+/** How long a member is refused after it sends a malformed frame. */
 const RESET_REST_MS = 1000;
 
-/** Why another member is refused although cluster and ids fit; undefined when it is welcome.
- * `isPeer`: it is one of those that `setPeers` named. */
+/**
+ * Returns why a member with the right cluster and ids is refused, or undefined to accept it.
+ * `isPeer` is true if `setPeers` named the member.
+ */
 export type Verify = (theirs: Handshake, isPeer: boolean) => string | undefined;
 
-/** What the mesh knows of the other side's place here when a handshake comes. */
+/** What the mesh knows about the other member when its handshake arrives. */
 export interface Standing {
-  /** `setPeers` named it. */
+  /** `setPeers` named the member. */
   readonly isPeer: boolean;
-  /** Its socket was opened by this side. */
+  /** This side opened the socket. */
   readonly dialled: boolean;
-  /** This side has a socket open to it, or tries its handshake, on the same channel. */
+  /** This side has an outgoing socket to the member on this channel, open or in its handshake. */
   readonly holdsOwn: boolean;
 }
 
-/** Decides which handshakes are good. */
+/** Decides which handshakes are accepted. */
 export class Admission {
   readonly #member: MemberId;
   readonly #verify: Verify;
-  /** Newest handshake of each member and channel in this life: older ones are replays, or come
-   * from a data directory that was set back. Kept beyond the peer: an address may change. */
+  /**
+   * The newest handshake of each member and channel. Older ones are replays, or come from a data
+   * directory that was rolled back. Entries outlive the peer, whose address may change.
+   */
   readonly #newest = new Map<string, Pick<Handshake, 'incarnation' | 'link'>>();
   readonly #restsUntilMs = new Map<MemberId, number>();
 
-  /** Without `verify` everybody that `setPeers` named is welcome, and nobody else. */
+  /** By default, accepts exactly the members that `setPeers` named. */
   constructor(member: MemberId, verify: Verify = unknownRefusal) {
     this.#member = member;
     this.#verify = verify;
   }
 
-  /** Undefined when the other side is welcome. */
+  /** Why the handshake is refused; undefined if it is accepted. */
   refusal(theirs: Handshake, { isPeer, dialled, holdsOwn }: Standing): string | undefined {
     const { member, incarnation, link } = theirs;
-    // A peer that went while its handshake was under way does not come back as a guest.
+    // A peer that was removed during its handshake must not return as a guest.
     const gone = dialled && !isPeer;
     const why = gone ? unknownRefusal(theirs, false) : this.#verify(theirs, isPeer);
     if (why !== undefined) return why;
@@ -48,8 +52,8 @@ export class Admission {
     if (incarnation < last) {
       return `incarnation ${incarnation} of member ${member} is older than ${last}`;
     }
-    // Of two links at a time that of the smaller id stays, else each side could end the other's.
-    // A new process proves that the present link is none any more.
+    // If both sides connect at once, keep the smaller id's connection, or each could close the
+    // other's. A new incarnation proves that the existing connection is dead.
     if (holdsOwn && !dialled && member > this.#member && incarnation === last) {
       return `member ${this.#member} already has an outgoing connection`;
     }
@@ -57,18 +61,17 @@ export class Admission {
     return 'a newer connection is open';
   }
 
-  /** A handshake is done. */
   settled({ member, channel, incarnation, link }: Handshake): void {
     this.#newest.set(`${member} ${channel}`, { incarnation, link });
   }
 
-  /** A guest is gone: what is remembered stays bounded. */
+  /** Call when a guest is removed, so that the maps stay bounded. */
   forget(member: MemberId): void {
     for (const channel of ['control', 'bulk']) this.#newest.delete(`${member} ${channel}`);
     this.#restsUntilMs.delete(member);
   }
 
-  /** How long that member is not listened to from now. */
+  /** How much longer the member is refused after a malformed frame. */
   restMs(member: MemberId): number {
     return Math.max(0, (this.#restsUntilMs.get(member) ?? 0) - performance.now());
   }
@@ -77,7 +80,7 @@ export class Admission {
     this.#restsUntilMs.set(member, performance.now() + RESET_REST_MS);
   }
 
-  /** Why a member that is linked must go: more may be known now than at its handshake. */
+  /** Checks a connected member again: more may be known now than at its handshake. */
   objection(theirs: Handshake, isPeer: boolean): string | undefined {
     return this.#verify(theirs, isPeer);
   }

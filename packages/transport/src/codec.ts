@@ -31,8 +31,8 @@ const Tag = {
 } as const;
 
 /**
- * One frame of everything said to one member in one turn: version byte, then the messages one
- * after another. Entry data is copied once, into the frame. The caller owns the result.
+ * Encodes one iteration's messages to one member: a version byte, then the messages in order. Entry
+ * data is copied once, into the frame. The caller owns the result.
  */
 export function encodeFrame(messages: readonly PeerMessage[]): Uint8Array {
   let sizeBytes = 1;
@@ -49,8 +49,8 @@ const SMALL_FRAME_BYTES = 2048;
 const smallFrames = new BinaryWriter(4 * SMALL_FRAME_BYTES);
 
 /**
- * Twin of the above. Byte fields are views on `frame`. Throws BinaryFormatError, and nothing else,
- * on malformed input: the link must then be closed.
+ * Byte fields of the result are views on `frame`. Malformed input throws only BinaryFormatError,
+ * and the caller must then close the peer connection.
  */
 export function decodeFrame(frame: Uint8Array): PeerMessage[] {
   const reader = new BinaryReader(frame);
@@ -162,7 +162,7 @@ function writeContext(writer: BinaryWriter, context: ReadContext): BinaryWriter 
   return writer.varint(context.member).varint(context.incarnation).varint(context.counter);
 }
 
-/** Entries of one request are consecutive: only the first index stands in the frame. */
+/** Entries of one request are consecutive, so their indexes follow from `prevIndex`. */
 function writeAppend(writer: BinaryWriter, m: AppendRequest): void {
   writeAddress(writer, Tag.Append, m).varint(m.prevIndex).varint(m.prevTerm);
   writer.varint(m.commit).varint(m.readRound).varint(m.entries.length);
@@ -185,7 +185,7 @@ function readMessage(reader: BinaryReader): PeerMessage {
   }
 }
 
-/** Each field by its name: to spread the address costs more than all the rest of such a message. */
+/** Lists each field: spreading the address would cost more than decoding the rest. */
 function readAddressed(reader: BinaryReader, tag: number): PeerMessage {
   const { from, to, term } = readAddress(reader);
   switch (tag) {

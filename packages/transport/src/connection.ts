@@ -9,14 +9,14 @@ const CLOSE_REFUSED = 4001;
 const HANDSHAKE_TIMEOUT_MS = 5000;
 
 export interface ConnectionEvents {
-  /** Undefined: welcome. Called once both sides agree on cluster and members. */
+  /** Returns a refusal, or undefined to accept. Called once cluster and member ids match. */
   verify(theirs: Handshake): string | undefined;
   /** The handshake is done; frames follow. */
   open(connection: Connection): void;
   frame(connection: Connection, frame: Uint8Array): void;
   /** A ping was answered. */
   roundTrip?(member: MemberId, seconds: number): void;
-  /** Exactly once, also when it never opened. */
+  /** Called exactly once, even if the connection never opened. */
   closed(connection: Connection, reason: string): void;
 }
 
@@ -31,11 +31,11 @@ export class Connection {
   #theirs: Handshake | undefined;
   #closed = false;
   #reason = '';
-  /** Something was heard since the last look of `checkAlive`. */
+  /** Whether anything was received since the last `checkAlive`. */
   #heard = true;
   #pingedMs = 0;
 
-  /** `socket` is open, and runs over `tcp`. The dialling side speaks first. */
+  /** `socket` must be open, and runs over `tcp`. The connecting side sends its handshake first. */
   constructor(
     socket: WebSocket,
     tcp: Socket,
@@ -65,7 +65,7 @@ export class Connection {
     if (dialled) this.#socket.send(encodeHandshake(own));
   }
 
-  /** What the other side said of itself; undefined before the handshake is done. */
+  /** The other side's handshake; undefined until it is accepted. */
   get theirs(): Handshake | undefined {
     return this.#theirs;
   }
@@ -74,16 +74,16 @@ export class Connection {
     return this.#socket.bufferedAmount;
   }
 
-  /** The frame is owned by the socket from here. */
+  /** Takes ownership of `frame`. */
   send(frame: Uint8Array): void {
     const socket = this.#socket;
-    // Without compression ws queues nothing of its own, so both ways keep their order.
+    // Without compression ws has no queue of its own, so frames on both paths stay in order.
     if (frame.length > SMALL_FRAME_BYTES_MAX || socket.readyState !== socket.OPEN)
       socket.send(frame);
     else this.tcp.write(smallFrame(frame, this.dialled));
   }
 
-  /** Ends a connection of which nothing was heard since the last call; asks for a sign of life. */
+  /** Ends the connection if nothing was received since the last call. Otherwise sends a ping. */
   checkAlive(): void {
     if (!this.#heard) {
       this.end('nothing heard');

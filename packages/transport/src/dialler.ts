@@ -7,7 +7,7 @@ const BACKOFF_FIRST_MS = 50;
 const BACKOFF_LAST_MS = 1000;
 const CONNECT_TIMEOUT_MS = 3000;
 
-/** No XOR between our own members: a zero mask lets ws send the caller's bytes as they are. */
+/** A zero mask lets ws send the caller's bytes without an XOR pass. */
 function zeroMask(mask: Buffer): void {
   mask.fill(0);
 }
@@ -16,12 +16,11 @@ export interface DiallerOptions {
   readonly address: string;
   readonly credentials: Credentials | undefined;
   readonly frameBytesMax: number;
-  /** How long to wait at least before the next attempt: the other side may dial first. */
+  /** Minimum delay before the next attempt, so that the other side can connect first. */
   patienceMs(): number;
-  /** Whether a link is missing; asked before each attempt. If not, the dialler rests until
-   * `missed`. */
+  /** Checked before each attempt. If false, attempts pause until `missed` is called. */
   isNeeded(): boolean;
-  /** An open socket; the dialler rests until `lost`. */
+  /** Receives the open socket. Attempts pause until `lost` is called. */
   opened(socket: WebSocket, tcp: Socket): void;
   failed(reason: string): void;
 }
@@ -42,23 +41,22 @@ export class Dialler {
     else this.missed();
   }
 
-  /** The socket handed over is in its handshake, or a link. */
+  /** Whether the socket passed to `opened` is still in its handshake or in use. */
   get holds(): boolean {
     return this.#handedOver;
   }
 
-  /** The handshake was done: the next loss is answered at once. */
   settled(): void {
     this.#backoffMs = BACKOFF_FIRST_MS;
   }
 
-  /** The socket handed over is gone: dials again after the back-off. */
+  /** Call when the socket passed to `opened` closes. Reconnects after the back-off. */
   lost(): void {
     this.#handedOver = false;
     this.missed();
   }
 
-  /** A link is missing, whoever had made it. */
+  /** Schedules an attempt. Call when the peer connection is lost, whichever side opened it. */
   missed(): void {
     if (this.#stopped || this.#timer !== undefined || this.#socket !== undefined) return;
     if (this.#handedOver) return;
@@ -97,7 +95,7 @@ export class Dialler {
     try {
       socket = this.#connect();
     } catch (error) {
-      // No address at all. Whoever let it in, it must cost a link and not the member.
+      // The address is malformed. That must fail the connection, not crash the member.
       this.#options.failed((error as Error).message);
       this.missed();
       return;
@@ -119,7 +117,7 @@ export class Dialler {
     socket.once('open', () => {
       if (this.#socket !== socket) return;
       this.#socket = undefined;
-      // The other side's link came first.
+      // The other side connected first.
       if (!this.#options.isNeeded()) {
         socket.terminate();
         return;

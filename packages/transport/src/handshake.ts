@@ -11,15 +11,14 @@ export interface Handshake {
   /** 64-bit cluster id as 16 hex digits. */
   readonly cluster: string;
   readonly member: MemberId;
-  /** Whom the sender believes to speak to. */
+  /** The member that the sender expects to reach. */
   readonly target: MemberId;
   readonly incarnation: Incarnation;
   /** UUID of the sender's data directory. */
   readonly dataDirectory: string;
-  /** Counts the sender's links, so that a delayed old connection cannot replace a newer one. */
+  /** Counts the sender's connections, so that a delayed old one cannot replace a newer one. */
   readonly link: number;
-  /** Feature levels at which the sender can take part. The first release does not say:
-   * it knows level 1. */
+  /** Feature levels that the sender supports. The first release omits them, meaning level 1. */
   readonly levels: FeatureLevels;
 }
 
@@ -33,14 +32,11 @@ const FIRST_LEVELS: FeatureLevels = { oldest: 1, newest: 1 };
 /** The caller owns the result. */
 export function encodeHandshake(h: Handshake): Uint8Array {
   const who = [h.cluster, h.member, h.target, h.incarnation, h.dataDirectory, h.link];
-  // Older software passes over what stands behind the link.
+  // Older releases ignore the fields after `link`.
   return packPlain([h.protocol, h.channel, ...who, h.levels.newest, h.levels.oldest]);
 }
 
-/**
- * Twin of the above. Throws BinaryFormatError when malformed. Of a different protocol version only
- * the version is read, since its other fields may be others.
- */
+/** Throws BinaryFormatError if malformed. For another protocol version, reads only the version. */
 export function decodeHandshake(bytes: Uint8Array): Handshake {
   const [protocol, channel, cluster, member, target, incarnation, dataDirectory, link, ...more] =
     unpackPlain(bytes);
@@ -71,10 +67,7 @@ function isNumber(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
-/**
- * Why the other side is refused, in words for its log and ours; undefined when it is welcome.
- * `own` is what this side says of itself.
- */
+/** Why the other side is refused, for both members' logs; undefined if it is accepted. */
 export function refusal(own: Handshake, theirs: Handshake): string | undefined {
   if (theirs.protocol !== own.protocol) {
     return `peer protocol ${theirs.protocol} is not ${own.protocol}: upgrade the older member`;

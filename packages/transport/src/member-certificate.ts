@@ -1,12 +1,12 @@
-// Whether the certificate of an incoming connection is a member's. Outgoing connections need no
-// such rule: TLS itself checks that the server's certificate names the host that was dialled.
+// Checks that an incoming connection's certificate is a member's. Outgoing connections need no such
+// rule: TLS itself checks that the server's certificate names the target host.
 import type { Socket } from 'node:net';
 import type { PeerCertificate } from 'node:tls';
 import { type Credentials, commonNameOf, namesAnyHost, namesHost } from '@lockstep/listener';
 import type { MemberId, PeerAddress } from '@lockstep/model';
 import { originOf } from './places.ts';
 
-/** For the other side. It fits into a close frame. */
+/** The refusal sent to the other side. It must fit into a WebSocket close frame. */
 export const NOT_A_MEMBER =
   "the certificate must name the member's host, or pass --peer-cert-allowed-cn or -hostname";
 
@@ -30,7 +30,7 @@ export class MemberCertificates {
     this.#refused = refused;
   }
 
-  /** Takes note of a verified certificate. False when it can be no member's, whatever it claims. */
+  /** Records a verified certificate. Returns false if it cannot belong to any member. */
   presented(socket: Socket, certificate: PeerCertificate, credentials: Credentials): boolean {
     if (credentials.isMember(certificate)) return true;
     this.#doubtful.set(socket, certificate);
@@ -40,8 +40,8 @@ export class MemberCertificates {
   }
 
   /**
-   * Whether the connection may speak for that member; a refusal is reported. For a member whose
-   * address is not known, or for none in particular, the host of any member will do.
+   * Whether the connection may act as `member`. Reports a refusal. If `member` is omitted or its
+   * address is unknown, the certificate may name the host of any member.
    */
   admits(socket: Socket, member?: MemberId): boolean {
     const certificate = this.#doubtful.get(socket);

@@ -23,22 +23,22 @@ import { limitConnections, originOf, Places } from './places.ts';
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 const ALIVE_CHECK_MS = 3000;
-/** A handshake takes some hundred bytes; whoever sends more before it is no member. */
+/** A handshake needs a few hundred bytes. A connection that sends far more is not a member's. */
 const HANDSHAKE_BYTES_MAX = 16 * 1024;
-/** Connections without a handshake at one time; each may stay for some seconds. */
+/** Limit on incoming connections without a handshake. Each may stay for a few seconds. */
 const STRANGERS_MAX = 64;
 const SOCKETS_MAX = 512;
-/** What one address gets of each: all members may run on one machine, or behind one address. */
+/** Limits per address. They are high because all members may share one machine or address. */
 const STRANGERS_MAX_EACH = 16;
 const SOCKETS_MAX_EACH = 256;
-/** Members linked that are not known here; more than join while one is away. */
+/** Limit on connected members that `setPeers` has not named, such as recently added ones. */
 const GUESTS_MAX = 16;
 const HTTP_LIMITS = {
   headersTimeout: 5000,
   requestTimeout: 5000,
   connectionsCheckingInterval: 1000,
 };
-/** An election timeout, unless told otherwise. */
+/** The default election timeout. */
 const DIAL_PATIENCE_MS = 1000;
 
 /** How a handshake ends when the peer is still starting, or both sides connected at once. */
@@ -46,51 +46,48 @@ const HARMLESS =
   /disconnected \(1006\)$|ECONNRESET|EPIPE|already has an outgoing connection|newer connection is/;
 
 export interface MeshOptions {
-  /** `host:port` to listen on; port 0 takes a free one. */
+  /** `host:port` to listen on; port 0 picks a free one. */
   readonly listen: string;
   /** Flag named in the error when the address is in use. */
   readonly listenFlag?: string;
-  /** With which members know each other, as listeners and as diallers; left out: not at all. */
+  /** TLS for incoming and outgoing connections. Without it, members are not authenticated. */
   readonly credentials?: Credentials | undefined;
   readonly cluster: string;
   readonly member: MemberId;
   readonly incarnation: Incarnation;
   readonly dataDirectory: string;
-  /** Feature levels at which this software can take part; left out: the first. */
+  /** Feature levels that this release supports. Default: level 1 only. */
   readonly levels?: FeatureLevels;
-  /** Says also which members that `setPeers` does not name may link themselves all the same: those
-   * that joined while this one was away. Left out: none. */
+  /** Can also accept guests: members that joined while this one was down. Default: no guests. */
   readonly verify?: Verify;
-  /** How long a member with a smaller id is left to dial before this one does. */
+  /** How long to wait for a member with a smaller id to connect first. */
   readonly dialPatienceMs?: number;
-  /** Links made and lost, in words. */
+  /** Receives a line when a peer connection opens or closes. */
   readonly log?: (text: string) => void;
-  /** Who was refused, by this member or the other, and why, at a bounded rate; left out: told to
-   * `log`. */
+  /** Receives refusals by either side, at a bounded rate. Default: `log`. */
   readonly refused?: (text: string) => void;
-  /** How the log names a member. Left out: by its id. */
+  /** A member's name in the log. Default: its id. */
   readonly nameOf?: (member: MemberId) => string | undefined;
-  /** Answers GET /members, so that a member that joins can ask who is who. */
+  /** The body of GET /members, from which a joining member learns the membership. */
   readonly describe?: () => unknown;
-  /** The body of the 403 for an asker whose certificate is not a known member's. */
+  /** The body of the 403 for a caller whose certificate is not a known member's. */
   readonly describeToStranger?: (refusal: string) => unknown;
-  /** Where members are known to be, besides what `setPeers` says. A certificate that may be a
-   * client's must name such a host. */
+  /** Member addresses beyond those of `setPeers`, for the host check of certificates. */
   readonly addresses?: () => readonly PeerAddress[];
   readonly unsentBytesMax?: number;
   readonly traffic?: PeerTraffic;
 }
 
-/** The Network of production: one WebSocket per pair of members, and one more for bulk. */
+/** The production Network: each pair of members has a control and a bulk WebSocket. */
 export interface Mesh extends Network {
-  /** `host:port` really listened on. */
+  /** The `host:port` that was actually bound. */
   readonly address: string;
 }
 
 /**
- * Opens the peer listener. Fails with ADDRESS_IN_USE (naming the flag) or INVALID_OPTION.
- * Of two members the one with the smaller id dials, so that a pair has exactly one link. The other
- * dials when that brought no link for a while: the smaller one may not know it yet.
+ * Opens the peer listener. Fails with ADDRESS_IN_USE (naming the flag) or INVALID_OPTION. The
+ * member with the smaller id connects, so that a pair has one connection per channel. The other
+ * member connects only after a delay, in case the first does not know it yet.
  */
 export function openMesh(
   options: MeshOptions,
@@ -112,7 +109,7 @@ class WebSocketMesh implements Mesh {
   #handler: NetworkHandler | undefined;
   #aliveTimer: NodeJS.Timeout | undefined;
   #links = 0;
-  /** Of incoming connections without a handshake. */
+  /** Limits incoming connections that have not finished the handshake. */
   readonly #strangers = new Places(STRANGERS_MAX, STRANGERS_MAX_EACH);
   #address = '';
   #closed = false;
@@ -154,7 +151,7 @@ class WebSocketMesh implements Mesh {
       maxPayload: FRAME_BYTES_MAX,
     });
     this.#sockets.on('connection', (socket, request) => this.#accept(socket, request.socket));
-    // Reported by the HTTP server as well, where `listen` looks at it.
+    // The HTTP server emits the same error, and `listen` handles it there.
     this.#sockets.on('error', () => {});
   }
 
@@ -238,8 +235,6 @@ class WebSocketMesh implements Mesh {
     this.#server.closeAllConnections();
   }
 
-  // ---- connections --------------------------------------------------------------------------
-
   #log(text: string): void {
     this.#options.log?.(text);
   }
@@ -284,7 +279,7 @@ class WebSocketMesh implements Mesh {
         failed: (reason) => {
           if (channel === 'control')
             this.#options.traffic?.connectionFailed?.(peer.id, address, reason);
-          // The same reason, again and again, is said once.
+          // Do not log the same reason twice in a row.
           if (channel === 'control' && reason !== said) {
             this.#log(`${this.#nameOf(peer.id)} at ${address}: ${reason}`);
           }
@@ -296,7 +291,7 @@ class WebSocketMesh implements Mesh {
   }
 
   #accept(socket: WebSocket, tcp: Socket): void {
-    // Also who is turned away may have sent nonsense; without a listener that ends the process.
+    // A refused socket can still emit an error, which would end the process without a listener.
     socket.on('error', () => {});
     if (this.#handler === undefined || this.#closed) {
       socket.terminate();
@@ -426,7 +421,7 @@ class WebSocketMesh implements Mesh {
     this.#handler?.linkDown(info);
   }
 
-  /** It may be gone, or this member has learnt since that it is none of the cluster any more. */
+  /** Removes a guest that has disconnected, or that is now known not to belong to the cluster. */
   #reviewGuest(peer: Peer): void {
     const theirs = (peer.connections.control ?? peer.connections.bulk)?.theirs;
     if (theirs !== undefined && this.#admission.objection(theirs, false) === undefined) return;
@@ -434,7 +429,7 @@ class WebSocketMesh implements Mesh {
     this.#admission.forget(peer.id);
   }
 
-  /** It may have come before this member knew to which data directory its id is bound. */
+  /** The peer may have connected before this member knew the data directory bound to its id. */
   #reviewPeer(peer: Peer): void {
     for (const connection of Object.values(peer.connections)) {
       const why = connection.theirs && this.#admission.objection(connection.theirs, true);
@@ -442,7 +437,7 @@ class WebSocketMesh implements Mesh {
     }
   }
 
-  /** It may have come before this member knew its address. */
+  /** The peer may have connected before this member knew its address. */
   #reviewCertificates({ connections }: Peer): void {
     for (const connection of Object.values(connections)) {
       const why = connection.theirs && this.#certificateRefusal(connection.tcp, connection.theirs);

@@ -10,7 +10,7 @@ import type { LookupFunction } from 'node:net';
 
 /** After this time without an answer, the addresses of the name's last lookup are used. */
 const PATIENCE_MS = 500;
-/** A child takes new lookups for this long, so a connected cluster has no child. */
+/** A child accepts new lookups only for this long, so a fully connected cluster has no child. */
 const CHILD_LIFE_MS = 30_000;
 /** libuv uses half of its threads for lookups. Each name has at most one lookup under way. */
 const CHILD_THREADS = 64;
@@ -91,7 +91,7 @@ async function refresh(name: string): Promise<LookupAddress[]> {
     if (lastKnown.size < NAMES_MAX || lastKnown.has(name)) lastKnown.set(name, addresses);
     return addresses;
   } catch (error) {
-    // Only this code says that the name is gone. The others say that DNS is failing.
+    // Only ENOTFOUND means that the name is gone. Other codes mean that DNS is failing.
     if ((error as NodeJS.ErrnoException).code === 'ENOTFOUND') lastKnown.delete(name);
     return lastKnown.get(name) ?? Promise.reject(error);
   } finally {

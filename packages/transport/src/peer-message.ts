@@ -1,10 +1,7 @@
 import type { Incarnation, Index, MemberId, RenewalGroup, Run, Sequence } from '@lockstep/model';
 import type { Message, SnapshotMeta } from '@lockstep/raft';
 
-/**
- * Everything one member says to another. Who says it is proved by the link's handshake; raft
- * messages name sender and receiver themselves.
- */
+/** The handshake identifies the sender. Raft messages also name their sender and receiver. */
 export type PeerMessage =
   | Message
   | Forward
@@ -16,55 +13,55 @@ export type PeerMessage =
   | StateHash
   | SnapshotMessage;
 
-/** Commands of a member on their way to the leader. */
+/** Commands that a member forwards to the leader. */
 export interface Forward {
   readonly kind: 'forward';
   readonly run: Run;
 }
 
-/** The run was not taken: not leading, or numbers are missing before it. */
+/** The run was refused: the receiver is not the leader, or earlier commands are missing. */
 export interface ForwardRefused {
   readonly kind: 'forward-refused';
   readonly incarnation: Incarnation;
-  /** Number that the leader wants next; 0 when the receiver does not lead. */
+  /** The sequence number that the leader expects next; 0 if the sender is not the leader. */
   readonly expected: Sequence;
 }
 
-/** Keep-alives on their way to the leader; answered by their place in the log. */
+/** Lease renewals forwarded to the leader. Their appearance in the log confirms them. */
 export interface Renew {
   readonly kind: 'renew';
   readonly group: RenewalGroup;
 }
 
 /**
- * Goes with every heartbeat and its answer. `stamp` is the sender's monotonic clock; the receiver
- * echoes it, which tells the sender how recently it was heard. `wallMs` feeds the median.
+ * Sent with every heartbeat and its response. The receiver echoes `stampMs`, the sender's monotonic
+ * clock, so the sender learns how recently it was heard. `wallMs` feeds the median.
  */
 export interface ClockSample {
   readonly kind: 'clock';
   readonly wallMs: number;
   readonly stampMs: number;
-  /** Newest stamp received from the addressee on this link; −1 when there is none. */
+  /** The newest stamp received on this peer connection; −1 if there is none. */
   readonly echoMs: number;
-  /** True while the sender leads and has itself heard a majority within an election timeout. */
+  /** True if the sender is the leader and has heard from a majority within an election timeout. */
   readonly quorum: boolean;
 }
 
-/** The leader's present times, before the read-index answers of the same frame. */
+/** The leader's current clocks. Precedes the read index responses in the same frame. */
 export interface LeaderTimes {
   readonly kind: 'times';
   readonly clusterMs: number;
   readonly wallMs: number;
 }
 
-/** A small message between the same doors of two members; best effort. */
+/** A small best-effort message from an adapter to the same adapter on another member. */
 export interface Gossip {
   readonly kind: 'gossip';
   readonly door: string;
   readonly payload: Uint8Array;
 }
 
-/** Sample for the leader: the sender's state hash behind entry `index`. */
+/** The sender's state hash after applying entry `index`, for the leader to compare. */
 export interface StateHash {
   readonly kind: 'state-hash';
   readonly index: Index;
@@ -80,10 +77,10 @@ export type SnapshotMessage =
   | SnapshotFailed
   | SnapshotRequest;
 
-/** Opens a stream of image records on the bulk channel. */
+/** Opens a stream of checkpoint records on the bulk channel. */
 export interface SnapshotBegin {
   readonly kind: 'snapshot-begin';
-  /** Names the stream; grows with each stream of that sender. */
+  /** Identifies the stream. It increases with each stream of the sender. */
   readonly stream: number;
   readonly meta: SnapshotMeta;
 }
@@ -91,14 +88,14 @@ export interface SnapshotBegin {
 export interface SnapshotChunk {
   readonly kind: 'snapshot-chunk';
   readonly stream: number;
-  /** 1, 2, 3 … */
+  /** Counts from 1. */
   readonly number: number;
   /** CRC-32 of `bytes`. */
   readonly crc: number;
   readonly bytes: Uint8Array;
 }
 
-/** All chunks up to `number` are written by the receiver; the sender may send more. */
+/** The receiver has written all chunks up to `number`, so the sender may send more. */
 export interface SnapshotAck {
   readonly kind: 'snapshot-ack';
   readonly stream: number;
@@ -113,21 +110,21 @@ export interface SnapshotEnd {
   readonly crc: number;
 }
 
-/** The receiver has verified and switched to the state of the stream. */
+/** The receiver has verified and installed the snapshot. */
 export interface SnapshotInstalled {
   readonly kind: 'snapshot-installed';
   readonly stream: number;
   readonly index: number;
 }
 
-/** Either side gives the stream up. */
+/** Either side aborts the stream. */
 export interface SnapshotFailed {
   readonly kind: 'snapshot-failed';
   readonly stream: number;
   readonly reason: string;
 }
 
-/** A member whose image is damaged asks the leader for one. */
+/** A member whose checkpoint is damaged asks the leader for a snapshot. */
 export interface SnapshotRequest {
   readonly kind: 'snapshot-request';
   readonly from: MemberId;

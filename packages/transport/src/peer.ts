@@ -4,31 +4,30 @@ import type { Dialler } from './dialler.ts';
 
 export type Channel = 'control' | 'bulk';
 
-/** Another member as the mesh sees it. */
 export interface Peer {
   readonly id: MemberId;
-  /** Undefined: a guest, which `setPeers` does not name; it is here as long as it is linked. */
+  /** Undefined for a guest: a connected member that `setPeers` has not named. */
   readonly address: string | undefined;
   readonly diallers: Partial<Record<Channel, Dialler>>;
   readonly connections: Partial<Record<Channel, Connection>>;
-  /** Present while the control link is up. */
+  /** Present while the control connection is up. */
   info: LinkInfo | undefined;
 }
 
-/** What links a guest already links the peer that it becomes. */
+/** A guest that becomes a peer keeps its connections. */
 export function newPeer(id: MemberId, address?: string, guest?: Peer): Peer {
   const { connections, info } = guest ?? { connections: {}, info: undefined };
   return { id, address, diallers: {}, connections, info };
 }
 
-/** Told what goes to and comes from the other members, for metrics. */
+/** Observes peer traffic, for metrics. */
 export interface PeerTraffic {
   /** An attempt to connect failed before the handshake, for example on a certificate. */
   connectionFailed?(peer: MemberId, address: string, reason: string): void;
   /** An incoming connection had a trusted certificate that is not a member's. */
   certificateRefused?(cause: string, remedy: string): void;
   connected?(peer: MemberId): void;
-  /** `taken`: false when there was no link, or too much waits on it. */
+  /** `taken` is false if there was no connection, or its send buffer was full. */
   sent(member: MemberId, bytes: number, taken: boolean): void;
   received(member: MemberId, bytes: number): void;
   roundTrip(member: MemberId, seconds: number): void;

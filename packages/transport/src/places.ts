@@ -1,9 +1,6 @@
 import type { Server, Socket } from 'node:net';
 
-/**
- * Counts who is there, by address. One address gets a share of all places only, so that a stranger
- * who fills his leaves the others free.
- */
+/** Limits open connections per IP address, so that one client cannot use them all. */
 export class Places {
   readonly #total: number;
   readonly #share: number;
@@ -15,7 +12,7 @@ export class Places {
     this.#share = share;
   }
 
-  /** Takes a place; undefined when there is none for that address. */
+  /** Reserves a slot. Returns undefined if the total or the address's share is used up. */
   take(address: string): { leave(): void } | undefined {
     const taken = this.#taken.get(address) ?? 0;
     if (this.#count >= this.#total || taken >= this.#share) return undefined;
@@ -32,7 +29,7 @@ export class Places {
   }
 }
 
-/** Ends connections for which there is no place. */
+/** Closes connections that exceed the limits. */
 export function limitConnections(
   server: Server,
   places: Places,
@@ -49,7 +46,7 @@ export function limitConnections(
   });
 }
 
-/** Without the port: each attempt has another. */
+/** Omits the port, which differs with each attempt. */
 export function originOf(socket: Socket): string {
   return socket.remoteAddress ?? 'an incoming connection';
 }

@@ -15,8 +15,8 @@ export function packPlain(value: readonly Plain[]): Uint8Array {
 }
 
 /**
- * Twin of the above; bytes are views on the input. Throws BinaryFormatError on anything that
- * `packPlain` does not write: the decoder behind would allocate what a length field claims.
+ * Bytes in the result are views on the input. Throws BinaryFormatError on anything that `packPlain`
+ * does not write, because msgpackr would allocate whatever a length field claims.
  */
 export function unpackPlain(bytes: Uint8Array): readonly Plain[] {
   const end = skipValue(bytes, 0, 0);
@@ -28,7 +28,7 @@ export function unpackPlain(bytes: Uint8Array): readonly Plain[] {
 
 const DEPTH_MAX = 4;
 
-/** Offset behind the value at `at`. */
+/** The offset just after the value at `at`. */
 function skipValue(bytes: Uint8Array, at: number, depth: number): number {
   const tag = byteAt(bytes, at);
   if (tag <= 0x7f || tag >= 0xe0 || tag === 0xc2 || tag === 0xc3) return at + 1;

@@ -55,8 +55,8 @@ export function rareToPlain(message: PeerMessage): readonly Plain[] | undefined 
 }
 
 /**
- * Twin of the above. Throws BinaryFormatError when a field is missing or of another type. Fields
- * behind those known here were added by newer software and are passed over.
+ * Throws BinaryFormatError if a field is missing or has the wrong type. Ignores extra trailing
+ * fields, which a newer release may add.
  */
 export function rareFromPlain(plain: readonly Plain[]): PeerMessage {
   const fields = new Fields(plain);
@@ -132,7 +132,7 @@ function configurationToPlain(configuration: Configuration): Plain {
   return [[...voters], [...votersOutgoing], [...learners], [...learnersNext], autoLeave];
 }
 
-/** Takes the fields of a message one after another and checks the type of each. */
+/** Reads the fields of a message in order and checks the type of each. */
 class Fields {
   readonly #plain: readonly Plain[];
   #at = 0;

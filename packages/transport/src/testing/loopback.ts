@@ -13,8 +13,8 @@ type Channel = 'control' | 'bulk';
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Networks of members in one process: the twin of the mesh, over a Scheduler. Frames are delivered
- * in the order sent, one posted call-back each. `cut` and `heal` make partitions for tests.
+ * In-memory implementation of the mesh, over a Scheduler. Frames are delivered in the order sent,
+ * each in its own posted callback. Tests create partitions with `cut` and `heal`.
  */
 export class LoopbackHub {
   readonly #scheduler: Scheduler;
@@ -27,8 +27,8 @@ export class LoopbackHub {
   }
 
   /**
-   * The network of one process life of a member; replaces that of a former life. `admits`: which
-   * members that `setPeers` does not name may link themselves all the same.
+   * Creates the network of one incarnation of a member, replacing that of the previous one.
+   * `admits` says which members may connect although `setPeers` has not named them.
    */
   join(member: MemberId, incarnation: Incarnation, admits: Admits = () => false): Network {
     this.#networks.get(member)?.leave();
@@ -37,7 +37,7 @@ export class LoopbackHub {
     return network;
   }
 
-  /** Breaks the link between two members; frames on their way are lost. */
+  /** Partitions two members. Frames in flight are lost. */
   cut(a: MemberId, b: MemberId): void {
     this.#cuts.add(pairOf(a, b));
     this.#networks.get(a)?.drop(b);
@@ -49,7 +49,7 @@ export class LoopbackHub {
     this.#networks.get(b)?.connect();
   }
 
-  /** The other end, when one wants the link, the other does or admits it, and nothing cuts it. */
+  /** The network of `to`, if `from` wants a connection, `to` accepts it, and they are not cut. */
   reach(from: LoopbackNetwork, to: MemberId): LoopbackNetwork | undefined {
     const other = this.#networks.get(to);
     if (other === undefined || this.#cuts.has(pairOf(from.member, to))) return undefined;
@@ -77,7 +77,6 @@ interface LoopbackLink {
   unsentBytes: number;
 }
 
-/** One member's end; made by `LoopbackHub.join`. */
 export class LoopbackNetwork implements Network {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
@@ -145,12 +144,11 @@ export class LoopbackNetwork implements Network {
     return this.#handler !== undefined && this.#peers.has(peer);
   }
 
-  /** Also without wanting it. */
   accepts(peer: MemberId): boolean {
     return this.wants(peer) || (this.#handler !== undefined && this.#admits(peer));
   }
 
-  /** Makes every link that this side wants and the other accepts. */
+  /** Opens every connection that this side wants and the other accepts. */
   connect(): void {
     for (const peer of this.#peers) {
       if (this.#links.has(peer)) continue;
@@ -168,7 +166,6 @@ export class LoopbackNetwork implements Network {
     this.#scheduler.post(() => this.#handler?.linkUp(info));
   }
 
-  /** Ends the link to a peer at both sides. */
   drop(peer: MemberId): void {
     const link = this.#links.get(peer);
     if (link === undefined) return;
@@ -188,7 +185,7 @@ export class LoopbackNetwork implements Network {
     if (link !== undefined) this.#handler?.frame(link.info, frame, channel);
   }
 
-  /** The process is gone: the others lose their links, nothing more is delivered here. */
+  /** Simulates a process exit: peers lose their connections, and nothing more is delivered. */
   leave(): void {
     this.#handler = undefined;
     for (const peer of [...this.#links.keys()]) this.drop(peer);
