@@ -13,7 +13,7 @@ export interface PreparedCall {
   readonly values: LuaValue[];
 }
 
-/** Compiles a call to all its results. */
+/** Compiles a call that returns all its results. */
 export function compileCall(c: Compiler, tree: CallExpression): EvaluateMany {
   const { site } = tree;
   const args = c.list(tree.args);
@@ -57,7 +57,7 @@ function compileMethod(
   };
 }
 
-/** Compiles everything of a call but the call itself; `frame.site` is left at it. */
+/** Compiles the evaluation of callee and arguments. The code leaves `frame.site` at the call. */
 export function compilePrepare(c: Compiler, tree: CallExpression): (frame: Frame) => PreparedCall {
   const { site, method } = tree;
   const args = c.list(tree.args);
@@ -82,8 +82,8 @@ export function compilePrepare(c: Compiler, tree: CallExpression): (frame: Frame
 }
 
 /**
- * Compiles `return f(…)`. A Lua callee is left to whoever called this function, so that its
- * frame is gone first; a library function runs here, where it still has a line number.
+ * Compiles `return f(…)`. A Lua callee runs after this frame is popped. A library function runs
+ * here, so that its errors still have a line number.
  */
 export function compileTailCall(c: Compiler, tree: CallExpression): Execute {
   const prepare = compilePrepare(c, tree);

@@ -12,10 +12,9 @@ import type { Compiler } from './compiler.ts';
 import { mayYield, replaceChildren } from './suspension.ts';
 
 /**
- * Code for use inside coroutines. JavaScript can suspend a function only as a generator, which
- * is slow, so just the parts that contain a call become generators; the operands of any other
- * operation around a call are computed into temporaries, and the operation itself, like every
- * statement without a call, is the code the ordinary compiler makes.
+ * Compiles a block for use in a coroutine. JavaScript can suspend only generators, which are slow,
+ * so only the parts that contain a call become generators. Operands around a call are computed into
+ * temporaries, and everything else uses the ordinary compiler.
  */
 export function compileSuspendableBlock(c: Compiler, block: Block): Suspendable<Signal> {
   const steps = block.map((tree) => compileSuspendableStatement(c, tree));
@@ -77,7 +76,6 @@ function compileSuspendableStatement(c: Compiler, tree: Statement): Step<Signal>
   }
 }
 
-/** One value. */
 function compileOperand(c: Compiler, tree: Expression): Step<LuaValue> {
   if (!mayYield(tree)) return { direct: c.expression(tree) };
   if (tree.kind === 'call') {
@@ -99,7 +97,7 @@ function compileOperand(c: Compiler, tree: Expression): Step<LuaValue> {
   return suspend(withOperands(c, tree, (rest) => c.expression(rest)));
 }
 
-/** Computes the operands of `tree` into temporaries, then runs it without them. */
+/** Evaluates the operands of `tree` into temporaries, then runs the operation on those. */
 function withOperands<Tree extends Expression | Statement, T>(
   c: Compiler,
   tree: Tree,
@@ -177,7 +175,7 @@ function compileConditionLoop(
   const isWhile = tree.kind === 'while';
   return function* (frame) {
     for (let isFirst = true; ; isFirst = false) {
-      // A while tests before each turn, a repeat before each turn but the first.
+      // `while` tests before every iteration; `repeat` skips the first test.
       if (isWhile || !isFirst) {
         const value = test.direct === null ? yield* test.suspendable(frame) : test.direct(frame);
         if (isTruthy(value) !== isWhile) return undefined;

@@ -16,10 +16,10 @@ import type { Expression, FunctionTree, TableExpression } from '../syntax/syntax
 import { compileBinary, compileUnary } from './compile-operator.ts';
 import { type Compiler, describe, isMultiple } from './compiler.ts';
 
-// Stack the compiler takes for each level of a function's tree, in the units of LuaState.
+// Stack that the compiler needs per level of a function's tree, in LuaState's depth units.
 const COMPILE_DEPTH = 3;
 
-// What a table or closure takes of the collector when it is kept, beside its allocation.
+// Garbage collection cost of a retained table or closure, in addition to its allocation.
 const OBJECT_STEPS = 24;
 
 const NO_VALUES: LuaValue[] = [];
@@ -112,7 +112,7 @@ export function compileVarargs(): EvaluateMany {
   };
 }
 
-/** Adds the cost of looking up a name that the source spells out, if it is a long one. */
+/** Adds the cost of looking up a long name that appears literally in the source. */
 export function payingForName(name: string, evaluate: Evaluate): Evaluate {
   if (name.length <= CHEAP_STRING) return evaluate;
   return (frame) => {
@@ -210,7 +210,7 @@ function compileMixedTable(c: Compiler, { fields, site }: TableExpression): Eval
   };
 }
 
-// Positional values come after keyed ones of the same key, as in C Lua's bulk store.
+// A positional value overrides a keyed one with the same index, as in C Lua.
 function placePositional(table: LuaTable, values: LuaValue[]): void {
   if (values.length === 0) return;
   for (const [i] of values.entries()) table.set(i + 1, undefined);
@@ -218,7 +218,7 @@ function placePositional(table: LuaTable, values: LuaValue[]): void {
   table.absorb();
 }
 
-/** Compiles the making of a closure; the function's own code is compiled on first use. */
+/** Compiles the creation of a closure. The function's body is compiled on first use. */
 export function compileFunction(c: Compiler, tree: FunctionTree): (frame: Frame) => LuaClosure {
   const sources = tree.upvalues.map((source) =>
     source.from === 'local' ? source.variable.slot : -1 - source.index,
@@ -227,7 +227,7 @@ export function compileFunction(c: Compiler, tree: FunctionTree): (frame: Frame)
   const site = { line: tree.line };
   const compileDepth = tree.height * COMPILE_DEPTH;
   return (frame) => {
-    // Checked on every run, compiled or not: whether it fits must not depend on the cache.
+    // Check even if already compiled: a stack overflow must not depend on the cache.
     frame.site = site;
     frame.state.enter(compileDepth);
     frame.state.depth -= compileDepth;
@@ -245,10 +245,10 @@ export function compileFunction(c: Compiler, tree: FunctionTree): (frame: Frame)
   };
 }
 
-/** For each variable of a list: names that are declared are no nodes of the tree. */
+/** Cost per variable in a list. Declared names are not tree nodes, so `weight` omits them. */
 export const STORE_STEPS = 3;
 
-/** Stores into a variable slot, making its cell when closures share it. */
+/** Stores into a variable's slot, in a new cell if closures capture the variable. */
 export function storeVariable(variable: {
   readonly slot: number;
   readonly captured: boolean;

@@ -10,12 +10,12 @@ type Loop = Extract<Statement, { kind: 'while' | 'repeat' | 'numeric-for' | 'gen
 type NumericFor = Extract<Statement, { kind: 'numeric-for' }>;
 type GenericFor = Extract<Statement, { kind: 'generic-for' }>;
 
-// Setting a for loop up, however few its turns.
+// Cost of setting up a for loop, however few iterations it has.
 const FOR_STEPS = 40;
-// The arguments and results of an iterator.
+// Cost per iteration of passing an iterator's arguments and results.
 const TURN_STEPS = 6;
 
-/** Compiles a loop; every turn is charged the weight of its body. */
+/** Every iteration is charged the weight of the loop's body. */
 export function compileLoop(c: Compiler, tree: Loop): Execute {
   switch (tree.kind) {
     case 'while': {

@@ -178,7 +178,6 @@ function slowArithmetic(tree: Binary): Slow {
   return (state, event, a, b) => arithmetic(state, event, a, b, leftName, rightName);
 }
 
-/** Compiles `-x`, `not x` and `#x`. */
 export function compileUnary(c: Compiler, tree: Unary): Evaluate {
   const operand = c.expression(tree.operand);
   const name = describe(tree.operand);

@@ -35,7 +35,6 @@ export function compileBlock(c: Compiler, block: Block): Execute {
   }
 }
 
-/** Compiles one statement. */
 export function compileStatement(c: Compiler, tree: Statement): Execute {
   switch (tree.kind) {
     case 'local':
@@ -54,7 +53,7 @@ export function compileStatement(c: Compiler, tree: Statement): Execute {
       const store = storeVariable(tree.variable);
       const { slot, captured } = tree.variable;
       return (frame) => {
-        // The cell comes first: the function refers to itself through it.
+        // Create the cell first: the function refers to itself through it.
         store(frame, undefined);
         const closure = make(frame);
         if (captured) (frame.slots[slot] as Cell).value = closure;

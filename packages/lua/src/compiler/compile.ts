@@ -14,7 +14,7 @@ import { compileExpression, compileList, compileVarargs } from './compile-expres
 import { compileBlock } from './compile-statement.ts';
 import type { Compiler } from './compiler.ts';
 
-// What a call itself takes of the host's stack besides its syntax tree.
+// Host stack that a call needs in addition to the height of its syntax tree.
 const CALL_HEIGHT = 4;
 
 class ClosureCompiler implements Compiler {
@@ -64,7 +64,7 @@ class ClosureCompiler implements Compiler {
   }
 }
 
-/** Compiles a function tree to closures; the proto holds nothing of any run. */
+/** Compiles a function tree to closures. The proto holds no per-run state. */
 export function compileTree(tree: FunctionTree): Proto {
   return new ClosureCompiler().proto(tree);
 }

@@ -1,9 +1,9 @@
 import type { Evaluate, EvaluateMany, Execute, Proto } from '../runtime/closure.ts';
 import type { Block, Expression, FunctionTree } from '../syntax/syntax-tree.ts';
 
-/** The parts of the compiler as each of its files sees the others. */
+/** The interface through which the compiler's files call each other. */
 export interface Compiler {
-  /** One value; a call or `...` is cut to its first. */
+  /** One value: a call or `...` is truncated to its first. */
   expression(tree: Expression): Evaluate;
   /** All values of a call or `...`; one value of anything else. The array may be shared. */
   many(tree: Expression): EvaluateMany;

@@ -1,10 +1,10 @@
 import type { Block, Expression, Statement, TemporaryExpression } from '../syntax/syntax-tree.ts';
 import { isMultiple } from './compiler.ts';
 
-/** Each level of a tree asks about all below it. */
+/** Caches `mayYield`, which would otherwise revisit a subtree for each of its ancestors. */
 const yielding = new WeakMap<Expression | Statement, boolean>();
 
-/** Whether running a tree may yield: whether it contains a call of its own function. */
+/** Whether a tree may yield, that is, contains a call outside nested function bodies. */
 export function mayYield(tree: Expression | Statement): boolean {
   if (tree.kind === 'call') return true;
   let found = yielding.get(tree);
@@ -49,7 +49,7 @@ export interface Replaced {
   readonly children: readonly TemporaryExpression[];
 }
 
-/** Takes the operands out of a tree. The last of a list of values keeps all its values. */
+/** Replaces a tree's operands with temporaries. The last one in a list keeps all its values. */
 export function replaceChildren(tree: Expression | Statement): Replaced {
   const children: TemporaryExpression[] = [];
   const rest = mapOperands(tree, (original, isLast) => {
@@ -78,7 +78,7 @@ function mapOperands(tree: Expression | Statement, map: MapOperand): Expression 
   switch (tree.kind) {
     case 'index': {
       const object = map(tree.object);
-      // A constant key names the field in error messages: it stays.
+      // Keep a constant key in the tree: error messages use it to name the field.
       return { ...tree, object, key: mapKey(tree.key, map) };
     }
     case 'call':

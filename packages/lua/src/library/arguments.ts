@@ -23,7 +23,7 @@ function typeMismatch(
   return argumentError(state, n, `${wanted} expected, got ${got}`);
 }
 
-/** Argument `n` as a number; numeric strings count. */
+/** Argument `n` as a number. Numeric strings are converted. */
 export function checkNumber(state: LuaState, args: readonly LuaValue[], n: number): number {
   const value = args[n - 1];
   if (typeof value === 'number') return value;
@@ -32,7 +32,7 @@ export function checkNumber(state: LuaState, args: readonly LuaValue[], n: numbe
   return number;
 }
 
-/** Argument `n` as an integer, fraction cut; NaN and what is beyond 2^53 give 0 or the limit. */
+/** Argument `n`, truncated and clamped to a safe integer. NaN gives the lowest one. */
 export function checkInteger(state: LuaState, args: readonly LuaValue[], n: number): number {
   const number = Math.trunc(checkNumber(state, args, n));
   if (Number.isNaN(number)) return Number.MIN_SAFE_INTEGER;
@@ -48,7 +48,7 @@ export function optionalInteger(
   return args[n - 1] === undefined ? fallback : checkInteger(state, args, n);
 }
 
-/** Argument `n` as a string; numbers count. */
+/** Argument `n` as a string. Numbers are converted. */
 export function checkString(state: LuaState, args: readonly LuaValue[], n: number): ByteString {
   const value = args[n - 1];
   if (typeof value === 'string') return value;

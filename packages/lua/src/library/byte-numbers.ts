@@ -14,7 +14,7 @@ export function integerToBytes(value: bigint, size: number, isLittle: boolean): 
   return bytes;
 }
 
-/** The unsigned integer in `size` bytes at `at`; the bytes must be there. */
+/** The unsigned integer in `size` bytes at `at`. The caller checks the bounds. */
 export function bytesToInteger(
   bytes: ByteString,
   at: number,
@@ -39,7 +39,7 @@ export function floatToBytes(value: number, size: 4 | 8, isLittle: boolean): Byt
   return bytes;
 }
 
-// Which NaN the engine stores is its own choice, so it is ours instead: x86's default one.
+// The engine may store any NaN bit pattern. Always write x86's default, so that members agree.
 function setNaN(size: 4 | 8, isLittle: boolean): void {
   if (size === 4) view.setUint32(0, 0xffc0_0000, isLittle);
   else view.setBigUint64(0, 0xfff8_0000_0000_0000n, isLittle);

@@ -7,15 +7,15 @@ import type { ByteString, LuaValue } from '../runtime/value.ts';
 import { parseChunk } from '../syntax/parser.ts';
 import type { Environment } from './environment.ts';
 
-/** A compiled script. It holds nothing of any run: cache it and run it as often as needed. */
+/** A compiled script. It holds no per-run state, so it can be cached and run repeatedly. */
 export interface Chunk {
   readonly proto: Proto;
 }
 
 /**
- * Compiles source (one char per byte). `chunkName` is `=name` or `@name` for a name shown as it
- * is in messages; anything else is taken as source text. Throws LuaSyntaxError, and
- * LuaBudgetError as soon as the source has cost more steps than `meter` had.
+ * Compiles source (one char per byte). Messages show a `chunkName` of `=name` or `@name` as the
+ * name, and any other as source text. Throws LuaSyntaxError, or LuaBudgetError as soon as `meter`
+ * runs out of steps.
  */
 export function compile(
   source: ByteString,
@@ -25,7 +25,7 @@ export function compile(
   return { proto: compileTree(parseChunk(source, displayName(chunkName), meter)) };
 }
 
-/** A chunk as a function, for a run that is under way to call. */
+/** Wraps a chunk as a function that the current run can call. */
 export function functionOf({ proto }: Chunk, state: LuaState): LuaValue {
   return new LuaClosure(proto, [], state.globals);
 }
@@ -37,20 +37,19 @@ export interface RunOptions {
   /** Arguments of the chunk, seen as `...`. */
   readonly args?: readonly LuaValue[];
   readonly budget?: Budget;
-  /** Instead of a budget of its own: what runs before left, counted down by this one. */
+  /** A budget shared with other runs, used instead of `budget`. This run reduces it. */
   readonly allowance?: Allowance;
-  /** Draws the start of math.random's sequence, a 32-bit integer, if it is needed; else it is 0. */
+  /** Supplies math.random's 32-bit seed, and is called only if needed. The default seed is 0. */
   readonly seed?: () => number;
-  /** False: steps are counted as by release 0.1.0, under which some scripts run for hours. */
+  /** If false, steps are counted as in release 0.1.0, which lets some scripts run for hours. */
   readonly surcharges?: boolean;
-  /** What host functions find as `state.host`. */
+  /** Available to host functions as `state.host`. */
   readonly host?: unknown;
 }
 
 /**
- * Runs a chunk from its beginning and returns what it returns. Throws LuaError for an error no
- * pcall caught and LuaBudgetError when the budget is used up; both depend on nothing but the
- * chunk and the options.
+ * Runs a chunk and returns its results. Throws LuaError for an uncaught error, and LuaBudgetError
+ * when the budget is used up. Both depend only on the chunk and the options.
  */
 export function run(chunk: Chunk, options: RunOptions): LuaValue[] {
   const { environment, variables } = options;

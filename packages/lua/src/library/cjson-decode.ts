@@ -23,7 +23,7 @@ interface Token {
   readonly type: TokenType;
   /** Offset of the token, from 0. */
   readonly at: number;
-  /** The string, number or boolean; for T_ERROR what is wrong. */
+  /** The string, number or boolean; for T_ERROR, the error message. */
   readonly value: LuaValue;
 }
 
@@ -165,7 +165,7 @@ class Decoder {
     }
     const at = this.at;
     const char = text[at];
-    // The parser in C works on a C string: a NUL ends the text.
+    // lua-cjson parses a C string, so a NUL ends the text.
     if (char === undefined || char === '\0') return { type: 'T_END', at, value: undefined };
     const punctuation = PUNCTUATION[char];
     if (punctuation !== undefined) {

@@ -24,7 +24,7 @@ const DEFAULTS: CjsonSettings = {
   decodeInvalid: true,
 };
 
-/** This run's settings. In C they outlive the script, which no replicated script may rely on. */
+/** This run's settings. In Redis they outlive the script, but here members must agree. */
 export function cjsonSettings(state: LuaState): CjsonSettings {
   state.libraryData ??= new Map();
   let settings = state.libraryData.get('cjson') as CjsonSettings | undefined;

@@ -101,7 +101,7 @@ export class MessagePackReader {
       for (let i = 0; i < count; i++) {
         const key = this.read();
         const value = this.read();
-        // The key nil or NaN raises what a store from Lua would.
+        // A nil or NaN key raises the same error as a store from Lua.
         this.state.asLibrary(() => rawSet(this.state, table, key, value));
       }
     });

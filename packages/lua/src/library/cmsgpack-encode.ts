@@ -35,7 +35,7 @@ function withHeader(state: LuaState, text: ByteString): ByteString {
 function encodeNumber(value: number): ByteString {
   if (Number.isInteger(value) && value >= -(2 ** 63) && value < 2 ** 63)
     return encodeInteger(value);
-  // A float keeps four bytes when nothing is lost.
+  // Use a 4-byte float if it loses no precision.
   return Math.fround(value) === value
     ? `\xca${floatToBytes(value, 4, false)}`
     : `\xcb${floatToBytes(value, 8, false)}`;

@@ -12,22 +12,21 @@ import { stringFunctions } from './library-string.ts';
 import { makeStructLibrary } from './library-struct.ts';
 import { tableFunctions } from './library-table.ts';
 
-/** What a set of globals contains besides Lua's own. */
+/** Additions to Lua's standard globals. */
 export interface EnvironmentOptions {
   /** Host tables and values by global name, for instance `redis`; they become readonly. */
   readonly globals?: Readonly<Record<string, LuaValue>>;
-  /** Names whose values each run brings, for instance `KEYS` and `ARGV`. */
+  /** Globals whose values each run supplies, for instance `KEYS` and `ARGV`. */
   readonly variables?: readonly string[];
   /**
-   * True (the default): as in Redis, all tables are readonly, reading an unknown global raises,
-   * pcall answers an error table's `err`, and getfenv, setfenv are absent. Such an environment
-   * serves any number of runs. False: plain 5.1; what one run writes the next sees, so make one
-   * for each run.
+   * True (the default) matches Redis: tables are readonly, reading an unknown global raises, pcall
+   * returns an error table's `err`, and getfenv and setfenv are absent. False gives plain 5.1,
+   * where a run sees the writes of earlier runs, so create one environment per run.
    */
   readonly isProtected?: boolean;
 }
 
-/** A set of globals. Runs of one environment follow each other, they never nest. */
+/** A set of globals. Runs in one environment cannot nest. */
 export class Environment {
   readonly globals: LuaTable;
   readonly stringMetatable: LuaTable;
@@ -54,7 +53,7 @@ export class Environment {
     for (const [name, value] of Object.entries(options.globals ?? {})) globals.set(name, value);
     globals.set('_VERSION', 'Lua 5.1');
     globals.set('_G', globals);
-    // The names take their places now: traversal must not depend on which run came first.
+    // Insert the names now: traversal order must not depend on which run came first.
     for (const name of this.variables) globals.set(name, false);
     this.stringMetatable = LuaTable.fromObject({ __index: string });
     if (isProtected) this.protect();

@@ -4,8 +4,8 @@ import type { ByteString } from '../runtime/value.ts';
 const ESCAPE_STEPS = 16;
 
 /**
- * The text with each character replaced that the global `pattern` finds. Not by `replace`, which
- * finds all of them before the first could be charged.
+ * Replaces each character that the global `pattern` matches. `String.replace` would find all
+ * matches before the first could be charged.
  */
 export function escaped(
   state: LuaState,

@@ -50,7 +50,7 @@ function next(args: LuaValue[], state: LuaState): LuaValue[] {
 
 const nextFunction = new NativeFunction('next', next);
 
-/** Runs `attempt`; a Lua error is handed to `recover` with the call stack put back. */
+/** Runs `attempt`. On a Lua error, restores the call stack and calls `recover`. */
 function protectedCall(
   state: LuaState,
   attempt: () => LuaValue[],
@@ -123,7 +123,7 @@ function select(args: LuaValue[], state: LuaState): LuaValue[] {
   return args.slice(from);
 }
 
-/** The base library, less what compiles source or touches environments. */
+/** The base library, without the functions that compile source or touch environments. */
 export const baseFunctions: LibraryFunctions = {
   assert: (args, state) => {
     if (isTruthy(checkAny(state, args, 1))) return args;
@@ -137,7 +137,7 @@ export const baseFunctions: LibraryFunctions = {
     ) {
       throw argumentError(state, 1, `invalid option '${option}'`);
     }
-    // Memory is the host's business; what a member has in use must not reach a script.
+    // Memory use differs between members, so a script must not see it.
     return [0];
   },
   gcinfo: () => [0, 0],
@@ -212,8 +212,8 @@ export const baseFunctions: LibraryFunctions = {
 };
 
 /**
- * The pcall of Redis 7.0: an error table with a string in `err` is answered as that string, so
- * that scripts written before errors became tables go on.
+ * Redis 7.0's pcall. It returns an error table's `err` string instead of the table, so that scripts
+ * written for string errors keep working.
  */
 export function redisProtectedCall(args: LuaValue[], state: LuaState): LuaValue[] {
   checkAny(state, args, 1);
@@ -228,7 +228,7 @@ export function redisProtectedCall(args: LuaValue[], state: LuaState): LuaValue[
   );
 }
 
-/** A number of a Lua call level or function argument, for getfenv and setfenv. */
+/** The call level in the first argument of getfenv and setfenv. Default: 1. */
 export function checkLevel(state: LuaState, args: LuaValue[]): number {
   const level = args[0] === undefined ? 1 : checkNumber(state, args, 1);
   if (level < 0) throw argumentError(state, 1, 'level must be non-negative');

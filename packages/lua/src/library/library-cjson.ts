@@ -70,7 +70,7 @@ export function makeCjsonLibrary(): LuaTable {
       encode_max_depth: setting('encodeDepthMax', INTEGER_MAX),
       decode_max_depth: setting('decodeDepthMax', INTEGER_MAX),
       encode_number_precision: setting('precision', 14),
-      // The buffer is kept or not, nobody can tell; the answer is what C answers by default.
+      // This setting has no visible effect. Without an argument, return lua-cjson's default.
       encode_keep_buffer: (args, state) => [
         args[0] === undefined ? true : checkSwitch(state, args[0], []),
       ],

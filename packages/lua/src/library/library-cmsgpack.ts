@@ -8,7 +8,7 @@ import { makeLibrary } from './library.ts';
 
 const RESULTS_MAX = 8000;
 
-/** Unpacks `limit` values, the next offset first; limit 0 at offset 0 means all, and no offset. */
+/** Returns the next offset, then up to `limit` values. If both are 0, returns just all values. */
 function unpackFrom(
   state: LuaState,
   args: readonly LuaValue[],

@@ -43,7 +43,7 @@ function wrap(args: LuaValue[], state: LuaState): LuaValue[] {
         return coroutine.resume(run, values);
       } catch (error) {
         if (!(error instanceof LuaError)) throw error;
-        // The position of the resumer goes before what the coroutine said.
+        // Prefix the coroutine's error message with the resumer's position.
         if (typeof error.value !== 'string') throw run.raise(error.value);
         throw run.error(error.value);
       }

@@ -8,11 +8,11 @@ import { compile, functionOf } from './chunk.ts';
 import type { LibraryFunctions } from './library.ts';
 import { checkLevel } from './library-base.ts';
 
-// Reading source costs about this many steps a byte, and the parser this much of the stack.
+// Approximate steps per byte of source, and the depth units that the parser needs.
 const STEPS_PER_BYTE = 4;
 const PARSER_DEPTH = 1_200;
 
-/** Compiles source met while a script runs; a syntax error is answered, not raised. */
+/** Compiles source during a run. A syntax error is returned, not raised. */
 function load(state: LuaState, source: ByteString, chunkName: ByteString): LuaValue[] {
   state.surcharge(chunkName.length);
   state.charge(source.length * STEPS_PER_BYTE);

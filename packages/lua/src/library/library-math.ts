@@ -19,11 +19,11 @@ import type { LuaValue, NativeBody } from '../runtime/value.ts';
 import { argumentError, checkInteger, checkNumber } from './arguments.ts';
 import type { LibraryFunctions } from './library.ts';
 
-// Redis divides by this, although lrand48 goes one further.
+// Redis uses this as modulus and divisor, although lrand48 has one more value.
 const RANDOM_RANGE = 0x7fff_ffff;
-// The series of the elementary functions run some twenty turns.
+// The series of the elementary functions have about twenty terms.
 const SERIES_STEPS = 16;
-// A round for each bit by which the exponents differ.
+// fmod takes one round for each bit by which the exponents differ.
 const REMAINDER_STEPS = 120;
 // Up to two thousand halvings.
 const SCALING_STEPS = 2000;
@@ -92,7 +92,7 @@ function integerAndFraction(x: number): LuaValue[] {
   return [whole, Number.isFinite(x) ? x - whole : 0];
 }
 
-/** Two numbers, the second checked first: the order in which C Lua on x86-64 complains. */
+/** Checks the second argument first, to report the same error as C Lua on x86-64. */
 function binary(compute: (a: number, b: number) => number, steps = 0): NativeBody {
   return (args, state) => {
     state.charge(steps);
@@ -110,7 +110,7 @@ function remainder(args: LuaValue[], state: LuaState): LuaValue[] {
   return exactRemainder(args, state);
 }
 
-/** The math library; transcendental functions are our own, so that members agree to the bit. */
+/** Transcendental functions are implemented here, so that members agree to the bit. */
 export const mathFunctions: LibraryFunctions = {
   abs: unary(Math.abs),
   acos: unary(arcCosine, SERIES_STEPS),

@@ -16,7 +16,7 @@ import { substitute } from './string-gsub.ts';
 const RESULTS_MAX = 8000;
 const SPECIAL = /[\^$*+?.([%-]/;
 
-/** Lua's reading of a position: negative counts from the end. */
+/** A negative position counts from the end. */
 function position(at: number, length: number): number {
   return at >= 0 ? at : Math.max(0, length + at + 1);
 }
@@ -72,7 +72,7 @@ function search(args: LuaValue[], state: LuaState, isFind: boolean): LuaValue[] 
   return [undefined];
 }
 
-/** The iterator keeps its place in the closure: it belongs to one run and dies with it. */
+/** The iterator may keep its position in the closure, because it belongs to a single run. */
 function gmatch(args: LuaValue[], state: LuaState): LuaValue[] {
   const text = checkString(state, args, 1);
   const pattern = checkString(state, args, 2);
@@ -103,7 +103,7 @@ function changeCase(text: ByteString, first: number, last: number, shift: number
   return from === 0 ? text : result + text.slice(from);
 }
 
-/** A function that makes of its argument another string of the same length, byte by byte. */
+/** Wraps a byte-by-byte transformation that keeps the string's length. */
 function rewriting(rewrite: (text: ByteString) => ByteString): NativeBody {
   return (args, state) => {
     const text = checkString(state, args, 1);

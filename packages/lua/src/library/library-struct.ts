@@ -130,7 +130,7 @@ class FormatReader {
 
 function pack(args: LuaValue[], state: LuaState): LuaValue[] {
   const reader = new FormatReader(state, checkString(state, args, 1));
-  // The first missing argument reads as nil in C: a mark on the stack stands there.
+  // The C library pushes a nil marker, so the first missing argument reads as nil.
   args.push(undefined);
   const pieces: string[] = [];
   let total = 0;
@@ -168,7 +168,7 @@ function pack(args: LuaValue[], state: LuaState): LuaValue[] {
   return [pieces.join('')];
 }
 
-/** The cast of x86-64 from double to a 64-bit integer, as its bits; wider fields get zeros. */
+/** Casts a double to 64 integer bits as x86-64 does. Wider fields are padded with zeros. */
 function toUint64(value: number): bigint {
   const whole = Math.trunc(value);
   return BigInt.asUintN(64, whole >= -(2 ** 63) && whole < 2 ** 63 ? BigInt(whole) : -(2n ** 63n));

@@ -12,7 +12,7 @@ import {
 import type { LibraryFunctions } from './library.ts';
 import { sortTable } from './table-sort.ts';
 
-// Moving an element by one place.
+// Cost of shifting one element.
 const SHIFT_STEPS = 4;
 
 function concat(args: LuaValue[], state: LuaState): LuaValue[] {

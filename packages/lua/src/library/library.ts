@@ -1,7 +1,6 @@
 import { LuaTable } from '../runtime/table.ts';
 import { type LuaValue, type NativeBody, NativeFunction } from '../runtime/value.ts';
 
-/** The functions of a library by name. */
 export type LibraryFunctions = Readonly<Record<string, NativeBody>>;
 
 /** A fresh table of native functions and constants, in the order given. */

@@ -4,11 +4,11 @@ import { isInClass } from './pattern-class.ts';
 
 // LUA_MAXCAPTURES.
 const CAPTURES_MAX = 32;
-// Nesting of the matcher on the host's stack; patterns with more parts are not met in scripts.
+// Limits the matcher's recursion on the host's stack. Real patterns nest far less.
 const MATCH_DEPTH_MAX = 200;
 const MATCH_DEPTH_UNITS = 2;
 
-// Each try of the rest of a pattern.
+// Cost of each attempt to match the rest of a pattern.
 const MATCH_STEPS = 7;
 
 const UNCLOSED = -1;
@@ -46,7 +46,7 @@ export class PatternMatcher {
     this.pattern = pattern;
   }
 
-  /** Matches at `start` the pattern from `from`; returns the end of the match or -1. */
+  /** Matches the pattern, from offset `from`, at `start`. Returns the match's end, or -1. */
   matchAt(start: number, from: number): number {
     this.state.surcharge(2);
     this.captureCount = 0;
@@ -54,7 +54,6 @@ export class PatternMatcher {
     return this.match(start, from);
   }
 
-  /** A piece of the subject. */
   text(start: number, end: number): ByteString {
     return this.subject.slice(start, end);
   }

@@ -1,7 +1,7 @@
 import type { LuaState } from '../runtime/state.ts';
 import type { ByteString } from '../runtime/value.ts';
 
-// Up to here the worst case of the engine's own search stays near its normal case.
+// Up to this length, the worst case of `indexOf` stays close to its normal case.
 const SHORT_NEEDLE = 16;
 
 /** Position of `needle` in `text` from `from`, or -1; in linear time whatever the bytes. */
@@ -13,7 +13,7 @@ export function findPlain(
 ): number {
   state.charge((text.length - from + needle.length) >> 3);
   if (needle.length < 2 || !state.surcharges) return search(state, text, needle, from);
-  // What is gone through counts, so that it goes no further than the steps that are left.
+  // Every byte searched costs a step, so search no further than the remaining steps allow.
   const reach = text.slice(0, from + state.steps + needle.length);
   const at = search(state, reach, needle, from);
   state.surcharge((at < 0 ? reach.length : at + needle.length) - from);

@@ -108,7 +108,7 @@ function convert(
       return quote(state, checkString(state, args, n));
     case 's': {
       const text = checkString(state, args, n);
-      // C Lua hands long strings through unformatted unless a precision cuts them.
+      // C Lua copies long strings unformatted, unless a precision is given.
       if (directive.precision === undefined && text.length >= 100) return text;
       const cut = directive.precision === undefined ? text : text.slice(0, directive.precision);
       return pad(cut, { ...directive, flags: plainFlags(directive) });
@@ -122,7 +122,7 @@ function plainFlags(directive: Directive): string {
   return directive.flags.includes('-') ? '-' : '';
 }
 
-/** The cast of x86-64: what does not fit becomes the smallest integer. */
+/** Casts as x86-64 does: an out-of-range value becomes the smallest integer. */
 function toInt64(value: number): bigint {
   const whole = Math.trunc(value);
   if (!(whole >= -INT64_RANGE && whole < INT64_RANGE)) return -(2n ** 63n);
@@ -145,7 +145,7 @@ function withSign(isNegative: boolean, digits: string, flags: string): string {
   return flags.includes(' ') ? ` ${digits}` : digits;
 }
 
-// A precision on an integer is its least number of digits and turns the flag 0 off.
+// An integer's precision is its minimum number of digits, and disables the 0 flag.
 function integerDigits(digits: string, directive: Directive): [digits: string, rest: Directive] {
   const { precision } = directive;
   if (precision === undefined) return [digits, directive];

@@ -64,7 +64,7 @@ function replacement(state: LuaState, args: readonly LuaValue[]): Replacement {
   return (matcher, start, end) => expand(state, template, matcher, start, end);
 }
 
-// %0 is the whole match, %1–%9 captures, % before anything else that thing.
+// %0 is the whole match and %1–%9 are captures. % before any other character escapes it.
 function expand(
   state: LuaState,
   template: string,

@@ -4,8 +4,8 @@ import type { LuaTable } from '../runtime/table.ts';
 import type { LuaFunction, LuaValue } from '../runtime/value.ts';
 
 /**
- * Sorts t[1..n] in place: quicksort with the median of three, partitioning as C Lua does, so
- * that elements the order calls equal end up where scripts are used to find them.
+ * Sorts t[1..n] in place with a median-of-three quicksort. It partitions as C Lua does, so that
+ * equal elements end up in the same order as in Redis.
  */
 export function sortTable(state: LuaState, table: LuaTable, order: LuaFunction | null): void {
   new Sorter(state, table, order).sort(1, table.length());

@@ -3,7 +3,7 @@ import type { LuaState } from './state.ts';
 import { LuaTable } from './table.ts';
 import { LuaFunction, type LuaValue } from './value.ts';
 
-/** What a statement asks of its surroundings: go on, leave the loop, tail call, or return. */
+/** How a statement ends: normally, with a break, with a tail call, or with return values. */
 export type Signal = undefined | typeof BREAK | typeof TAIL_CALL | LuaValue[];
 export const BREAK = 1;
 export const TAIL_CALL = 2;
@@ -12,7 +12,7 @@ export type Evaluate = (frame: Frame) => LuaValue;
 export type EvaluateMany = (frame: Frame) => LuaValue[];
 export type Execute = (frame: Frame) => Signal;
 
-/** Code that may yield: the generator gives what is yielded and takes what resume was given. */
+/** Code that may yield. The generator emits the yielded values and receives resume's arguments. */
 export type Suspendable<T> = (frame: Frame) => Generator<LuaValue[], T, LuaValue[]>;
 
 /** A compiled function, shared by all its closures and all runs. */
@@ -68,7 +68,7 @@ export class LuaClosure extends LuaFunction {
     return signal as LuaValue[];
   }
 
-  /** The frame of a call. The arguments array becomes the slots: locals are written first. */
+  /** Creates a call's frame. `args` is reused as the slots: locals are written before any read. */
   activate(args: LuaValue[], state: LuaState, parent: Frame | null, isTail: boolean): Frame {
     const proto = this.proto;
     state.surcharge(FRAME_STEPS + 2 * proto.parameterCount + 2 * proto.capturedParameters.length);
@@ -96,7 +96,7 @@ function newArgTable(state: LuaState, values: LuaValue[]): LuaTable {
   return table;
 }
 
-// The frame that asked for the call is gone by now, so a chain of tail calls takes no stack.
+// The caller's frame is already popped, so a chain of tail calls uses no stack.
 function runTailCalls(state: LuaState): LuaValue[] {
   const saved = state.top;
   for (;;) {

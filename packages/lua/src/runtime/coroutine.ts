@@ -8,18 +8,18 @@ import { type LuaFunction, LuaThread, type LuaValue, NativeFunction } from './va
 // A generator's frame on the host's stack is larger than a plain function's.
 const DEPTH_FACTOR = 3;
 const RESUME_DEPTH = 16;
-/** Making a generator and running it to its end. */
+/** Cost of creating a generator and running it to its end. */
 export const GENERATOR_STEPS = 24;
 const REFUSAL_STEPS = 400;
 
 type Running<T> = Generator<LuaValue[], T, LuaValue[]>;
 
-/** `coroutine.yield`. Reached as an ordinary call it stands behind a library function. */
+/** `coroutine.yield`. This body runs only where yielding is impossible: see `callSuspendable`. */
 export const yieldFunction = new NativeFunction('yield', (_args, state) => {
   throw state.raise('attempt to yield across metamethod/C-call boundary');
 });
 
-/** Each run pays for compiling a function for coroutines: another may have done it, or not. */
+/** Every run pays for compiling a function for coroutines: cost must not depend on the cache. */
 function surchargeCompiling(state: LuaState, proto: Proto): void {
   state.suspendable ??= new Set();
   if (state.suspendable.has(proto)) return;
@@ -27,7 +27,7 @@ function surchargeCompiling(state: LuaState, proto: Proto): void {
   state.suspendable.add(proto);
 }
 
-/** Calls a function from code that may yield: Lua functions may yield in turn, others not. */
+/** Calls a function from code that may yield. Only Lua callees may yield further. */
 export function* callSuspendable(
   target: LuaFunction,
   args: LuaValue[],
@@ -82,7 +82,7 @@ export class LuaCoroutine extends LuaThread {
     }
     const { top, depth, thread, nativeDepth } = state;
     const resumer = thread as LuaCoroutine | null;
-    // Every level of the coroutine's own calls is entered again.
+    // Resuming re-enters every level of the coroutine's call stack.
     state.charge(RESUME_DEPTH + this.depth);
     state.enterNative(RESUME_DEPTH + this.depth);
     if (resumer !== null) resumer.status = 'normal';

@@ -1,7 +1,7 @@
 /**
- * exp, log and the circular functions from IEEE additions, multiplications, divisions and
- * square roots only. ECMAScript leaves Math.exp and its kin to the engine; these give the same
- * bits everywhere, within a few units of the last place.
+ * exp, log and the trigonometric functions, built only from IEEE arithmetic and square roots.
+ * ECMAScript lets the results of Math.exp and similar functions vary by engine. These give the same
+ * bits everywhere, and are accurate to a few units in the last place.
  */
 
 // ln 2 and pi/2 as a short head (its products with small integers are exact) and a tail.
@@ -21,7 +21,7 @@ function scaleByPowerOfTwo(value: number, exponent: number): number {
   return result * twoTo(left);
 }
 
-// Multiplying by two is exact, so the loop is; the engine's ** is not relied on.
+// Multiplying by two is exact, whereas the result of ** may vary by engine.
 function twoTo(exponent: number): number {
   let result = 1;
   const factor = exponent < 0 ? 0.5 : 2;
@@ -45,7 +45,7 @@ export function exponential(x: number, tail = 0): number {
   return scaleByPowerOfTwo(1 + (r * sum + lost), k);
 }
 
-/** ln x of a positive finite x as a rounded value and what the rounding lost. */
+/** ln x for a positive finite x, as a rounded value and its rounding error. */
 export function logarithmParts(x: number): [value: number, rest: number] {
   let mantissa = x;
   let exponent = 0;
@@ -81,7 +81,6 @@ function newtonRest(mantissa: number, guess: number): number {
   return mantissa * exponential(-guess) - 1;
 }
 
-/** ln x. */
 export function logarithm(x: number): number {
   if (x === 0) return -Infinity;
   if (!(x > 0) || x === Infinity) return x > 0 ? x : Number.NaN;
@@ -100,7 +99,7 @@ export function logarithm10(x: number): number {
   return quotient;
 }
 
-/** sin and cos of x. Beyond 2^30 the reduction by pi/2 loses digits, alike everywhere. */
+/** Beyond 2^30 the reduction by pi/2 loses digits, but identically on every machine. */
 function sineCosine(x: number): [sine: number, cosine: number] {
   if (!Number.isFinite(x)) return [Number.NaN, Number.NaN];
   const k = Math.round(x / (PI / 2));
@@ -138,7 +137,6 @@ export function tangent(x: number): number {
   return x === 0 ? x : s / c;
 }
 
-/** The angle whose tangent is x. */
 export function arcTangent(x: number): number {
   if (Number.isNaN(x) || x === 0) return x;
   const size = Math.abs(x);

@@ -6,8 +6,8 @@ export class LuaSyntaxError extends Error {
 }
 
 /**
- * A Lua error on its way to the nearest pcall, or to the host. `value` is what was raised;
- * `source` and `line` are where the innermost Lua function stood (line 0: no Lua function).
+ * A Lua error propagating to the nearest pcall, or to the host. `value` is what was raised.
+ * `source` and `line` locate the innermost Lua function; line 0 means that there was none.
  */
 export class LuaError extends Error {
   override readonly name = 'LuaError';
@@ -16,7 +16,7 @@ export class LuaError extends Error {
   readonly line: number;
 
   constructor(value: LuaValue, source: ByteString = '', line = 0) {
-    // Nobody reads its stack, and taking it costs several times the rest: a script may loop on it.
+    // Skip the stack trace: it is never read, it is slow, and a script may raise errors in a loop.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(typeof value === 'string' ? value : `(error object is a ${typeof value} value)`);
@@ -30,7 +30,7 @@ export class LuaError extends Error {
 /** Which of the two allowances of a run was used up. */
 export type BudgetKind = 'steps' | 'bytes';
 
-/** A run used up its budget. No script can catch it; it comes at the same step everywhere. */
+/** A run used up its budget. Scripts cannot catch it. Every member throws it at the same step. */
 export class LuaBudgetError extends Error {
   override readonly name = 'LuaBudgetError';
   readonly kind: BudgetKind;

@@ -2,7 +2,7 @@ import type { LuaClosure } from './closure.ts';
 import type { LuaState } from './state.ts';
 import type { LuaValue } from './value.ts';
 
-/** A place in a script that can fail or call: its line, and how the callee is named there. */
+/** A position in a script that can raise or call: its line, and the callee's name there. */
 export interface Site {
   readonly line: number;
   /** The name of the called function as error messages show it, when it has one. */
@@ -35,9 +35,9 @@ export class Frame {
   readonly slots: (LuaValue | Cell)[];
   readonly upvalues: Cell[];
   varargs: LuaValue[] | undefined;
-  /** Operands computed before an operation that runs without a chance to yield in between. */
+  /** Operands evaluated in advance, so that the operation itself never has to yield. */
   temporaries: (LuaValue | LuaValue[])[] = NO_TEMPORARIES;
-  /** Where this activation stands; written before anything that can raise. */
+  /** The current position in the script. Set before anything that can raise. */
   site: Site = NOWHERE;
   /** Entered by a tail call: its caller's level has no position. */
   readonly isTail: boolean;

@@ -41,7 +41,7 @@ function exponentialDigits(value: number, fraction: number): [digits: string, ex
   return [digits.padEnd(fraction + 1, '0'), exponent];
 }
 
-// A tie shows as 5000 in the next digits; only then are all the digits worth asking for.
+// A tie shows as 5000 in the next digits. Only then are all digits computed.
 function tieDigits(fraction: number): number {
   return Math.min(fraction + 4, DIGITS_MAX);
 }
@@ -105,7 +105,7 @@ function signText(value: number): string {
   return value < 0 || (value === 0 && 1 / value < 0) ? '-' : '';
 }
 
-// No two neighbouring parts match the same characters: a long text must not backtrack.
+// Adjacent parts never match the same characters, so a long text does not backtrack.
 const DECIMAL = /^[ \t-\r]*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?[ \t-\r]*$/;
 const HEXADECIMAL =
   /^[ \t-\r]*([+-]?)0[xX]([0-9a-fA-F]*)(?:\.([0-9a-fA-F]*))?(?:[pP]([+-]?\d+))?[ \t-\r]*$/;
@@ -116,7 +116,7 @@ export function stringToNumber(text: ByteString): number | undefined {
   if (DECIMAL.test(text)) return Number(text.trim());
   const hexadecimal = HEXADECIMAL.exec(text);
   if (hexadecimal !== null) return parseHexadecimal(hexadecimal);
-  // strtod reads these words too, and scripts meet them in sorted-set scores.
+  // strtod also accepts inf and nan, and scripts see them in sorted-set scores.
   const special = SPECIAL.exec(text);
   if (special === null) return undefined;
   if (special[3] !== undefined) return Number.NaN;
@@ -134,7 +134,7 @@ function parseHexadecimal(match: RegExpExecArray): number | undefined {
   return match[1] === '-' ? -value : value;
 }
 
-/** An integer in `base` 2–36 with strtoul's habits (spaces, sign, wrap at 2^64), or undefined. */
+/** Parses an integer in `base` 2–36 as strtoul does (spaces, sign, 64 bits), or gives undefined. */
 export function stringToInteger(text: ByteString, base: number): number | undefined {
   const match = /^[ \t-\r]*([+-]?)(0[xX](?=[0-9a-fA-F]))?([0-9a-zA-Z]+)[ \t-\r]*$/.exec(text);
   if (match === null) return undefined;

@@ -11,11 +11,11 @@ const NUMBER_TEXT_STEPS = 24;
 /** Exact decimal digits of a double take big-number work. */
 export const DIGITS_STEPS = 600;
 const HASH_SLOT_STEPS = 64;
-/** A look-up in a table that `hasDisguised`. */
+/** Extra cost of a look-up in a table with `hasDisguised` set. */
 export const DISGUISE_STEPS = 28;
-// Strings up to here compare and hash in the time of a step.
+// Strings up to this length compare and hash in about one step.
 export const CHEAP_STRING = 256;
-// V8 hashes longer strings by their length alone: a look-up compares with all of that length.
+// V8 hashes longer strings by length alone, so a look-up compares all keys of that length.
 const HASHED_STRING = 16_383;
 /** Approximate cost of a table slot and of an empty table, for the byte budget. */
 export const SLOT_BYTES = 32;
@@ -23,7 +23,7 @@ export const TABLE_BYTES = 64;
 
 export type ArithmeticEvent = '__add' | '__sub' | '__mul' | '__div' | '__mod' | '__pow';
 
-/** The number a value stands for in arithmetic: numbers and numeric strings. */
+/** Coerces a value for arithmetic. Only numbers and numeric strings convert. */
 export function toNumber(state: LuaState, value: LuaValue): number | undefined {
   if (typeof value === 'number') return value;
   if (typeof value !== 'string') return undefined;
@@ -33,7 +33,7 @@ export function toNumber(state: LuaState, value: LuaValue): number | undefined {
   return stringToNumber(value);
 }
 
-/** The string a value stands for in concatenation: strings and numbers. */
+/** Coerces a value for concatenation. Only strings and numbers convert. */
 export function toText(state: LuaState, value: LuaValue): ByteString | undefined {
   if (typeof value === 'string') return value;
   if (typeof value !== 'number') return undefined;
@@ -41,7 +41,7 @@ export function toText(state: LuaState, value: LuaValue): ByteString | undefined
   return numberToString(value);
 }
 
-/** `tostring(value)`, honouring __tostring. Addresses are small numbers in order of asking. */
+/** `tostring(value)`, honouring __tostring. Addresses are numbered in order of first use. */
 export function toDisplay(state: LuaState, value: LuaValue): LuaValue {
   const handler = state.metamethod(value, '__tostring');
   if (handler !== undefined) return state.call(handler, [value])[0];
@@ -65,7 +65,7 @@ function isLongKey(key: LuaValue): key is ByteString {
   return typeof key === 'string' && key.length > CHEAP_STRING;
 }
 
-/** For looking a value up in a table, or comparing it with another. */
+/** Charges for hashing or comparing a string key. */
 export function surchargeKey(state: LuaState, key: LuaValue): void {
   if (typeof key !== 'string') return;
   state.surcharge(key.length > HASHED_STRING ? key.length : key.length >> 4);
@@ -113,7 +113,7 @@ export function setIndex(
   value: LuaValue,
   description: string,
 ): void {
-  // Its surcharge comes where the key is stored, or passed on.
+  // The key's surcharge is added later, when it is stored or passed to a metamethod.
   if (isLongKey(key)) state.charge(key.length >> 4);
   let current = object;
   for (let i = 0; i < META_CHAIN_MAX; i++) {
@@ -155,12 +155,12 @@ export function rawSet(state: LuaState, table: LuaTable, key: LuaValue, value: L
   if (key !== table.array.length) state.surcharge(HASH_SLOT_STEPS);
 }
 
-/** Redis marks shared tables readonly; the text is the one its users know. */
+/** Redis makes shared tables readonly. The error text is the same as Redis's. */
 export function checkWritable(state: LuaState, table: LuaTable): void {
   if (table.readonly) throw state.error('Attempt to modify a readonly table');
 }
 
-/** The part of arithmetic that is not number with number: numeric strings, metamethods. */
+/** The slow path of arithmetic: numeric strings and metamethods. */
 export function arithmetic(
   state: LuaState,
   event: ArithmeticEvent,
@@ -253,7 +253,7 @@ export function isEqual(state: LuaState, a: LuaValue, b: LuaValue): boolean {
   return handler !== undefined && isTruthy(state.callMeta(handler, [a, b])[0]);
 }
 
-// Comparison metamethods count only when both operands bring the same one.
+// A comparison metamethod applies only if both operands have the same one.
 function sharedHandler(a: LuaTable, b: LuaTable, event: string): LuaValue {
   const handler = a.metatable?.getString(event);
   return handler !== undefined && handler === b.metatable?.getString(event) ? handler : undefined;

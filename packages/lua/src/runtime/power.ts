@@ -48,7 +48,7 @@ function realPower(base: number, exponent: number): number {
   return sign * exponential(exponent * high, exponent * low + productError(exponent, high));
 }
 
-/** What rounding took from a * b (Dekker's product); 0 where the split would overflow. */
+/** The rounding error of a * b (Dekker's product); 0 where the split would overflow. */
 function productError(a: number, b: number): number {
   const product = a * b;
   if (Math.abs(a) > 1e150 || Math.abs(b) > 1e150) return 0;

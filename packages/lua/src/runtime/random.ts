@@ -1,7 +1,6 @@
 /**
- * The host-seeded generator behind math.random: the 48-bit linear congruence of POSIX drand48,
- * the one Redis uses for scripts, so a script that sets its seed draws the same numbers here as
- * there.
+ * The generator behind math.random: POSIX drand48, which Redis also uses. A script that sets its
+ * seed therefore gets the same numbers as in Redis.
  */
 export class RandomSequence {
   // Three 16-bit words, lowest first: products stay exact in a double.
@@ -24,7 +23,7 @@ export class RandomSequence {
     this.x2 = (seed >>> 16) & 0xffff;
   }
 
-  /** The same when a number is drawn first: most scripts draw none. */
+  /** Defers seeding until the first number is needed, because most scripts need none. */
   seedLater(draw: () => number): void {
     this.draw = draw;
   }

@@ -1,14 +1,14 @@
-/** Whatever has steps to count down: an allowance, or the state of a run. */
+/** A step counter: an allowance, or the state of a run. */
 export interface Meter {
   steps: number;
 }
 
 /**
- * What source costs, in the steps of a run. The parser counts all of it, also for the closures
- * that are made of a function only when it is first used.
+ * The cost of compiling source, in steps. The parser charges all of it up front, even for functions
+ * that are compiled only on first use.
  */
 export const SOURCE_STEPS = {
-  /** Parser and compiler themselves, or the error that ends them. */
+  /** Fixed cost of starting the parser and compiler, or of a syntax error. */
   chunk: 3000,
   byte: 4,
   token: 100,

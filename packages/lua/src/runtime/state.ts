@@ -6,9 +6,9 @@ import { type ByteString, LuaFunction, type LuaThread, type LuaValue, typeName }
 
 /** Allowances of one run. Both count down in the same order on every machine. */
 export interface Budget {
-  /** One step is about one node of the syntax tree evaluated, or 8 bytes made. */
+  /** One step is about one evaluated node of the syntax tree, or 8 allocated bytes. */
   readonly steps: number;
-  /** Bytes of strings and tables made over the whole run; nothing is given back. */
+  /** Total bytes of strings and tables allocated during the run. Freed memory is not refunded. */
   readonly bytes: number;
 }
 
@@ -26,11 +26,11 @@ const DEPTH_MAX = 2_400;
 // Lua's LUAI_MAXCCALLS: library functions, metamethods and coroutines nested in each other.
 const NATIVE_DEPTH_MAX = 190;
 const NATIVE_DEPTH_COST = 8;
-// Making and collecting an object, however small.
+// Cost of allocating and collecting an object, however small.
 const ALLOCATION_STEPS = 8;
-// A call that a library function or a metamethod stands between.
+// Cost of a call made through a library function or a metamethod.
 const INDIRECT_CALL_STEPS = 24;
-// A JavaScript exception, and each frame that it passes.
+// Cost of a JavaScript exception, and of each frame that it unwinds.
 const RAISE_STEPS = 300;
 const UNWIND_STEPS = 24;
 
@@ -49,12 +49,12 @@ export class LuaState {
   readonly globals: LuaTable;
   readonly stringMetatable: LuaTable | null;
   readonly random = new RandomSequence(0);
-  /** The host's own object for this run; host functions find their world here. */
+  /** The host's context for this run, for use by host functions. */
   readonly host: unknown;
   /** A pending tail call: the function here, its arguments in `tailArguments`. */
   tailFunction: LuaFunction | null = null;
   tailArguments: LuaValue[] = [];
-  /** What libraries keep for the length of a run, by library name. */
+  /** Per-run state of the libraries, by library name. */
   libraryData: Map<string, unknown> | null = null;
   private identities: Map<object, number> | null = null;
 
@@ -77,12 +77,12 @@ export class LuaState {
     if (this.steps < 0) throw new LuaBudgetError('steps');
   }
 
-  /** Like `charge`, for work that release 0.1.0 did for nothing or for too little. */
+  /** Like `charge`, for work that release 0.1.0 undercharged. */
   surcharge(steps: number): void {
     if (this.surcharges) this.charge(steps);
   }
 
-  /** Takes memory of `bytes`, and the steps of writing it. Call it before allocating. */
+  /** Charges `bytes` of memory, and the steps for writing them. Call it before allocating. */
   allocate(bytes: number): void {
     this.bytes -= bytes;
     if (this.bytes < 0) throw new LuaBudgetError('bytes');
@@ -90,7 +90,7 @@ export class LuaState {
     this.surcharge(ALLOCATION_STEPS + Math.floor(bytes / 16));
   }
 
-  /** Goes `units` deeper, or raises Lua's stack overflow; the caller gives them back. */
+  /** Adds `units` to `depth`, or raises a stack overflow. The caller subtracts them again. */
   enter(units: number): void {
     this.depth += units;
     if (this.depth > DEPTH_MAX) {
@@ -99,7 +99,7 @@ export class LuaState {
     }
   }
 
-  /** Goes into a library function that calls back, or a metamethod, or a coroutine. */
+  /** Enters a metamethod, a coroutine, or a library function that calls back into Lua. */
   enterNative(units: number): void {
     if (this.nativeDepth >= NATIVE_DEPTH_MAX) throw this.error('C stack overflow');
     this.nativeDepth++;
@@ -111,7 +111,7 @@ export class LuaState {
     return this.asLibrary(() => this.callMeta(target, args));
   }
 
-  /** Runs `work` as C Lua runs a library function: what it raises by itself has no position. */
+  /** Runs `work` in a library frame, so that its own errors have no position, as in C Lua. */
   asLibrary<T>(work: () => T): T {
     const saved = this.top;
     this.top = new Frame(this, null, saved, [], [], false);
@@ -130,7 +130,7 @@ export class LuaState {
     return result;
   }
 
-  /** The function to call for `target`; puts `target` before `args` when `__call` is taken. */
+  /** The function to call for `target`. With `__call`, also prepends `target` to `args`. */
   callable(target: LuaValue, args: LuaValue[], description: string): LuaFunction {
     if (target instanceof LuaFunction) return target;
     const handler = this.metamethod(target, '__call');
@@ -194,7 +194,7 @@ export class LuaState {
     return null;
   }
 
-  /** A small number that stands for an object's address in this run. */
+  /** A deterministic substitute for an object's address, unique within this run. */
   identity(value: object): number {
     if (this.identities === null) this.identities = new Map();
     this.surcharge(100);

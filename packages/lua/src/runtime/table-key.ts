@@ -1,6 +1,6 @@
 import type { LuaValue } from './value.ts';
 
-/** No string of a script begins with these: they are no bytes. */
+/** Lua strings hold only bytes, so none can begin with these prefixes. */
 const NUMBER_MARK = 0x100;
 const DIGITS_MARK = '\u0101';
 const INDEX_DIGITS_MAX = 10;
@@ -19,10 +19,10 @@ export function isGuessable(key: LuaValue): boolean {
   return first >= 48 && first <= 57;
 }
 
-/** What stands for a guessable key in a Map: a string that is hashed with the seed. */
+/** Encodes a guessable key as a string that V8 hashes with its seed, for use in a Map. */
 export function disguise(key: LuaValue): string {
   if (typeof key !== 'number') return DIGITS_MARK + key;
-  // Minus zero is zero.
+  // Adding 0 turns -0 into 0.
   double[0] = key + 0;
   return String.fromCharCode(NUMBER_MARK, quarters[0]!, quarters[1]!, quarters[2]!, quarters[3]!);
 }

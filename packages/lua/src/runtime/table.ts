@@ -18,9 +18,9 @@ const inMap = (key: LuaValue): LuaValue => (isGuessable(key) ? disguise(key) : k
 const DEAD_ENTRIES_MIN = 16;
 
 /**
- * A Lua table: an array part for 1..n and a hash part in insertion order, so that traversal
- * depends on the script's own operations only. Accessors are raw; metamethods, the readonly
- * check and NaN keys are the business of `operations.ts`.
+ * A Lua table: an array part for 1..n and a hash part in insertion order, so that traversal depends
+ * only on the script's own operations. Accessors are raw: `operations.ts` handles metamethods, the
+ * readonly check and NaN keys.
  */
 export class LuaTable {
   /** Element i+1 at index i; may hold nils. */
@@ -30,13 +30,13 @@ export class LuaTable {
   readonly = false;
   /** Empty slots that the last `next` passed over; its caller charges them. */
   skipped = 0;
-  /** It has had a key that is looked up in disguise, which takes longer; callers charge that. */
+  /** Whether the table ever had a key that needs `disguise`. Callers charge the slower look-up. */
   hasDisguised = false;
   private hash: Map<LuaValue, HashEntry> | null = null;
   private first: HashEntry | null = null;
   private last: HashEntry | null = null;
   private dead = 0;
-  /** What `next` gave last: to look a long key up again is work that nothing counts. */
+  /** The entry that `next` last returned. It avoids an uncharged look-up of a long key. */
   private visited: HashEntry | null = null;
 
   /** A table whose array part is `values`; it takes over the array. */
@@ -140,7 +140,7 @@ export class LuaTable {
     const array = this.array;
     array.push(value);
     if (!this.hasDisguised) return true;
-    // Entry 'length' itself may sit dead in the hash; its successors may be alive there.
+    // The hash part may still hold the new index, and live entries for the indexes after it.
     const old = this.find(array.length);
     if (old !== undefined && old.value !== undefined) this.kill(old);
     this.absorb();
@@ -188,7 +188,7 @@ export class LuaTable {
     return true;
   }
 
-  // Only a new key may trigger it: assigning nil while traversing must keep the links.
+  // Only adding a key may trigger a sweep: assigning nil during a traversal must keep the links.
   private sweep(): void {
     let entry = this.first;
     this.first = null;

@@ -15,12 +15,12 @@ export type LuaValue =
   | LuaThread
   | LuaUserdata;
 
-/** Something callable. `args` is handed over to the callee; the result may be shared: copy it. */
+/** The callee takes ownership of `args`. The result may be shared: copy it before changing it. */
 export abstract class LuaFunction {
   abstract call(args: LuaValue[], state: LuaState): LuaValue[];
 }
 
-/** What a library or host function is: plain values in, plain values out, errors thrown. */
+/** The body of a library or host function. It reports errors by throwing. */
 export type NativeBody = (args: LuaValue[], state: LuaState) => LuaValue[];
 
 /** A function written in TypeScript. It keeps no state of its own, so runs may share it. */
@@ -46,7 +46,7 @@ export abstract class LuaThread {
   abstract readonly status: 'suspended' | 'running' | 'normal' | 'dead';
 }
 
-/** An opaque host value, for instance `cjson.null`. `text` is what tostring answers. */
+/** An opaque host value, for instance `cjson.null`. tostring returns `text`. */
 export class LuaUserdata {
   readonly text: ByteString;
 

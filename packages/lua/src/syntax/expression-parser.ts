@@ -34,7 +34,7 @@ const PRIORITY = new Map<string, readonly [left: number, right: number]>([
   ['^', [10, 9]],
 ]);
 
-/** What an expression may contain that is not an expression: function bodies. */
+/** The expression parser's callback for function bodies, which contain statements. */
 export interface FunctionParser {
   parseFunctionBody(hasSelf: boolean, line: number): FunctionTree;
 }
@@ -152,7 +152,7 @@ export class ExpressionParser {
       const inner = this.parse();
       tokens.expectMatch(')', '(', line);
       if (inner.kind !== 'call' && inner.kind !== 'vararg') {
-        // The parentheses only keep it from being an assignment target.
+        // The node only prevents the expression from being an assignment target.
         return { kind: 'paren', inner, height: inner.height };
       }
       return { kind: 'paren', inner, height: this.grow(inner) };
@@ -224,7 +224,7 @@ export class ExpressionParser {
     const tokens = this.tokens;
     const line = tokens.line;
     const args = this.parseArguments(line);
-    // Its arguments are a node of their own.
+    // The argument list is charged as a separate node.
     tokens.lexer.charge(SOURCE_STEPS.node);
     const name = method ?? calleeName(target);
     const site: Site = { line, name, isMethod: method !== null };

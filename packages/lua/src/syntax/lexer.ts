@@ -42,7 +42,6 @@ function isNameStart(code: number): boolean {
   return (code >= 97 && code <= 122) || (code >= 65 && code <= 90) || code === 95;
 }
 
-/** Splits 5.1 source into tokens, one at a time. */
 export class Lexer {
   /** The line being read; the parser reports some errors here, as C Lua does. */
   line = 1;
@@ -59,10 +58,10 @@ export class Lexer {
     this.name = name;
     this.meter = meter;
     this.charge(SOURCE_STEPS.chunk + SOURCE_STEPS.byte * source.length);
-    // A first line that starts with # is skipped by luaL_loadfile only, so not here.
+    // Only luaL_loadfile skips a first line that starts with #, so this lexer does not.
   }
 
-  /** Throws LuaBudgetError as soon as the source has cost more than its meter had. */
+  /** Throws LuaBudgetError as soon as the meter runs out of steps. */
   charge(steps: number): void {
     this.meter.steps -= steps;
     if (this.meter.steps < 0) throw new LuaBudgetError('steps');
@@ -158,7 +157,7 @@ export class Lexer {
     }
   }
 
-  /** Level of the long bracket here (0 for `[[`), -1 for a plain `[`, -2 for `[=` without. */
+  /** Level of the long bracket here (0 for `[[`), -1 for a plain `[`, -2 for `[=` without `[`. */
   private longBracketLevel(): number {
     const start = this.at;
     let at = start + 1;
@@ -215,7 +214,7 @@ export class Lexer {
     return this.token(KEYWORDS.has(text) ? text : '<name>', text, text);
   }
 
-  // C Lua takes every character that could belong to a number and then asks strtod.
+  // Like C Lua, consume every character that could belong to a number, and then parse the text.
   private readNumber(): Token {
     const source = this.source;
     const start = this.at;

@@ -173,7 +173,7 @@ class Parser {
     return { kind: 'if', branches, otherwise, height: height + 1 };
   }
 
-  /** Runs `parse` as a loop body; its weight is charged per turn, not to the surroundings. */
+  /** Runs `parse` as a loop body, whose weight is charged per iteration, not to the outer block. */
   private inLoop<T>(parse: () => T): [result: T, weight: number] {
     const scope = this.scope;
     const outside = scope.weight;

@@ -30,7 +30,7 @@ export class FunctionScope {
     this.firstToken = lexer.count;
   }
 
-  /** Ends the function; returns how many tokens it has besides those of functions inside. */
+  /** Ends the function. Returns its token count, excluding nested functions. */
   finish(): number {
     const count = this.lexer.count - this.firstToken;
     if (this.parent !== null) this.parent.innerTokens += count;
@@ -52,7 +52,7 @@ export class FunctionScope {
     return this.active.length;
   }
 
-  /** Leaves a block: the variables activated since `count` go out of sight. */
+  /** Leaves a block: the variables activated since `count` go out of scope. */
   leaveTo(count: number): void {
     this.active.length = count;
   }

@@ -26,7 +26,7 @@ export type BinaryOperator =
   | 'or';
 
 interface Node {
-  /** Height of the tree under this node: what evaluating it can need of the host's stack. */
+  /** Height of the subtree, which bounds the host stack needed to evaluate it. */
   readonly height: number;
 }
 
@@ -154,7 +154,7 @@ export type UpvalueSource =
 
 export interface FunctionTree {
   readonly source: ByteString;
-  /** Where it begins; 0 for a main chunk. */
+  /** The function's first line; 0 for a main chunk. */
   readonly line: number;
   readonly parameters: readonly Variable[];
   readonly isVararg: boolean;
@@ -162,7 +162,7 @@ export interface FunctionTree {
   readonly usesDots: boolean;
   readonly upvalues: readonly UpvalueSource[];
   readonly body: Block;
-  /** Without those of the functions inside. */
+  /** Excludes the tokens of nested functions. */
   readonly tokenCount: number;
   readonly weight: number;
   readonly height: number;

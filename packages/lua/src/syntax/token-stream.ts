@@ -5,11 +5,11 @@ import type { Lexer, Token } from './lexer.ts';
 // LUAI_MAXCCALLS: how deep blocks and expressions may nest.
 const SYNTAX_LEVELS_MAX = 200;
 
-/** The parser's view of the source: one token, one more on demand, and its ways to complain. */
+/** The parser's view of the source: the current token, one token of lookahead, and errors. */
 export class TokenStream {
   readonly lexer: Lexer;
   token: Token;
-  /** Line of the token before the current one: where an instruction just parsed belongs. */
+  /** Line of the previous token, which is the line reported for the construct just parsed. */
   lastLine = 1;
   private ahead: Token | null = null;
   private levels = 0;
