@@ -3,9 +3,9 @@ import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 /** Keeps the highest token seen for each resource. */
 export interface FenceStore {
   /**
-   * Raises the mark of `resource` to `token`, then runs `work`; rejects with a `StaleTokenError`
-   * when the mark is higher. Until `work` has ended no other token passes: mark and write are one
-   * step. A mark stays raised when `work` fails.
+   * Raises the high-water mark of `resource` to `token`, then runs `work`. Rejects with a
+   * `StaleTokenError` if the mark is higher. No other token passes until `work` has ended, so the
+   * check and the write are atomic. The mark stays raised if `work` fails.
    */
   guard<Result>(resource: string, token: number, work: () => Promise<Result>): Promise<Result>;
   /** Reads the mark of `resource` without changing it; 0 when there is none. */
@@ -14,7 +14,7 @@ export interface FenceStore {
   readonly transactional?: boolean;
 }
 
-/** Something that a lock protects, and that now protects itself from late holders. */
+/** A resource that rejects writes from former holders of its lock. */
 export class FencedResource {
   readonly name: string;
   readonly #store: FenceStore;
@@ -24,7 +24,7 @@ export class FencedResource {
     this.#store = store;
   }
 
-  /** Runs `work` unless a higher token has been here. What a write builds on is read inside. */
+  /** Runs `work` unless a higher token was seen. Do the reads for a write inside `work`. */
   async guard<Result>(
     token: TokenLike | TokenHolder,
     work: () => Result | Promise<Result>,

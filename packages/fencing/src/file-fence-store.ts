@@ -6,10 +6,10 @@ import { hashedName, resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
 import { Turns } from './turns.ts';
 
-/** A file name has 255 bytes, and the longest suffix here is `.lock.` with a UUID. */
+/** File names are limited to 255 bytes, and the longest suffix here is `.lock.` plus a UUID. */
 const NAME_MAX = 255 - 42;
 
-/** Marks in a directory, for all processes of one host. */
+/** Stores high-water marks in a directory, shared by all processes of one host. */
 export class FileFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #directory: string;
@@ -38,7 +38,7 @@ export class FileFenceStore implements FenceStore {
         const highest = await readMark(`${path}.mark`);
         checkToken(name, checked, highest);
         if (checked > highest) await writeMark(`${path}.mark`, checked);
-        // Also for an equal mark: its writer may have died between the rename and the sync.
+        // Sync an equal mark too: its writer may have died between the rename and the sync.
         if (checked > highest || this.#synced !== `${checked} ${name}`) {
           await syncDirectory(this.#directory);
           this.#synced = `${checked} ${name}`;
@@ -56,7 +56,7 @@ export class FileFenceStore implements FenceStore {
 
   #pathOf(name: string): string {
     const encoded = encodeURIComponent(name);
-    // Not joined: `..` would lead out of the directory.
+    // Avoid `path.join`: it would resolve the name `..` to the parent directory.
     return `${this.#directory}/${encoded.length <= NAME_MAX ? encoded : hashedName(name)}`;
   }
 }
@@ -70,7 +70,7 @@ async function readMark(path: string): Promise<number> {
   }
 }
 
-/** The new mark is whole on disk before it takes the old one's place. */
+/** Syncs the new mark to disk before it replaces the old one. */
 async function writeMark(path: string, token: number): Promise<void> {
   const file = await open(`${path}.new`, 'w');
   try {
@@ -98,7 +98,7 @@ async function syncDirectory(directory: string): Promise<void> {
   try {
     await handle.sync();
   } catch (error) {
-    // Nor can some file systems, such as shared folders of virtual machines.
+    // Some file systems cannot sync a directory, such as shared folders of virtual machines.
     if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
   } finally {
     await handle.close();

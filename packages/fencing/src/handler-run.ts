@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http';
 import { HeldResponse } from './held-response.ts';
 
 /**
- * One run of an HTTP handler, and the question when it has stopped writing. A closed connection
- * does not answer that: Express handlers return no promise and run on without their client.
+ * Detects when an HTTP handler has stopped writing. A closed connection does not show that: Express
+ * handlers return no promise, and keep running after their client disconnects.
  */
 export class HandlerRun {
   readonly held: HeldResponse;

@@ -7,10 +7,10 @@ type Intercepted = 'writeHead' | 'flushHeaders' | 'write' | 'end' | 'setHeader' 
 type State = 'buffering' | 'streaming' | 'released' | 'discarding';
 
 /**
- * Stands between a handler and its client, so that the response can wait for a commit. Up to
- * `maxBytes` are buffered and can still be replaced by an error. A longer response is streamed
- * without its end, so the client never has a complete response before `release`. With `maxBytes`
- * undefined nothing is held back, and the handler is only observed.
+ * Holds back a handler's response until the store has committed. Up to `maxBytes` are buffered and
+ * can still be replaced by an error. A longer response is streamed without its end, so the client
+ * never has a complete response before `release`. With `maxBytes` undefined, the handler is only
+ * observed.
  */
 export class HeldResponse {
   /** The handler has called `end`. */
@@ -88,8 +88,7 @@ export class HeldResponse {
 
   /**
    * Reports an ended response as sent to the listeners that the handler has added or will add.
-   * A handler that awaits `pipeline(source, response)` would else wait for the commit, and the
-   * commit for the handler.
+   * Otherwise a handler that awaits `pipeline(source, response)` would deadlock with the commit.
    */
   reportSent(): void {
     if (!this.#isHolding) return;
@@ -140,7 +139,7 @@ export class HeldResponse {
     if (this.isEnded) return false;
     this.#beginHead();
     const encoding = typeof rest[0] === 'string' ? (rest[0] as BufferEncoding) : undefined;
-    // A copy: after its callback the handler may reuse the chunk.
+    // Copy the chunk: the handler may reuse it after its callback.
     const bytes = Buffer.from(chunk as string, encoding);
     this.#chunks.push(bytes);
     this.#bytes += bytes.length;
@@ -181,7 +180,7 @@ export class HeldResponse {
     return true;
   }
 
-  /** As Node does before the first chunk. Later middleware hooks `writeHead` to add headers. */
+  /** Calls `writeHead` before the first chunk, as Node.js does, because middleware hooks it. */
   #beginHead(): void {
     if (this.#status === undefined) this.#response.writeHead(this.#response.statusCode);
   }
@@ -192,7 +191,7 @@ export class HeldResponse {
     this.#head?.();
   }
 
-  /** Node's own methods call each other through the response: those calls must pass. */
+  /** Node.js's methods call each other through the response. Do not intercept those calls. */
   #forward(call: () => unknown): unknown {
     this.#isForwarding = true;
     try {

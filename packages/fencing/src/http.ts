@@ -30,7 +30,7 @@ const BUFFER_BYTES = 16 * 2 ** 20;
 /** Thrown into the store to roll back the work of a handler that failed without throwing. */
 const ROLLBACK = new Error('The request failed');
 
-/** The guards that a request is inside of. Entering one of them again would wait for ever. */
+/** The guards that a request has entered. Entering one again would deadlock. */
 const entered = new WeakMap<IncomingMessage, Target[]>();
 
 interface Target {
@@ -141,7 +141,7 @@ async function runGuarded(
   try {
     for (const other of legacy) checkToken(name, token, await readMark(store, other));
     await store.guard(name, token, async () => {
-      // The client left while it waited for its turn, and its request body with it.
+      // The client disconnected while the request was queued, so the request body is gone.
       if (response.destroyed) return;
       const run = new HandlerRun(response, next, maxBytes, isSafe ? 0 : abortGraceMs);
       held = run.held;
@@ -170,7 +170,7 @@ async function runGuarded(
 /** Reads a mark without raising it. A store without `highest` reveals it by refusing token 1. */
 async function readMark(store: FenceStore, name: string): Promise<number> {
   if (store.highest !== undefined) return store.highest(name);
-  // That leaves a mark of 1 behind, which must not happen for every query string.
+  // That probe stores a mark of 1, which must not happen for every query string.
   if (name.includes('?')) return 0;
   return store
     .guard(name, 1, async () => 0)

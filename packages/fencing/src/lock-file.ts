@@ -12,7 +12,7 @@ const POLL_MS = 10;
 export async function lockFile(path: string, waitMs: number): Promise<() => Promise<void>> {
   const id = randomUUID();
   const self = `${await identifySelf()} ${id}`;
-  // Linked into place, so that the lock file never exists without its holder's name.
+  // Write first and then hard-link, so that the lock file never exists without its holder's name.
   const own = `${path}.${id}`;
   try {
     await writeFile(own, self);
@@ -43,7 +43,7 @@ async function tryLock(path: string, own: string): Promise<boolean> {
   return linkOnce(own, path);
 }
 
-/** False when `path` is there already. */
+/** Returns false if `path` already exists. */
 async function linkOnce(own: string, path: string): Promise<boolean> {
   try {
     await link(own, path);
@@ -62,9 +62,9 @@ async function readHolder(path: string): Promise<string | undefined> {
 }
 
 /**
- * Removes a dead holder's lock. One process at a time, and it looks again: else two could see the
- * dead one, and the slower would remove the lock that the faster has taken since. The lock for
- * this is a lock file too, so a process that dies here loses it in the same way.
+ * Removes a dead holder's lock. It checks the holder again under a second lock. Otherwise two
+ * processes could see the dead holder, and the slower could remove the faster one's new lock. The
+ * second lock is a lock file too, so it is broken in the same way if its holder dies.
  */
 async function breakLock(path: string, own: string, dead: string): Promise<void> {
   const breaking = `${path}.breaking`;

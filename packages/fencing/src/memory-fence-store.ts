@@ -3,7 +3,7 @@ import { resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
 import { Turns } from './turns.ts';
 
-/** Marks of one process: for a resource that only this process writes, and that ends with it. */
+/** Keeps high-water marks in memory, for a resource that lives and ends with this process. */
 export class MemoryFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #marks = new Map<string, number>();

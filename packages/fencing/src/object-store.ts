@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { checkToken, parseToken, type TokenHolder, type TokenLike } from './token.ts';
 import { appendWriteIds, newWriteId, readWriteIds, WRITE_IDS_KEPT } from './write-ids.ts';
 
-/** What is needed of an object store's client: conditional writes. */
+/** The object store operations that fencing needs: reads and conditional writes. */
 export interface ObjectStoreClient {
   /** Undefined when there is no such object. */
   get(key: string): Promise<{ readonly body: string; readonly etag: string } | undefined>;
   /**
-   * Writes if the object still has `etag` (`If-Match`), or if there still is none when `etag` is
-   * undefined (`If-None-Match: *`). False when the store refused because of that.
+   * Writes if the object still has `etag` (`If-Match`), or does not exist if `etag` is undefined
+   * (`If-None-Match: *`). Returns false if that condition failed.
    */
   put(key: string, body: string, etag: string | undefined): Promise<boolean>;
 }
@@ -31,13 +31,12 @@ interface Version {
   readonly writeIds: readonly string[];
 }
 
-/** Waits before an unchanged object is written again: another write may be in progress. */
+/** Delays before an unchanged object is written again: another write may be in progress. */
 const BACKOFF_MS = [10, 30, 100, 300, 1000];
 
 /**
- * Changes a JSON object in a store, once, unless a higher token has changed it. The token is a
- * field of the object, so that the conditional write covers it. `change` runs again when another
- * writer was faster.
+ * Updates a stored JSON object once, unless a higher token has written it. The token is a field of
+ * the object, so the conditional write covers it. `change` runs again after a conflict.
  */
 export async function updateObject<Content extends object>(
   client: ObjectStoreClient,
@@ -58,7 +57,7 @@ export async function updateObject<Content extends object>(
       if ((await read(client, key).catch(() => undefined))?.writeIds.includes(id)) return;
       throw error;
     }
-    // A client that retries is refused by its own first attempt, whose answer was lost.
+    // If the store's client retried after a lost reply, the conflict may be with this very write.
     const current = await read(client, key).catch((cause: unknown) => {
       throw new UnknownOutcomeError(key, { cause });
     });
@@ -75,7 +74,7 @@ export async function updateObject<Content extends object>(
   }
 }
 
-/** False when the ids were dropped: by too many later writes, or by a writer that keeps none. */
+/** False if ids were dropped, by too many later writes or by a writer that does not keep them. */
 function showsAllWritesSince(base: Version | undefined, { writeIds }: Version): boolean {
   const last = base?.writeIds.at(-1);
   if (last !== undefined) return writeIds.includes(last);

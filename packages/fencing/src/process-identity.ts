@@ -1,6 +1,6 @@
 import { readFile, readlink } from 'node:fs/promises';
 
-/** Stands for what the system does not tell: only Linux has /proc. */
+/** Placeholder for a value that the system does not report: only Linux has /proc. */
 const UNKNOWN = '-';
 
 /** Process id, its namespace, its start time and the boot id: process ids alone are reused. */
@@ -12,7 +12,7 @@ export async function identifySelf(): Promise<string> {
 /** True only when the process is certainly dead. One in another namespace cannot be seen. */
 export async function isDead(identity: string): Promise<boolean> {
   const [id = '', namespace, startedAt = UNKNOWN, boot = UNKNOWN] = identity.trim().split(' ');
-  // A lock file is linked into place with its content, so only a power loss leaves one without.
+  // A lock file is created with its content, so only a power loss leaves an incomplete one.
   if (!/^[1-9]\d*$/.test(id) || namespace === undefined) return true;
   if (namespace !== (await ownNamespace())) return false;
   if (differ(boot, await bootId())) return true;

@@ -1,13 +1,13 @@
 import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
 export interface GuardedCommand {
-  /** The key that keeps the highest token; in a Redis Cluster, of the slot of the command's key. */
+  /** The key for the highest token. In a Redis Cluster it must share the command key's slot. */
   readonly mark: string;
   readonly command: readonly [name: string, key: string, ...rest: (string | number)[]];
   readonly token: TokenLike | TokenHolder;
 }
 
-// Tokens are stored and shown as the text they came in: Lua prints 14 digits only.
+// Tokens stay strings when stored or shown, because Lua prints only 14 digits.
 const SCRIPT = `local token, highest = ARGV[1], redis.call('GET', KEYS[1]) or '0'
 if tonumber(token) < tonumber(highest) then
   local text = "FENCED Stale token %s for '%s', highest is %s"
@@ -17,8 +17,8 @@ redis.call('SET', KEYS[1], token)
 return redis.call(ARGV[2], KEYS[2], unpack(ARGV, 3))`;
 
 /**
- * Words for any client of a Redis server: they run a command on one key unless a higher token has
- * been there. The reply is the command's, or an error that begins with `FENCED`.
+ * Builds `EVAL` arguments, for any Redis client, that run a command on one key unless a higher
+ * token was seen. The reply is the command's, or an error that begins with `FENCED`.
  */
 export function guardedCommand({ mark, command, token }: GuardedCommand): [string, ...string[]] {
   const [name, key, ...rest] = command;

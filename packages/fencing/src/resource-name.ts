@@ -6,7 +6,7 @@ export function resourceName(name: unknown): string {
   throw new TypeError(`The name of a resource must be a string, not ${typeof name}`);
 }
 
-/** Stands for a name that is too long to store: its printable beginning and its hash. */
+/** Shortens a name that is too long to store to a printable prefix and a hash. */
 export function hashedName(name: string): string {
   const start = name.slice(0, 64).replace(/[^\w-]/g, '_');
   return `${start}#${createHash('sha256').update(name).digest('hex')}`;

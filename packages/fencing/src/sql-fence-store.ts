@@ -4,15 +4,15 @@ import { createFences, type Dialect, raiseMark, type SqlValue, selectMark } from
 import { checkToken, parseToken, type TokenLike } from './token.ts';
 import { Turns } from './turns.ts';
 
-/** Runs one statement on one connection, always the same, and answers its rows. */
+/** Runs one statement and returns its rows. It must always use the same connection. */
 export type Query = (
   text: string,
   values: readonly SqlValue[],
 ) => Promise<readonly Readonly<Record<string, unknown>>[]>;
 
 /**
- * Marks in a table beside the data. What `work` does through the same connection is one transaction
- * with the check. The connection must serve nothing else meanwhile.
+ * Stores high-water marks in a table. Statements that `work` runs on the same connection share a
+ * transaction with the token check. Nothing else may use the connection meanwhile.
  */
 export class SqlFenceStore implements FenceStore {
   readonly #dialect: Dialect;
@@ -24,7 +24,6 @@ export class SqlFenceStore implements FenceStore {
     this.#query = query;
   }
 
-  /** Creates the table of marks unless it is there. */
   async create(): Promise<void> {
     const { text, values } = createFences(this.#dialect);
     await this.#turns.run('connection', () => this.#query(text, values));
@@ -37,8 +36,8 @@ export class SqlFenceStore implements FenceStore {
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
     return this.#turns.run('connection', async () => {
-      // A new mark is committed by itself. A deadlock, a failed commit or a lost connection rolls
-      // back the whole transaction of the work, and must not take the mark with it.
+      // Commit a new mark in its own transaction. A deadlock, a failed commit or a lost connection
+      // rolls back the work's transaction, and must not undo the mark.
       if ((await this.#read(name)) < checked)
         await this.#transact(() => this.#raise(name, checked));
       return this.#transact(async () => {
@@ -77,7 +76,7 @@ export class SqlFenceStore implements FenceStore {
       await restoreAutocommit().catch(() => undefined);
       return result;
     } catch (error) {
-      // Turning autocommit on would commit, so it waits for the rollback. The first error is kept.
+      // Enabling autocommit would commit, so roll back first. The original error is rethrown.
       await this.#run('ROLLBACK')
         .then(restoreAutocommit)
         .catch(() => undefined);
@@ -86,8 +85,8 @@ export class SqlFenceStore implements FenceStore {
   }
 
   /**
-   * After a deadlock MySQL leaves the transaction. With autocommit on, the statements of work that
-   * catches the error would then be committed one by one, without the lock on the mark.
+   * A deadlock ends a MySQL transaction. With autocommit on, work that catches the error would then
+   * commit its statements one by one, without the lock on the mark.
    */
   async #suspendAutocommit(): Promise<() => Promise<unknown>> {
     if (this.#dialect === 'mysql') {
@@ -100,9 +99,7 @@ export class SqlFenceStore implements FenceStore {
     return async () => undefined;
   }
 
-  /**
-   * The savepoint shows whether the transaction survived: COMMIT would not report that it had not.
-   */
+  /** The savepoint detects an aborted transaction, which COMMIT would not report. */
   async #inSameTransaction<Result>(work: () => Promise<Result>): Promise<Result> {
     await this.#run('SAVEPOINT fenced');
     const result = await work();

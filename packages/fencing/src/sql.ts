@@ -1,7 +1,6 @@
 import { hashedName, resourceName } from './resource-name.ts';
 import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
-/** Statements for the databases whose driver the caller has. */
 export type Dialect = 'postgresql' | 'mysql' | 'sqlite';
 
 export type SqlValue = string | number | bigint | boolean | Date | Uint8Array | null;
@@ -11,10 +10,10 @@ export interface Statement {
   readonly values: readonly SqlValue[];
 }
 
-/** Where the highest token of each resource stands. */
+/** The table that stores each resource's high-water mark. */
 const TABLE = 'lockstep_fences';
 
-/** Creates the table of marks unless it is there. MySQL compares text loosely, bytes exactly. */
+/** Creates the table if it is missing. MySQL gets a binary column: it compares text loosely. */
 export function createFences(dialect: Dialect): Statement {
   const name = { postgresql: 'TEXT', mysql: 'VARBINARY(255)', sqlite: 'TEXT' }[dialect];
   const columns = `resource ${name} NOT NULL PRIMARY KEY, token BIGINT NOT NULL`;
@@ -29,7 +28,7 @@ function storedName(dialect: Dialect, resource: string): string {
   return dialect === 'mysql' && Buffer.byteLength(name) > 255 ? hashedName(name) : name;
 }
 
-/** Reads a mark without locking it. No row: there is none. */
+/** Reads a high-water mark without locking it. Yields no row if there is none. */
 export function selectMark(dialect: Dialect, resource: string): Statement {
   const parameter = dialect === 'postgresql' ? '$1' : '?';
   const text = `SELECT token FROM ${TABLE} WHERE resource = ${parameter}`;
@@ -37,8 +36,8 @@ export function selectMark(dialect: Dialect, resource: string): Statement {
 }
 
 /**
- * For the beginning of a transaction: raises the mark of `name` and locks it until the end. The
- * last statement answers one row whose `token` is the mark. Is it higher than yours: roll back.
+ * Run these first in a transaction: they raise the high-water mark of `name` and lock its row. The
+ * last one returns a row whose `token` is the mark. Roll back if it exceeds your token.
  */
 export function raiseMark(
   dialect: Dialect,
@@ -49,7 +48,7 @@ export function raiseMark(
   const insert = `INSERT INTO ${TABLE} (resource, token) VALUES`;
   if (dialect === 'mysql') {
     const update = 'ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))';
-    // A plain SELECT would show the mark as it was when the transaction first read something.
+    // A plain SELECT would return the mark from the snapshot of the transaction's first read.
     const select = `SELECT token FROM ${TABLE} WHERE resource = ? FOR UPDATE`;
     return [
       { text: `${insert} (?, ?) ${update}`, values: [resource, token] },
@@ -64,18 +63,18 @@ export function raiseMark(
 
 export interface GuardedUpdate {
   readonly table: string;
-  /** May be empty: then the row only learns the token, before somebody reads it. */
+  /** May be empty, to store only the token before reading the row. */
   readonly set: Readonly<Record<string, SqlValue>>;
-  /** Columns that name the row, all of which must be equal. */
+  /** Column values that identify the row. All must match. */
   readonly where: Readonly<Record<string, NonNullable<SqlValue>>>;
   readonly token: number;
-  /** The row's own mark: `BIGINT NOT NULL DEFAULT 0`. */
+  /** The column with the row's high-water mark: `BIGINT NOT NULL DEFAULT 0`. */
   readonly tokenColumn?: string;
 }
 
 /**
- * One statement for rows that carry their mark themselves. No row affected: the token is stale, or
- * there is no such row. MySQL drivers must count rows found, not rows changed (most do).
+ * An UPDATE for rows that store their own high-water mark. No affected row means a stale token or a
+ * missing row. MySQL drivers must count rows found, not rows changed (most do).
  */
 export function guardedUpdate(
   dialect: Dialect,

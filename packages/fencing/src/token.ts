@@ -1,4 +1,4 @@
-/** A token as a client library hands it over; the bytes are those of a ZooKeeper `czxid`. */
+/** A token as client libraries return it. The bytes are those of a ZooKeeper `czxid`. */
 export type TokenLike = number | bigint | string | Uint8Array;
 
 /** A hold of `@lockstep/client`, or anything else that has a token and can check its own lease. */
@@ -7,7 +7,7 @@ export interface TokenHolder {
   assertHeld(): void;
 }
 
-/** The token as a number. Throws on anything that no lock can have given, and on an ended hold. */
+/** Converts a token to a number. Throws if it is not a valid token, or if the hold has ended. */
 export function parseToken(value: TokenLike | TokenHolder): number {
   if (isHolder(value)) {
     value.assertHeld();
@@ -29,7 +29,7 @@ function toInteger(value: bigint | string | Uint8Array): bigint {
   return new DataView(value.buffer, value.byteOffset, 8).getBigInt64(0);
 }
 
-/** Somebody took the lock after this holder: what it wanted to write must not be written. */
+/** A later holder of the lock has used the resource, so this holder's write was refused. */
 export class StaleTokenError extends Error {
   override readonly name = 'StaleTokenError';
   readonly code = 'STALE_TOKEN';
@@ -45,7 +45,7 @@ export class StaleTokenError extends Error {
   }
 }
 
-/** The whole rule: a token equal to the highest one seen or above it may pass. */
+/** The fencing rule: a token passes unless it is below the highest one seen. */
 export function checkToken(resource: string, token: number, highest: number): void {
   if (token < highest) throw new StaleTokenError(resource, token, highest);
 }

@@ -1,4 +1,4 @@
-/** Runs tasks of one key one after the other, in the order they came. */
+/** Runs the tasks of each key one at a time, in order of arrival. */
 export class Turns {
   readonly #last = new Map<string, Promise<void>>();
 

@@ -1,11 +1,10 @@
 import { randomBytes } from 'node:crypto';
 
 /**
- * The ids of an object's latest writes, by which a writer recognizes its own after a lost answer.
- * Content cannot show that: two writers with one token may compute the same object.
- *
+ * An object stores the ids of its latest writes, so that a writer can recognize its own after a
+ * lost reply. The content cannot show that: two writers with one token may compute the same object.
  * Each id is a line of 40 spaces and tabs after the JSON text, oldest first. JSON parsers skip
- * whitespace, so programs that read the object find no field that they do not know.
+ * whitespace, so other readers of the object see no extra field.
  */
 export const WRITE_IDS_KEPT = 32;
 
