@@ -1,4 +1,4 @@
-// Checks of what callers pass, who may not use TypeScript.
+// Runtime checks of arguments, because callers may not use TypeScript.
 import { inspect } from 'node:util';
 
 /** The longest delay of a Node.js timer. */

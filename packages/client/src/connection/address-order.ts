@@ -1,5 +1,5 @@
-// One DNS name may stand for several members. gRPC takes the first address that accepts a
-// connection, and so does a member that has lost its quorum.
+// One DNS name may resolve to several members. gRPC uses the first address that accepts a
+// connection, even if that member has lost its quorum.
 import dns from 'node:dns';
 import { isIP } from 'node:net';
 import { settled } from '../async/wait.ts';
@@ -31,7 +31,7 @@ export class AddressOrder {
 
   /** The gRPC target of the next session. Undefined: gRPC resolves the name itself. */
   async target(closing: AbortSignal): Promise<string | undefined> {
-    // A target has one address family. This one has been reachable.
+    // A gRPC target has one address family. Use the family that was last connected to.
     const family = isIP(this.#failed.at(-1) ?? '');
     if (family === 0) return undefined;
     await settled(this.#lookUp(), LOOKUP_MS_MAX, closing);

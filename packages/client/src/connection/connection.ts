@@ -17,7 +17,7 @@ import {
 } from './failure.ts';
 import { Session } from './session.ts';
 
-/** A member gets this long for the first attempt of a request, and this much more for each next. */
+/** Timeout of a request's first attempt, and the increase for each later attempt. */
 export const ATTEMPT_MS = 2000;
 /** A member that was only slow may still answer for this long after the client has moved on. */
 const LINGER_MS = 3000;
@@ -84,7 +84,7 @@ export class Connection {
   ): Promise<Reply> {
     const { signal, once, timeoutMs = this.timeoutMs, since = performance.now() } = options;
     return this.#limiter.run(signal, async () => {
-      // Time spent behind requests that the cluster answered does not count.
+      // Time spent queued behind requests that the cluster answered does not count.
       const giveUpAt = Math.max(since, this.#answeredAt) + timeoutMs;
       const left = (): number => giveUpAt - performance.now();
       let attemptMs = Math.min(ATTEMPT_MS, this.timeoutMs / 3);

@@ -1,4 +1,4 @@
-// What a caller asks for, and how the contenders ahead of it decide whether it holds.
+// What a caller asks for, and the rule that grants it given the older contenders.
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import type { HoldOptions, LockOptions } from '../api.ts';
@@ -60,8 +60,8 @@ function permitsOf({ value }: KeyValue): number | undefined {
 }
 
 /**
- * `ahead` has the nearest older contenders: as many as the claim has permits, or all of them.
- * A contender that does not ask for a permit counts on being alone, so a semaphore waits for it.
+ * `ahead` has the nearest older contenders: as many as the claim has permits, or all of them. A
+ * plain lock contender expects exclusive access, so a semaphore waits for it.
  */
 export function isGranted({ name, permits }: Claim, ahead: readonly KeyValue[]): boolean {
   if (permits === undefined) return ahead.length === 0;

@@ -19,10 +19,10 @@ import { type Claim, isGranted, queueOf } from './claim.ts';
 import type { Context } from './context.ts';
 import { Lease } from './lease.ts';
 
-/** Joining pauses this long while renewals are behind, so that it cannot cost existing holds. */
+/** Joining pauses this long while renewals are backlogged, so that existing holds are not lost. */
 const YIELD_MS = 250;
 
-/** A contender's key as of a revision at which it held. */
+/** A contender's key, and a revision at which it held the lock. */
 export interface Grant {
   readonly lease: Lease;
   readonly own: KeyValue;
@@ -136,8 +136,8 @@ class Contender {
   }
 
   /**
-   * Waits for a reason to look again. A grant needs one of the nearest older keys to go, so a
-   * release wakes only the next waiter of a lock, and at most `permits` waiters of a semaphore.
+   * Waits until the queue should be read again. A grant requires the deletion of a nearest older
+   * key, so a release wakes only a lock's next waiter, or at most `permits` semaphore waiters.
    */
   #change({ ahead, revision }: Position, giveUpAt: number): Promise<void> {
     const { lease } = this;
@@ -159,7 +159,7 @@ class Contender {
     ]);
   }
 
-  /** A waiter keeps its place through an outage if its lease survives it. */
+  /** A waiter keeps its queue position through an outage if its lease survives. */
   async #confirmation(): Promise<void> {
     const { lease } = this;
     const { connection } = this.#context;

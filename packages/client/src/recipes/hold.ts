@@ -72,7 +72,6 @@ export class KeyHold implements Hold {
     return this.release();
   }
 
-  /** Runs `work`, and releases the hold after it has settled. */
   async run<T>(work: (hold: Hold) => T | Promise<T>): Promise<T> {
     const running = Promise.resolve().then(() => {
       this.assertHeld();

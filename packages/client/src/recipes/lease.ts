@@ -8,7 +8,7 @@ import { GRANT, LEASE_EXISTS, REVOKE } from '../etcd.ts';
 import type { Renewable } from '../streams/renewals.ts';
 import type { Context } from './context.ts';
 
-/** Of the TTL without the margin. With the default margin that is a quarter of the TTL. */
+/** Renew after this share of (TTL - margin): a quarter of the TTL with the default margin. */
 const RENEWAL_SHARE = 3 / 8;
 /** A revocation is tried while the lease may live, within these bounds. */
 const REVOKE_MS_MIN = 1000;

@@ -8,7 +8,7 @@ const BACKLOG_MAX = 500;
 
 export interface Renewable {
   readonly id: string;
-  /** How long a member may stay silent before the renewal goes to the next one. */
+  /** How long to wait for a member's reply before the renewal goes to the next member. */
   readonly patienceMs: number;
   /** The renewal that was sent at `sentAt` was answered. A TTL of 0 means the lease is gone. */
   renewed(sentAt: number, ttlMs: number): void;
@@ -61,7 +61,7 @@ export class Renewals {
     this.#stream.write({ id });
   }
 
-  /** A late reply on an earlier stream still counts, from the send time on that stream. */
+  /** A late reply on an earlier stream is still valid, timed from its request on that stream. */
   #opened(): (reply: LeaseResponse) => void {
     const sendTimes = new Map<string, number>();
     this.#sentAt = sendTimes;

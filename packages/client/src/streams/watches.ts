@@ -133,7 +133,7 @@ export class Watches {
     ) {
       return;
     }
-    // A dead member is as silent as an idle watch. A failed probe moves this stream too.
+    // A dead member looks like an idle watch. A failed probe also fails this stream over.
     this.#isProbing = true;
     const done = (): void => {
       this.#isProbing = false;
