@@ -9,7 +9,7 @@ export class RequestError extends Error {
   /** The HTTP status, or 0 if no answer came. */
   readonly status: number;
   readonly hint: string | undefined;
-  /** Whether a requested change may have been applied all the same. */
+  /** Whether the requested change may have been applied despite the error. */
   readonly outcomeUnknown: boolean;
 
   constructor(status: number, failure: ApiFailure) {

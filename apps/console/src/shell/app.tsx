@@ -31,7 +31,7 @@ function Toast(): VNode {
   );
 }
 
-/** Shown until the member has said what this browser may do. */
+/** Shown until the member has reported this browser's permissions. */
 function Starting(): VNode {
   const error = useStore(accessError).value;
   useEffect(() => {

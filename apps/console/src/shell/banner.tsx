@@ -41,7 +41,7 @@ function OtherMembers({ cluster }: { readonly cluster: ClusterView }): VNode | n
   return links.length === 0 ? null : <>Open this view at another member:{links}</>;
 }
 
-/** The most urgent reason to distrust the page or to look at the cluster. */
+/** Shows the most urgent problem: a lost connection, no quorum, or an alarm. */
 export function Banner({ showsAlarms }: { readonly showsAlarms: boolean }): VNode | null {
   const connection = useStore(live.connection).value;
   const cluster = useCluster();

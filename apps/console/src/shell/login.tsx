@@ -4,7 +4,7 @@ import type { RequestError } from '../client/requests.ts';
 import { logIn } from '../state/access.ts';
 import { Failure } from '../widgets/placeholder.tsx';
 
-/** With `onClose` it can be cancelled. */
+/** The form has a Cancel button if `onClose` is given. */
 export function LoginForm({ onClose }: { readonly onClose?: () => void }): VNode {
   const input = useRef<HTMLInputElement>(null);
   const [isBusy, setBusy] = useState(false);

@@ -12,9 +12,8 @@ export type LoggedEvent = { readonly id: string } & (
   | { readonly source: 'cluster'; readonly event: Notice }
 );
 
-/** The latest events that this page has received. */
 export class EventLog {
-  /** How many it has received in all. */
+  /** The total number of events received. */
   received = 0;
   #locks: LoggedEvent[] = [];
   readonly #cluster = new Map<string, LoggedEvent>();
@@ -26,7 +25,7 @@ export class EventLog {
     if (this.#locks.length > 2 * LOCK_EVENTS_MAX) this.#locks = this.#locks.slice(-LOCK_EVENTS_MAX);
   }
 
-  /** Every connection repeats the recent events, and a restarted member numbers them anew. */
+  /** Skips duplicates. Ids include the time, because a restarted member resets the sequence. */
   addClusterEvents(events: readonly Notice[]): void {
     for (const event of events) {
       const id = `${event.at}/${event.sequence}`;

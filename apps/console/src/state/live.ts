@@ -15,7 +15,7 @@ const VISIBLE_CHARACTERS_MAX = 150_000;
 export type Connection = 'connecting' | 'connected' | 'disconnected';
 export type TrafficSample = Pick<ClusterView, 'at' | 'traffic'>;
 
-/** As a store, it changes with the locks and the events. */
+/** Notifies its listeners when the locks or the events change. */
 class Live extends Store {
   readonly connection = new Cell<Connection>('connecting');
   readonly cluster = new Cell<ClusterView | undefined>(undefined);

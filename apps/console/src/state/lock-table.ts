@@ -7,7 +7,7 @@ export interface LockRow {
   lock: Lock;
   /** When `lock` arrived, on the caller's clock. */
   receivedAt: number;
-  /** The most time that this grant's lease was seen to have left. The stream has no TTL. */
+  /** The longest remaining time seen for this grant's lease. The stream does not carry the TTL. */
   longestLeaseMs: number;
   /** When this grant's lease was last seen to grow. */
   extendedAt: number | undefined;
@@ -62,7 +62,7 @@ function positionOf(rows: readonly LockRow[], row: LockRow, compare: Compare): n
   return low;
 }
 
-/** The sorted `rows` without `removed` and with `added`. It compares only to find their places. */
+/** The sorted `rows` without `removed` and with `added`. Binary search keeps comparisons few. */
 function merge(
   rows: readonly LockRow[],
   removed: readonly LockRow[],
@@ -107,13 +107,13 @@ export class LockTable {
   /** Locks with at least one waiter. */
   contended = 0;
   waiters = 0;
-  /** Every protocol that a lock has had. One stays after its last lock, so no button flickers. */
+  /** Every protocol seen in a lock. Entries are never removed, so filter buttons do not flicker. */
   readonly protocols = new Set<string>();
   #rows = new Map<string, LockRow>();
   #sorted: readonly LockRow[] = [];
   /** The matching rows. It is `#sorted` itself while there is no filter. */
   #shown: readonly LockRow[] = [];
-  /** What `#sorted` still has but the table does not, and the reverse. */
+  /** Changes that are not yet merged into `#sorted`. */
   #removed: LockRow[] = [];
   readonly #added = new Set<LockRow>();
   #compare = ORDERS.waiters;
@@ -165,7 +165,7 @@ export class LockTable {
     for (const lock of locks) this.#put(rowOf(lock, now, this.get(lock)));
   }
 
-  /** Takes only the leases: all else changes with a revision, through `apply`. */
+  /** Updates only the lease times. Other fields change with a revision, through `apply`. */
   updateLeases(locks: readonly Lock[], now: number): void {
     for (const { leaseMsLeft, token, ...id } of locks) {
       const row = this.get(id);

@@ -13,7 +13,7 @@ const keySets = new Cell<readonly Protocol[]>([]);
 const protocolsOf = (all: readonly Protocol[]): Protocol[] =>
   all.filter(({ partOf }) => partOf === undefined);
 
-/** The protocols and their further sets of keys. */
+/** The protocols and their additional keyspaces. */
 export const useKeySets = (): readonly Protocol[] => useStore(keySets).value;
 
 export function useProtocols(): readonly Protocol[] {

@@ -1,4 +1,4 @@
-// The page, its filters and its selection are all in the URL's fragment, so any view can be shared.
+// The page, its filters and its selection are in the URL's fragment, so any view can be shared.
 import { type Query, withQuery } from '../client/requests.ts';
 import { Cell, useStore } from './store.ts';
 

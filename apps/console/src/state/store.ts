@@ -20,7 +20,6 @@ export class Store {
   }
 }
 
-/** A store of one value. */
 export class Cell<T> extends Store {
   value: T;
 

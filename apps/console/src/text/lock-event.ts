@@ -1,7 +1,7 @@
 import type { LockEvent } from '@lockstep/admin/api';
 import { formatDuration } from './format.ts';
 
-/** What a lock event says besides its kind and owner. */
+/** The details of a lock event, other than its kind and owner. */
 export function lockEventFacts({ token, waitedMs, heldMs, by, reason }: LockEvent): string {
   const facts = [
     token !== undefined && `token ${token}`,

@@ -27,7 +27,7 @@ function comparable(before: Bytes, after: Bytes): [string, string] {
 
 /** Returns no lines for equal values, and undefined if they differ too much to compare. */
 export function diffValues(before: Bytes, after: Bytes): DiffLine[] | undefined {
-  // With a line feed after each, one that only one value has shows as an empty last line.
+  // Append a line feed to both, so that a trailing one in only one value shows as an empty line.
   const [first = '', second = ''] = comparable(before, after).map((text) => text && `${text}\n`);
   const options = { context: CONTEXT_LINES, timeout: TIMEOUT_MS };
   const patch = structuredPatch('', '', first, second, undefined, undefined, options);

@@ -2,7 +2,7 @@
 import type { Bytes } from '@lockstep/admin/api';
 
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
-/** Indentation grows with the square of the depth. */
+/** The total size of the indentation grows with the square of the depth. */
 const JSON_DEPTH_MAX = 64;
 const HEX_COLUMNS = 16;
 

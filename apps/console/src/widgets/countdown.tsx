@@ -5,7 +5,7 @@ import { formatCountdown } from '../text/format.ts';
 
 /** The bar changes colour when less than this share of the lease is left. */
 const LOW_SHARE = 0.2;
-/** An older figure cannot tell that a lease is over: it may have been renewed off screen. */
+/** An older value does not prove expiry: the lease may have been renewed while off screen. */
 const STALE_MS = 3000;
 
 interface Props {
@@ -16,7 +16,7 @@ interface Props {
   readonly fullMs?: number;
 }
 
-/** The time left on a lease. It stands still while the page is not up to date. */
+/** The time left on a lease. It pauses while the page is not up to date. */
 export function Countdown({ msLeft, receivedAt, fullMs }: Props): VNode {
   const now = useNow();
   const isCurrent = useIsCurrent();

@@ -1,4 +1,4 @@
-// What stands in the place of content that is empty, still loading or unavailable.
+// Placeholders for content that is empty, still loading or unavailable.
 import type { ComponentChildren, VNode } from 'preact';
 import type { RequestError } from '../client/requests.ts';
 import { sentence } from '../text/format.ts';

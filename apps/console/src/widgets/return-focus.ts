@@ -1,6 +1,6 @@
 import { useLayoutEffect } from 'preact/hooks';
 
-/** When the calling component goes away with the focus, puts the focus back where it was. */
+/** If the calling component unmounts with the focus, restores the previous focus. */
 export function useReturnFocus(): void {
   useLayoutEffect(() => {
     const opener = document.activeElement as HTMLElement | null;

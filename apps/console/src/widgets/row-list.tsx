@@ -61,7 +61,7 @@ export function RowList<Row extends { readonly id: string }>(props: Props<Row>):
     scroller,
     rows.length,
   );
-  // The cursor follows its row when rows above it come and go.
+  // Track the row's id, so that the cursor stays on it when other rows are added or removed.
   const [cursor, setCursor] = useState<{ readonly id: string; readonly index: number }>();
   const cursorElementId = useId();
   const visible = rows.slice(first, end);

@@ -6,7 +6,7 @@ interface Props {
   readonly multiline?: boolean;
 }
 
-/** Text from a client or a member, isolated from its neighbours and with nothing hidden in it. */
+/** Untrusted text, with bidirectional isolation and with invisible characters escaped. */
 export const Text = ({ value, multiline }: Props): VNode => (
   <bdi dir="ltr">
     {splitInvisible(value, multiline).map(({ text, escaped }, index) =>

@@ -4,7 +4,7 @@ import { formatCount } from '../../text/format.ts';
 import { Badge } from '../../widgets/badge.tsx';
 import { Text } from '../../widgets/text.tsx';
 
-/** The bar is logarithmic, and full at ten to the power of this. */
+/** The lag bar is logarithmic, and full at 10^LAG_DIGITS entries. */
 const LAG_DIGITS = 5;
 const LAG_WARNING = 1000;
 

@@ -39,7 +39,7 @@ function openLock({ source, event }: LoggedEvent): void {
 
 export function EventsPage(): VNode {
   const { q = '', show } = useRoute().params;
-  // The clock sets the pace: nobody reads a list that moves with every frame.
+  // Render on clock ticks only: a list that moves with every frame is unreadable.
   useNow();
   const { received } = live.events;
   const [pausedAt, setPausedAt] = useState<number>();

@@ -24,7 +24,7 @@ interface Props {
 const revisionOf = (param: string | undefined): number | undefined =>
   /^\d+$/.test(param ?? '') ? Number(param) : undefined;
 
-/** A key's revisions, the difference between two of them, and the way back to the first. */
+/** A key's revisions, a diff between two of them, and a rollback to the diff's base. */
 export function KeyHistory({ protocol, name: key, current, onChanged }: Props): VNode {
   const { params } = useRoute();
   const [before, setBefore] = useState<number>();

@@ -38,7 +38,7 @@ export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
   if (msLeft === Number.POSITIVE_INFINITY) {
     return notice(tone, 'lock', 'No expiry.', 'The lock stays held until it is released.');
   }
-  // A holder that has let more than half of its lease pass may have stopped.
+  // Assume that renewals continue only while less than half of the lease has passed.
   if (row?.extendedAt !== undefined && now - row.extendedAt < msLeft) {
     const ago = formatCountdown(now - row.extendedAt);
     const text = `The lock will not expire while that continues. Last renewal: ${ago} ago.`;

@@ -31,7 +31,7 @@ const Flag = ({ param, label, title }: FlagProps): VNode => (
   </label>
 );
 
-/** Stops what the member sends for this page alone. */
+/** Unsubscribes from the data that only this page needs. */
 function leave(): void {
   live.setVisible([]);
   live.includePlainKeys(false);

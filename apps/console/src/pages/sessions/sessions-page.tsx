@@ -12,7 +12,7 @@ import { SearchBox } from '../../widgets/search-box.tsx';
 import { type LeaseRow, leaseColumns } from './lease-columns.tsx';
 
 const REFRESH_MS = 1500;
-/** A search loads all leases. */
+/** Leases loaded without a search. A search loads all of them. */
 const LIMIT = 2000;
 
 export function SessionsPage(): VNode {
