@@ -42,10 +42,10 @@ const FINAL: readonly ErrorCode[] = [
   'CLUSTER_RETIRED',
 ];
 
-/** Exit code that tells supervisors not to start this member again; undefined for other errors. */
+/** The exit code that stops supervisors from restarting the member; undefined for other errors. */
 export function exitCodeOf(error: unknown): number | undefined {
   if (!(error instanceof LockstepError)) return undefined;
-  // A supervisor must not start the member while somebody moves the data into place.
+  // A supervisor must not restart the member while an operator moves its data.
   if (error.code === 'DATA_ELSEWHERE') return EXIT_CODES.usage.code;
   return FINAL.includes(error.code) ? EXIT_NOT_A_MEMBER : undefined;
 }

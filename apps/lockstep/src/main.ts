@@ -9,6 +9,6 @@ try {
   const usage = error instanceof LockstepError && error.code === 'INVALID_OPTION';
   const next = error instanceof LockstepError && !usage ? `; ${error.hint}` : '';
   console.error(printable(`lockstep: ${(error as Error).message}${next}`));
-  // A member that could not open all its ports has others open already.
+  // Exit explicitly: ports that a failed member has opened would keep the process alive.
   process.exit(usage ? EXIT_CODES.usage.code : (exitCodeOf(error) ?? 1));
 }

@@ -5,7 +5,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import type { Registration } from './registration.ts';
 
-/** What each protocol asks of its clients on this member, at its least protected port. */
+/** The authentication that each protocol requires at its least protected port on this member. */
 export function memberAccess(
   adapters: readonly Registration[],
   settings: Settings,

@@ -26,7 +26,7 @@ export function portOf(settings: Settings, name: PortName): Port {
   return { name, listen: settings[`listen-${name}`], requiresCertificate };
 }
 
-/** `isSecure` says of an address whether it is published as an https URL. */
+/** `isSecure` decides whether an address is published as an https URL. */
 export function publishedPortOf(
   settings: Settings,
   name: PublishedName,
@@ -56,7 +56,7 @@ function publishedAddress(
   const text = given.find((one) => !isSocket(one) && !isUnspecified(one));
   const address = text === undefined ? undefined : parseAddress(text);
   if (text === undefined || address === undefined) return undefined;
-  // An advertised address without a scheme has that of the listeners behind it.
+  // An advertised address without a scheme takes the scheme of the listeners.
   const usesTls = isSecure(text) || (!text.startsWith('http://') && listened.every(isSecure));
   return `${usesTls ? 'https://' : ''}${formatAddress(address)}`;
 }

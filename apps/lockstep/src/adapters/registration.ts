@@ -20,11 +20,11 @@ import type { Port } from './port.ts';
 /** How one adapter becomes part of a member: its flags, ports and background work. */
 export interface Registration {
   readonly adapter: Omit<Adapter<never>, 'open'>;
-  /** All its ports, the closed ones too. */
+  /** Includes the closed ports. */
   ports(settings: Settings): Port[];
-  /** Whether its clients must authenticate at present. Left out: never. */
+  /** Whether its clients must authenticate now. Defaults to false. */
   requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
-  /** Its own routes on the admin port. */
+  /** The adapter's routes on the admin port. */
   routes?(member: MemberContext): ApiRoute[];
   /**
    * Called once, before the member opens its data, and by `lockstep config`. It reads the adapter's

@@ -11,7 +11,7 @@ import { zookeeper } from './zookeeper.ts';
 /** Every protocol that a member serves. A new adapter is one more entry. */
 export const ADAPTERS: readonly Registration[] = [etcd, zookeeper, redis, consul];
 
-/** What the adapters add to the state machine, the same wherever a state is made or read. */
+/** The adapters' state machine extensions. All code that creates or reads a state uses these. */
 export const EXTENSIONS: readonly Extension[] = ADAPTERS.map(({ adapter }) => adapter.extension);
 
 /** The client ports of a member, the admin port last. */

@@ -6,9 +6,9 @@ import {
 import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 
-/** An import has hundreds of steps. The audit log gets the first, and one in each such interval. */
+/** An import has hundreds of steps, so the audit log gets the first and then one per interval. */
 const AUDIT_INTERVAL_MS = 60_000;
-/** Base64 and the JSON around it. */
+/** Allows for base64 and the surrounding JSON. */
 const BODY_BYTES_MAX = Math.ceil(IMPORT_BATCH_BYTES_MAX * 1.4);
 
 /** The steps of `lockstep import zookeeper`. All are POST, which only administrators may send. */

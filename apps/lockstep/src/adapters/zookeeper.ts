@@ -54,7 +54,7 @@ function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationO
   };
 }
 
-/** ZooKeeper's monitoring commands report on the member, so measuring starts before it does. */
+/** ZooKeeper's monitoring commands cover the member's start, so measuring begins before it. */
 function prepare(start: StartContext): PreparedAdapter {
   const { instruments, meter, zoo } = start;
   const authentication = authenticationOf(start);

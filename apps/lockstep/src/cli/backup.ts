@@ -12,7 +12,7 @@ import {
 } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
-/** With the floor added, a larger bump would give tokens that Lua prints rounded. */
+/** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
 const BUMP_MAX = 9 * 10 ** 13;
 const bumpOption = () =>
   new Flag(

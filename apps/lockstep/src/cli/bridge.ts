@@ -41,7 +41,7 @@ interface AddFlags extends AllowFlags {
   readonly consul?: string[];
 }
 
-/** `consul lock NAME` takes the key NAME/.lock, whose place is named without that ending. */
+/** `consul lock NAME` takes the key NAME/.lock. Its bridge location is NAME. */
 function consulPlace(key: string): { protocol: string; location: string } {
   const location = key.replace(/\/\.lock$/, '');
   return { protocol: location === key ? 'consul/key' : 'consul', location };

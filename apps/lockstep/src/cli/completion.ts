@@ -41,7 +41,7 @@ export const pathOf = (command: Command): string =>
 
 function completionOf(command: Command): Completion {
   const choices = command.registeredArguments[0]?.argChoices ?? [];
-  // A hidden flag with a description is only left out of the help to keep that short.
+  // A hidden flag with a description is hidden only to keep the help short, so complete it.
   const hidden = command.options.filter(({ hidden, description }) => hidden && description !== '');
   return {
     path: pathOf(command),

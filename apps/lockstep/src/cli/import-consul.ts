@@ -40,7 +40,7 @@ export function declareImportConsul(importing: Command): void {
     });
 }
 
-/** An address as in CONSUL_HTTP_ADDR. */
+/** Parses an address in the format of CONSUL_HTTP_ADDR. */
 function consulOf(place: string, text: string): ConsulAddress {
   const invalid = (why: string, shown = `'${text}'`): LockstepError =>
     new LockstepError('INVALID_OPTION', place, shown, why);

@@ -40,7 +40,7 @@ export function declareImportZooKeeper(importing: Command): void {
     });
 }
 
-/** A connect string as ZooKeeper's clients take it. */
+/** Parses a ZooKeeper connect string. */
 function serversOf(text: string): Address[] {
   const invalid = (why: string, shown = `'${text}'`): LockstepError =>
     new LockstepError('INVALID_OPTION', 'ZooKeeper address', shown, why);

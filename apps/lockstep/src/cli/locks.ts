@@ -59,7 +59,7 @@ out, or 76 when the lock was lost.`,
           db: number;
         },
       ) => {
-        // The separator is ours, whether or not it was needed.
+        // A leading `--` is our separator, not part of the command.
         const words = command[0] === '--' ? command.slice(1) : command;
         if (words === command && command[0]?.startsWith('-')) {
           throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);

@@ -5,14 +5,14 @@ import { accepted } from '../settings/option-value.ts';
 import { HEADINGS, OPTIONS, type Option } from '../settings/options.ts';
 import { type OutputFlags, outputOption } from './shared-flags.ts';
 
-/** Kinds of values that need no more words. */
+/** Value kinds whose placeholder needs no further explanation in the help. */
 const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
   text: '<text>',
   path: '<directory>',
   file: '<file>',
   list: '<a,b,…>',
   address: '<host:port>',
-  // May stand alone.
+  // The value is optional.
   switch: '[true]',
 };
 

@@ -32,7 +32,7 @@ export const outputOption = (): Flag =>
     'json',
   ]);
 
-/** `bridge`, and a further store such as `redis/3`, are left for the member to check. */
+/** The member validates `bridge` and numbered stores such as `redis/3`. */
 export function protocolOption(description: string): Flag {
   const flag = new Flag('--protocol <name>', description).choices(PROTOCOLS);
   const choose = flag.parseArg!;
@@ -67,7 +67,6 @@ const has = (command: Command, flag: string): boolean =>
 const connectsToMembers = (command: Command): boolean =>
   ['--admin', '--redis', '--endpoints', '--consul'].some((flag) => has(command, flag));
 
-/** Every command below this one, at any depth. */
 export const commandsBelow = (command: Command): Command[] =>
   command.commands.flatMap((each) => [each, ...commandsBelow(each)]);
 

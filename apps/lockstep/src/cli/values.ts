@@ -1,4 +1,3 @@
-// Parsers for the values of flags.
 import { LockstepError } from '@lockstep/model';
 import { InvalidArgumentError } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';

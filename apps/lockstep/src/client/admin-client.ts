@@ -17,11 +17,11 @@ import { openHttp, textOf } from './http-client.ts';
 export { memberSecurity, trustMembers } from './credentials.ts';
 
 const ANSWER_MS_MAX = 5000;
-/** A change is answered when it is applied, or when the member gives up waiting for that. */
+/** A member answers a change only after applying it, or after its own timeout. */
 const CHANGE_MS_MAX = 20_000;
 /** A member with many keys sends the headers of a list at once and the list much later. */
 const LISTING_MS_MAX = 300_000;
-/** A read that has no answer after this long also goes to the next address. */
+/** A read without a response after this long is also sent to the next address. */
 const PATIENCE_MS = 500;
 /** A cheap linearizable read that every release has: a member that answers it has a quorum. */
 const QUORUM_PROBE = '/options';
@@ -56,7 +56,7 @@ export async function askOne<T>(
   return readJson<T>(address, await openOne(address, path, withinMs), withinMs);
 }
 
-/** Opens an answer of any length and duration from any member. */
+/** Opens a streaming response from any member. Only the wait for its headers is limited. */
 export async function openAny(
   addresses: readonly string[],
   path: string,
@@ -118,7 +118,7 @@ export interface Opened {
   readonly response: IncomingMessage;
 }
 
-/** The first good answer; undefined when all have failed, or one has rejected the request. */
+/** The first successful response. Undefined if all members fail or one rejects the request. */
 function openFirst(
   addresses: readonly string[],
   path: string,
@@ -160,7 +160,7 @@ function openFirst(
   });
 }
 
-/** Resolves when the headers of a good answer have arrived. Rejects with an AdminFailure. */
+/** Resolves when the headers of a successful response arrive. Rejects with an AdminFailure. */
 async function openOne(
   address: string,
   path: string,
@@ -201,7 +201,7 @@ async function readJson<T>(
 }
 
 function unknownOutcome({ kind, address, status, message }: AdminFailure): AdminFailure {
-  // The advice for a closed connection is about TLS, which the probe has just shown to be right.
+  // Drop the TLS advice for a closed connection: the probe has just shown that TLS works.
   const cause = status === undefined ? message.split(',')[0] : message;
   const why = `the change may or may not have been applied (${address}: ${cause})`;
   return new AdminFailure(kind, address, `${why}; check before you repeat it`, false, status);
@@ -240,7 +240,7 @@ async function summarize(failures: readonly AdminFailure[]): Promise<AdminFailur
   return summary(`${all[0]}${silent}${rest === '' ? '' : ` (${rest})`}`);
 }
 
-/** `/status` needs no quorum, so it tells a member without a leader from one that is silent. */
+/** `/status` needs no quorum, so it distinguishes a leaderless member from an unresponsive one. */
 async function findLeaderless(failures: readonly AdminFailure[]): Promise<string | undefined> {
   const views = await Promise.all(
     failures.map(({ address }) =>

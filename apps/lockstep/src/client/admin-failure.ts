@@ -7,7 +7,7 @@ import { adminTokenFor } from './credentials.ts';
 
 /** The most informative first. */
 export const FAILURE_KINDS = [
-  /** The request itself is wrong or conflicts with the state. Every member would say so. */
+  /** The request is invalid or conflicts with the state, so every member would reject it. */
   'rejected',
   'denied',
   'unavailable',
@@ -63,8 +63,8 @@ export function failureOfConnection(address: string, error: unknown): AdminFailu
 const HANDSHAKE_MS_MAX = 2000;
 
 /**
- * Why a port closed a plain request without an answer: it uses TLS, it serves another protocol,
- * or its member has just stopped. A handshake tells which. Nothing is sent after the handshake.
+ * Finds out why a port closed a plain HTTP request without a response: it uses TLS, it serves
+ * another protocol, or the member has just stopped. Sends only a TLS handshake.
  */
 export async function failureOfPlainPort(address: string): Promise<AdminFailure> {
   const socket = connect({ ...parseAddress(address)!, timeout: HANDSHAKE_MS_MAX });
@@ -100,7 +100,7 @@ export function failureOfAnswer(address: string, status: number, text: string): 
   return failure('unavailable', why, body.outcome === 'failed');
 }
 
-/** As opposed to a route that did not find a key or a lock. */
+/** Matches the 404 of an unknown route, but not that of a missing key or lock. */
 const NO_SUCH_ROUTE = /^(no \/api\/\S+; there are|\/api\/\S+ not found;) /;
 
 function parseFailure(text: string): ApiFailure | undefined {

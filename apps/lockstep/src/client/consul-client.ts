@@ -9,7 +9,7 @@ export interface ConsulAddress extends Address {
 }
 
 export interface ConsulRequest {
-  /** Sent with PUT; left out: GET. */
+  /** With a body the method is PUT, otherwise GET. */
   readonly body?: string | Buffer;
   /** How long the connection may stay silent. */
   readonly idleMs?: number;
@@ -93,10 +93,9 @@ export async function checkIsConsul(client: ConsulClient): Promise<void> {
   throw new Error([200, 404].includes(answer.status) ? notConsul : describeAnswer(answer));
 }
 
-/** A key as a path under `/v1/`. */
 export const keyPath = (key: string): string =>
   `kv/${encodeURIComponent(key).replaceAll('%2F', '/')}`;
 
-/** Whether `keyPath` reaches the key. Consul redirects `//`, `.` and `..`, and refuses controls. */
+/** Whether the key fits a URL. Consul redirects `//`, `.`, `..` and refuses control characters. */
 export const fitsInPath = (key: string): boolean =>
   !/(^|\/)\.{0,2}\/|(^|\/)\.\.?$|[\p{C}\u2028\u2029]/u.test(key);

@@ -14,11 +14,11 @@ let security: ClientTls = {};
 /** The CA and the client certificate for TLS connections to members. */
 export const memberSecurity = (): ClientTls => security;
 
-/** Takes the certificate files that the command line names; empty: none. Throws INVALID_OPTION. */
+/** Loads the certificate files that the command line names, if any. Throws INVALID_OPTION. */
 export function trustMembers(files: Credentials): void {
   security = readClientTls(files, '--');
   if (security.cert === undefined) return;
-  // An admin port with a token would serve the command all the same, and so hide the fault.
+  // Warn here: an admin port with a token would serve the command anyway and hide the fault.
   const fault = clientUsageFault(new X509Certificate(security.cert).toLegacyObject());
   if (fault !== undefined) console.error(`lockstep: members do not accept --cert: ${fault}`);
 }
@@ -26,7 +26,7 @@ export function trustMembers(files: Credentials): void {
 let token: string | undefined;
 let tokenNeedsTls = false;
 
-/** Takes the token for the admin `addresses` that the user named. Throws INVALID_OPTION. */
+/** Loads the token for the admin `addresses` that the user named. Throws INVALID_OPTION. */
 export function useAdminToken(given: Credentials, addresses: readonly string[]): void {
   const { adminTokenFile: file, adminToken } = given;
   const text = file === undefined ? adminToken : readSecretLines('--admin-token-file', file)[0];
@@ -37,6 +37,6 @@ export function useAdminToken(given: Credentials, addresses: readonly string[]):
   throw new LockstepError('INVALID_OPTION', place, 'the token', 'it must be one line of ASCII');
 }
 
-/** A user who named only TLS addresses does not send the token to a member's plain one. */
+/** If the user named only TLS addresses, the token is never sent over plain HTTP. */
 export const adminTokenFor = (address: string): string | undefined =>
   tokenNeedsTls && !address.startsWith('https://') ? undefined : token;

@@ -4,9 +4,9 @@ import { setLongTimer } from '@lockstep/replica/node/ports';
 export const monotonicMs = (): number => Number(process.hrtime.bigint() / 1000n) / 1000;
 
 /**
- * Asks with a signal that aborts after `ms` milliseconds with a TimeoutError. Unlike
- * `AbortSignal.timeout` it keeps the process alive until then: a fetch whose connection is reset as
- * it opens has nothing else that would, and the process would end in the middle of it, silently.
+ * Runs `ask` with a signal that aborts with a TimeoutError after `ms`. Unlike
+ * `AbortSignal.timeout`, the timer keeps the process alive. Otherwise a fetch whose connection is
+ * reset while it opens would let the process exit silently.
  */
 export async function withDeadline<T>(
   ms: number,

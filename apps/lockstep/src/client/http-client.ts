@@ -3,15 +3,15 @@ import { request as requestSecure } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 
 export interface HttpQuestion {
-  /** Aborts the question; its reason is what the caller gets then. */
+  /** Aborts the request, which then rejects with the signal's reason. */
   readonly signal: AbortSignal;
-  /** Sent as JSON by POST; left out: GET. */
+  /** Sent as JSON with POST. Without a body the method is GET. */
   readonly body?: object | undefined;
-  /** For `https://`; left out: no certificate to show, and the system's authorities are trusted. */
+  /** For `https://`. Defaults to the system's CAs and no client certificate. */
   readonly security?: ConnectionOptions | undefined;
   /** Sent as `Authorization: Bearer`. */
   readonly token?: string | undefined;
-  /** Left out: `dns.lookup`. */
+  /** Defaults to `dns.lookup`. */
   readonly lookup?: RequestOptions['lookup'];
 }
 
@@ -20,7 +20,7 @@ export interface HttpAnswer {
   readonly text: string;
 }
 
-/** Asks once, over a connection of its own: unlike `fetch` it can show a certificate. */
+/** Sends one request on a new connection. Unlike `fetch`, it can present a certificate. */
 export async function askHttp(url: string, question: HttpQuestion): Promise<HttpAnswer> {
   const response = await openHttp(url, question);
   try {
@@ -36,7 +36,7 @@ export async function textOf(response: IncomingMessage): Promise<string> {
   return Buffer.concat(chunks).toString();
 }
 
-/** The same for an answer that is read while it comes. */
+/** Like `askHttp`, but returns the response as a stream. */
 export function openHttp(url: string, question: HttpQuestion): Promise<IncomingMessage> {
   const { signal, body, security, token, lookup } = question;
   const text = body === undefined ? undefined : JSON.stringify(body);

@@ -24,7 +24,7 @@ export interface LockOptions extends Login {
   readonly waitMs: number;
 }
 
-/** A member that takes longer to answer is given up for the next. */
+/** After this long without a reply, the next member is tried. */
 const ANSWER_MS_MAX = 3000;
 const PROBE_INTERVAL_MS = 1000;
 const RETRY_MS = 100;
@@ -89,7 +89,7 @@ export class LockLease {
         [reached, failingSince, granted] = [true, undefined, token !== undefined];
         this.#failures.clear();
         if (token === undefined) await sleep(Math.min(RETRY_MS, Math.max(0, endMs - sentAt)));
-        // After a wait nobody knows when the lease began. Asking again restarts it.
+        // After a slow grant the start of the lease is unknown. Acquiring again restarts it.
         else if (monotonicMs() - sentAt > ttlMs / 3) slowGrants++;
         else {
           [this.#token, this.#sentAt] = [token, sentAt];
@@ -100,7 +100,7 @@ export class LockLease {
         granted = false;
         this.#failures.set(member, describeFailure(member.address, error));
         this.#current = (this.#current + 1) % this.#members.length;
-        // Node's errors of connecting have a code; any other means that a member was there.
+        // Any error other than a failure to connect means that a member was reached.
         reached ||= !isConnectError(error);
         if (monotonicMs() - sentAt > 2 * ANSWER_MS_MAX) failingSince = undefined;
         failingSince ??= monotonicMs();
@@ -138,11 +138,11 @@ export class LockLease {
   }
 
   /**
-   * Rejects when the member stops answering reads. A waiting connection is silent either way, so
-   * only a second one can tell a long queue from a paused or partitioned member.
+   * Rejects when the member stops answering reads. A blocked connection is always silent, so only a
+   * second one can distinguish a long queue from a paused or partitioned member.
    */
   async #probe(address: RedisAddress, signal: AbortSignal): Promise<never> {
-    // With no other member to turn to, waiting on keeps the position in the queue.
+    // There is no other member to try, and staying connected keeps the queue position.
     if (this.#members.length === 1) return new Promise(() => undefined);
     const probe = new RedisMember(address, this.#options);
     signal.addEventListener('abort', () => probe.close());
@@ -153,8 +153,8 @@ export class LockLease {
   }
 
   /**
-   * Renews until `release`. While a renewal is overdue the next member is asked too, and the first
-   * confirmation takes effect: a slow member is not given up, and a paused one delays nothing.
+   * Renews until `release`. While a renewal is overdue, the next member is also asked and the first
+   * confirmation takes effect. A slow member can still succeed, and a paused one delays nothing.
    */
   keep(events: LeaseEvents): void {
     const { ttlMs } = this.#options;
@@ -198,15 +198,15 @@ export class LockLease {
   }
 
   /**
-   * Stops waiting or renewing and frees the lock, also one whose grant is still on its way. False
-   * when no member confirmed that in time: the lock then ends with its lease.
+   * Stops waiting or renewing and releases the lock, even if its grant is still in flight. Returns
+   * false if no member confirmed in time. The lock then expires with its lease.
    */
   async release(): Promise<boolean> {
     this.#closed = true;
     for (const member of this.#members) member.close();
     const lock = [this.#name, this.#owner];
     const token = this.#token === 0 ? [] : ['TOKEN', String(this.#token)];
-    // Connections of their own: a call that fails late closes the one that it used.
+    // Use new connections: an earlier call that fails late closes its member's connection.
     const members = this.#options.addresses.map((one) => new RedisMember(one, this.#options));
     const done = new AbortController();
     const releases = members.map(async (member, index) => {

@@ -1,12 +1,12 @@
-// One DNS name may stand for several members. Node takes the first address that accepts a
-// connection, and so does a member that is paused or has lost its quorum.
+// One DNS name may resolve to several members. Node uses the first address that accepts a
+// connection, but a member that is paused or has no quorum accepts connections too.
 import dns, { type LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { RedisAddress } from './redis-member.ts';
 
 const LOOKUP_MS_MAX = 3000;
 
-/** Begins with the name's address at `position`. Each connection looks again: addresses change. */
+/** Puts the address at `position` first. Resolves for each connection, as addresses change. */
 const lookupFrom =
   (position: number): LookupFunction =>
   (name, _options, done) =>

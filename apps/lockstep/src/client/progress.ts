@@ -3,9 +3,9 @@ import { printable } from '@lockstep/model';
 export interface ProgressOptions {
   /** `bytes`, or a plural such as `keys`. */
   readonly unit: string;
-  /** Left out: not known, so no share and no time left are shown. */
+  /** Without a total, no percentage or time left is shown. */
   readonly total?: number | undefined;
-  /** Left out: stderr. */
+  /** Defaults to stderr. */
   readonly stream?: {
     readonly isTTY?: boolean;
     readonly columns?: number;
@@ -53,13 +53,12 @@ export class Progress {
     this.#showIfDue();
   }
 
-  /** Removes the line from the terminal, so that other output can follow. It returns when due. */
+  /** Clears the line so that other output can follow. The next update draws it again. */
   clear(): void {
     if (this.#drawn) this.#stream.write(CLEAR_LINE);
     this.#drawn = false;
   }
 
-  /** Call it after a failure too. */
   finish(): void {
     clearInterval(this.#timer);
     this.clear();

@@ -8,7 +8,7 @@ import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './res
 export interface RedisAddress extends Address {
   /** The address was given as `rediss://`: use TLS. */
   readonly secure: boolean;
-  /** Orders the addresses of `host`. Left out: as the system does. */
+  /** Orders the addresses of `host`. Defaults to the system's order. */
   readonly lookup?: LookupFunction;
 }
 
@@ -61,9 +61,9 @@ export const isFinal = (error: unknown): error is ErrorReply =>
   error instanceof ErrorReply && !/^(CLUSTERDOWN|LOADING|TRYAGAIN)\b/.test(error.message);
 
 export interface Login {
-  /** Left out: the default user. */
+  /** Defaults to Redis's default user. */
   readonly user?: string | undefined;
-  /** Empty, and no user: no AUTH. */
+  /** AUTH is skipped if this is empty and there is no user. */
   readonly password: string;
   readonly database: number;
 }

@@ -25,7 +25,7 @@ export class RespClient {
       failure = error;
     });
     socket.on('close', () => {
-      // A TLS port closes a plain connection without a word.
+      // A TLS port closes a plain connection without sending anything.
       const mayNeedTls = socket.bytesRead === 0 && !(socket instanceof TLSSocket);
       const hint = mayNeedTls ? '; if the port uses TLS, begin the address with rediss://' : '';
       const error = failure ?? new Error(`the server closed the connection${hint}`);
@@ -44,7 +44,7 @@ export class RespClient {
   ): Promise<RespClient> {
     return new Promise((resolve, reject) => {
       const secure = security !== undefined;
-      // Hosted servers choose their certificate by the name, which Node does not send unasked.
+      // Hosted servers choose their certificate by SNI, which Node does not send by default.
       const name = isIP(host) === 0 && { servername: host };
       const to = { host, port, ...(lookup && { lookup, autoSelectFamily: true }) };
       const socket = secure ? connectSecure({ ...name, ...security, ...to }) : connect(to);

@@ -1,6 +1,6 @@
 export type RespValue = string | number | null | RespValue[] | Error;
 
-/** What the server answered with `-`; any other error is the connection's. */
+/** An error reply from the server, as opposed to a connection error. */
 export class ErrorReply extends Error {
   override name = 'ErrorReply';
 }
@@ -11,7 +11,7 @@ export type RespEncoding = 'utf8' | 'latin1';
 /** Reads RESP2 replies from chunks of any size, in time that is linear in their bytes. */
 export class RespParser {
   readonly #encoding: RespEncoding;
-  /** Arrays that lack items, the innermost last. */
+  /** Incomplete arrays, the innermost last. */
   readonly #open: { readonly items: RespValue[]; readonly count: number }[] = [];
   #chunks: Buffer[] = [];
   /** Bytes that the next string still lacks. */
@@ -34,7 +34,7 @@ export class RespParser {
     return replies;
   }
 
-  /** Takes one value or array header, and returns its end; -1 when it is not complete. */
+  /** Parses one value or array header. Returns its end offset, or -1 if it is incomplete. */
   #parse(bytes: Buffer, at: number, replies: RespValue[]): number {
     const lineEnd = bytes.indexOf('\r\n', at);
     if (lineEnd < 0) return -1;

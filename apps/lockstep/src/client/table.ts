@@ -11,7 +11,7 @@ export const red = (text: string): Cell => ({ text, color: 'red' });
 export const green = (text: string): Cell => ({ text, color: 'green' });
 export const yellow = (text: string): Cell => ({ text, color: 'yellow' });
 
-/** A longer cell sticks out of its column; otherwise one long name would pad every row. */
+/** A longer cell overflows its column. Otherwise one long name would pad every row. */
 const COLUMN_WIDTH_MAX = 100;
 
 interface Measured {
@@ -23,7 +23,7 @@ export function printTable(columns: readonly Column[], rows: readonly (readonly 
   console.log(renderTable(columns, rows));
 }
 
-/** Takes time in proportion to the text. */
+/** Runs in time linear in the size of the text. */
 export function renderTable(
   columns: readonly Column[],
   rows: readonly (readonly Cell[])[],

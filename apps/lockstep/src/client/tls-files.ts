@@ -12,7 +12,7 @@ export interface ClientTls {
   readonly allowPartialTrustChain?: true;
 }
 
-/** `prefix` begins the three flags: `--` or `--source-`. Throws INVALID_OPTION. */
+/** `prefix` is that of the three flags: `--` or `--source-`. Throws INVALID_OPTION. */
 export function readClientTls(paths: Paths, prefix: string): ClientTls {
   const refusal = (flag: keyof Paths, why: string): LockstepError =>
     new LockstepError('INVALID_OPTION', prefix + flag, paths[flag]!, why);

@@ -1,5 +1,5 @@
-// `doctor`'s questions about bridges. One member of each cluster searches its locks. The others
-// only report the claims that they saw refused, since a restart makes a member forget those.
+// The bridge checks of `doctor`. One member of each cluster searches its locks. All members are
+// asked for refused claims, because a member forgets those when it restarts.
 import type { Alarm, BridgeFindings } from '@lockstep/admin/api';
 import { askOne } from '../client/admin-client.ts';
 import type { AdminFailure } from '../client/admin-failure.ts';

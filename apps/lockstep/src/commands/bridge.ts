@@ -12,7 +12,7 @@ interface BridgeFlags {
   readonly reason?: string | undefined;
 }
 
-/** The status while the lock is in use in several places, and how long to wait for a gap. */
+/** HTTP status while the lock is in use in several places. The change is then retried. */
 const LOCKED = 423;
 const PATIENCE_MS = 10_000;
 const RETRY_MS = 100;

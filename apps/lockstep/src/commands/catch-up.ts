@@ -53,7 +53,7 @@ export async function awaitCatchUp(
   }
 }
 
-/** Only the leader knows this. The total is an estimate. */
+/** Only the leader knows the progress of a snapshot. The total is an estimate. */
 async function snapshotSent(
   members: readonly MemberRow[],
   id: number,

@@ -28,7 +28,7 @@ export interface Authority {
   readonly key: webcrypto.CryptoKey;
 }
 
-/** The files of one certificate, in PEM. */
+/** Paths of a PEM certificate and its key. */
 export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
@@ -90,7 +90,7 @@ export async function createCertificate(
   return { certPem: await sign(authority, subject, keys.publicKey, days), keyPem: keyPemOf(keys) };
 }
 
-/** The same names, key and lifetime, from now. Throws unless this CA signed the certificate. */
+/** Keeps the names, key and, by default, lifetime. Throws unless this CA signed the certificate. */
 export async function renewCertificate(
   authority: Authority,
   file: string,
@@ -182,7 +182,7 @@ async function sign(
 const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
   webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
 
-/** From a day ago: clocks differ. */
+/** Starts a day early to allow for clock skew. */
 function validFor(days: number): { notBefore: Date; notAfter: Date } {
   const now = Date.now();
   return { notBefore: new Date(now - DAY_MS), notAfter: new Date(now + days * DAY_MS) };

@@ -12,7 +12,7 @@ export interface ConsulEntry {
   readonly session: string | undefined;
 }
 
-/** Far above any `kv_max_value_size` that Raft copes with. */
+/** Far above any practical `kv_max_value_size`. */
 const ENTRY_LENGTH_MAX = 64 * 1024 * 1024;
 const MALFORMED = 'its answer is not a complete list of keys';
 
@@ -46,7 +46,7 @@ export async function* entriesOf(chunks: AsyncIterable<string>): AsyncGenerator<
 }
 
 function parseEntry(json: string): ConsulEntry {
-  // JSON.parse would round the flags. No string can match, because it escapes its quotes.
+  // JSON.parse would round the flags. Text inside a string cannot match: its quotes are escaped.
   const flags = /[{,]\s*"Flags":\s*(\d{1,20})\s*[,}]/.exec(json)?.[1];
   let fields: Record<string, unknown>;
   try {

@@ -9,7 +9,7 @@ import {
 import type { HttpAnswer } from '../client/http-client.ts';
 import type { ConsulEntry } from './consul-entries.ts';
 
-/** What became of a key. The text of `leftOut` follows "keys". */
+/** The outcome for one key. The report prints `leftOut` after the word "keys". */
 export type Written = 'imported' | 'there' | { readonly leftOut: string };
 
 interface Operation {
@@ -17,7 +17,7 @@ interface Operation {
   readonly json: string;
 }
 
-/** The limits of every Consul, so that the same command can copy keys back. */
+/** Consul's own transaction limits, so that the same command can copy keys back to Consul. */
 const OPERATIONS_MAX = 64;
 const BODY_BYTES_MAX = 512 * 1024;
 

@@ -8,7 +8,7 @@ import { LockstepError } from '@lockstep/model';
 import colors from 'picocolors';
 import { EXIT_NOT_A_MEMBER } from '../exit-code.ts';
 
-/** First member on the standard ports, the others 20000 and 30000 above (etcd's demo habit). */
+/** The first member uses the standard ports. The others add 20000, 30000 and so on. */
 const PORTS = [
   { peer: 2380, etcd: 2379, zookeeper: 2181, redis: 6379, admin: 7070, consul: 8500 },
   { peer: 22380, etcd: 22379, zookeeper: 22181, redis: 26379, admin: 27070, consul: 28500 },
@@ -41,7 +41,7 @@ interface DemoMember {
   ready: boolean;
 }
 
-/** Starts the members as processes of their own, prints lines to paste, restarts what dies. */
+/** Starts each member as a process, prints commands to try, and restarts members that die. */
 export async function runDemo(
   count: number,
   directory: string | undefined,
@@ -150,7 +150,7 @@ export async function runDemo(
   for (const member of members) start(member);
 }
 
-/** Passes a member's lines on with its name before them; calls back at its ready line. */
+/** Logs a member's output with its name as a prefix. Calls `ready` at its ready line. */
 function prefixLines(
   child: ChildProcess,
   name: string,

@@ -5,7 +5,7 @@ import type { AdminFailure } from '../client/admin-failure.ts';
 import { formatMs, shellWord } from '../client/output.ts';
 import { releaseOf } from '../version.ts';
 
-/** What one admin address answered. */
+/** The responses from one admin address. */
 export interface Observation {
   readonly address: string;
   /** The name of the member there, if any member knows it. */
@@ -13,7 +13,7 @@ export interface Observation {
   readonly status?: ClusterStatus | undefined;
   /** Left out when `/api/cluster` could not be read. */
   readonly alarms?: readonly Alarm[];
-  /** How far the member's clock is certainly ahead of this machine's; negative: behind. */
+  /** Lower bound of how far the member's clock is ahead of this machine's. Negative: behind. */
   readonly aheadMs?: number;
   readonly failure?: AdminFailure;
 }
@@ -53,7 +53,7 @@ export function diagnose(observations: readonly Observation[]): Alarm[] {
   ];
 }
 
-/** The gravest alarms, for a member whose own list cannot be read. */
+/** Derives the most serious alarms from `/status`, if the member's own list cannot be read. */
 function alarmsOfStatus(status: ClusterStatus | undefined): Alarm[] {
   if (status === undefined) return [];
   const { name, leader, outOfSpace, health } = status.self;

@@ -1,4 +1,4 @@
-// `lockstep doctor` asks every member that it can reach. `diagnosis.ts` judges the answers.
+// `lockstep doctor` queries every reachable member. `diagnosis.ts` evaluates the responses.
 import type { ClusterStatus } from '@lockstep/admin';
 import type { Alarm, ClusterView } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
@@ -13,7 +13,7 @@ import { diagnose, type Observation } from './diagnosis.ts';
 
 export interface DoctorOptions {
   readonly admin: readonly string[];
-  /** The user named no address, so the ones that nobody listens on are no finding. */
+  /** The user named no address, so an unreachable default address is not a finding. */
   readonly guessed: boolean;
   readonly json: boolean;
 }
@@ -24,7 +24,7 @@ const PARTIAL = 'There may be more findings about bridges and locks: the search 
 export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promise<number> {
   const observations = await observeCluster(admin, guessed);
   const bridges = await bridgeFindings(observations);
-  // The alarm about bridges sums up what the findings list one by one.
+  // Drop a bridge alarm if the detailed findings have the same id.
   const general = diagnose(observations).filter(({ id }) =>
     bridges.findings.every((finding) => finding.id !== id),
   );
@@ -58,7 +58,7 @@ function describe({ id, level, reason, remedy, command }: Alarm): string {
   return `${label}  ${lines.join('\n         ')}\n`;
 }
 
-/** Asks the given addresses, and then the members that those know and that have not answered. */
+/** Queries the given addresses, then every other member that their responses list. */
 async function observeCluster(
   addresses: readonly string[],
   guessed: boolean,

@@ -122,7 +122,7 @@ class Term {
     });
     const code = await Promise.race([lost, job.ended(graceMs)]);
     clearInterval(extensions);
-    // After a suspension the command's exit may be seen before the timer that is overdue.
+    // After a suspension, the command's exit may be handled before the overdue timer fires.
     const isOver = code === undefined || isLate();
     if (isOver) {
       const loss = signal.reason as LockLostError | undefined;

@@ -10,25 +10,24 @@ export interface ImportOptions extends SourceOptions {
   /** Redis ports of the cluster; the first that answers is used. */
   readonly addresses: readonly RedisAddress[];
   readonly password: string;
-  /** Left out: every database that has keys. */
+  /** Defaults to every database that has keys. */
   readonly database?: number | undefined;
-  /** Left out: all keys. */
+  /** Defaults to all keys. */
   readonly match?: string | undefined;
-  /** Overwrites keys that are here already. */
+  /** Overwrites existing keys. */
   readonly replace: boolean;
   readonly json?: boolean | undefined;
 }
 
 const EXIT_LEFT_OUT = 1;
-/** Databases of Lockstep. */
+/** The number of Redis databases in Lockstep. */
 const DATABASES = 16;
-/** Keys that are on their way at a time. */
+/** Also the approximate number of keys in flight. */
 const KEYS_PER_PAGE = '500';
 
 /**
- * Copies the keys of a running Redis with their types and the time they have left. What is here
- * already stays, so that it can be run again and goes on where it was stopped. Returns the exit
- * code: 1 when keys were left out.
+ * Copies the keys of a running Redis with their types and TTLs. Existing keys are kept by default,
+ * so a repeated import resumes. Returns the exit code: 1 if keys were left out.
  */
 export async function importRedis(options: ImportOptions): Promise<number> {
   const source = await RedisSource.open(options);
@@ -78,7 +77,7 @@ async function importDatabase(
     const reply = await source.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
     const [next, found] = reply as [string, ByteString[]];
     cursor = next;
-    // SCAN may name a key twice.
+    // SCAN may return a key twice.
     const copying = [...new Set(found)].map(async (key) => {
       try {
         report.count(await copier.copy(key));

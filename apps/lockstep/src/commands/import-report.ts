@@ -3,7 +3,7 @@ import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
 import type { Outcome } from './redis-key-copy.ts';
 
-/** Keys named for each reason why some were left out. */
+/** How many example keys are listed for each reason that keys were left out. */
 const NAMED = 5;
 
 interface Reason {
@@ -11,14 +11,14 @@ interface Reason {
   readonly names: string[];
 }
 
-/** Progress of an import while it runs, and what came of it. */
+/** The progress and the result of an import. */
 export class ImportReport {
   readonly #counts: Record<Outcome, number> = { imported: 0, there: 0, gone: 0 };
   readonly #leftOut = new Map<string, Reason>();
   readonly #startedAt = performance.now();
   readonly #progress = new Progress('importing', { unit: 'keys' });
 
-  /** About how many keys there are. */
+  /** Sets the estimated total. */
   expect(keys: number): void {
     this.#progress.set(0, keys);
   }
@@ -28,7 +28,7 @@ export class ImportReport {
     this.#progress.add();
   }
 
-  /** `why` follows "keys"; without a name, `keys` of them. */
+  /** Records `keys` skipped keys. The report prints `why` after the word "keys". */
   leaveOut(why: string, key: ByteString | undefined, keys = 1): void {
     const reason = this.#leftOut.get(why) ?? { keys: 0, names: [] };
     reason.keys += keys;
@@ -37,7 +37,6 @@ export class ImportReport {
     this.#leftOut.set(why, reason);
   }
 
-  /** No more progress. */
   stop(): void {
     this.#progress.finish();
   }
@@ -71,7 +70,7 @@ export class ImportReport {
 export const keysOf = (count: number): string =>
   `${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}`;
 
-/** Bytes as text when they are text. */
+/** The key as text if it is printable UTF-8, otherwise as a JSON string. */
 function shown(key: ByteString): string {
   const text = Buffer.from(key, 'latin1').toString('utf8');
   return /^[^\p{C}\ufffd]*$/u.test(text) ? text : JSON.stringify(key);

@@ -1,4 +1,4 @@
-// TLS towards the server that an import reads.
+// TLS flags for the source of an import.
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { LockstepError } from '@lockstep/model';
 import { readClientTls } from '../client/tls-files.ts';

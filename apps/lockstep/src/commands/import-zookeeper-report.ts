@@ -13,7 +13,7 @@ export function describeFinding(what: string, { count, examples }: Finding): str
   return [`${what} (${count}): ${examples.join(', ')}${more}`];
 }
 
-/** What `import zookeeper` prints. `knowsTypes`: it has read the source's files. */
+/** The output of `import zookeeper`. `knowsTypes` is true if the source's files were read. */
 export function describeCopy(report: CopyReport, knowsTypes: boolean): string {
   const { nodes, dataBytes, containers, ttlNodes, sourceZxid, revision } = report;
   const warnings = [

@@ -10,7 +10,7 @@ const RETRY_MS = 250;
 const CHECKSUM_MS_MAX = 600_000;
 const FINAL: readonly FailureKind[] = ['rejected', 'denied', 'too-old'];
 
-/** The cluster behind its admin ports. Every step is idempotent, so a failed one is repeated. */
+/** Imports through the admin ports. Every step is idempotent, so a failed one is retried. */
 export class AdminImportTarget implements ImportTarget {
   /** Whether the cluster's tree may have been changed. */
   hasBegun = false;

@@ -27,7 +27,6 @@ export interface ZooKeeperImportFlags extends SourceFlags {
 
 const PARTIAL = 'the cluster may hold a part of the tree; repeat the import with --replace';
 
-/** `lockstep import zookeeper`. Resolves to the exit code. */
 export async function importZooKeeper(
   servers: readonly Address[],
   flags: ZooKeeperImportFlags,

@@ -13,14 +13,14 @@ const JOB_VARIABLE_PREFIX = 'LOCKSTEP_JOB_';
 const EXIT_NOT_EXECUTABLE = EXIT_CODES.notExecutable.code;
 const EXIT_NOT_FOUND = EXIT_CODES.notFound.code;
 
-/** Signals that ask to stop. The command gets them, and the lock is held until it has ended. */
+/** These are forwarded to the command, and the lock is held until the command has exited. */
 const STOP_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const;
 /** Other signals that would end this process. They are only passed on. */
 const OTHER_SIGNALS = ['SIGUSR1', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU', 'SIGIO'] as const;
 
-/** From SIGTERM to SIGKILL: a fifth of the TTL, and at most this. */
+/** The time from SIGTERM to SIGKILL is a fifth of the TTL, up to this limit. */
 export const GRACE_MS_MAX = 10_000;
-/** The same when the lock is already gone, so that another holder may be running. */
+/** The limit once the lock is gone, because another holder may already be running. */
 export const GRACE_AFTER_LOSS_MS_MAX = 1000;
 /** SIGKILL comes this share of the TTL before the lease can end, for clock drift and scheduling. */
 export const MARGIN = 0.1;
@@ -68,7 +68,7 @@ export class Job {
       throw new Error('the command was not started, because its watchdog process could not be');
     }
     this.#watchdog.stdin?.on('error', () => undefined);
-    // This process may be suspended as soon as the command runs, so the deadline goes first.
+    // This process may be suspended once the command runs, so send the deadline first.
     this.#watchdog.stdin?.write(`${NO_PID} ${killAtMs}\n`);
     const variables = { LOCKSTEP_LOCK: name, LOCKSTEP_OWNER: owner, LOCKSTEP_TOKEN: String(token) };
     this.#child = spawn(program, args, {
@@ -89,7 +89,7 @@ export class Job {
   ended(graceMs: number): Promise<number> {
     return new Promise((resolve) => {
       this.#child.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-        // A running command reports signals that could not be sent in the same way.
+        // For a running command, this event only means that a signal could not be sent.
         if (this.#child.pid !== undefined) return;
         this.#say(`${this.#child.spawnfile}: ${code === 'ENOENT' ? 'command not found' : message}`);
         resolve(code === 'ENOENT' ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE);
@@ -105,16 +105,16 @@ export class Job {
   forward(signal: NodeJS.Signals): void {
     if ((STOP_SIGNALS as readonly string[]).includes(signal)) {
       this.#askedToStop = true;
-      // Note the children while their parent is still there.
+      // Record the children while their parent is still alive.
       this.#tree?.list();
     }
-    // The terminal has sent Ctrl-C or Ctrl-\ to the command too, and a second one means "hurry".
+    // The terminal already sent Ctrl-C or Ctrl-\ to the command. A second may cut its cleanup.
     const isKey = signal === 'SIGINT' || signal === 'SIGQUIT';
     if (isKey && this.#sharesTerminal && isatty(0) && isInForeground()) return;
     this.#child.kill(signal);
   }
 
-  /** Tells the watchdog when to kill the command unless this is called again. */
+  /** Sets the time at which the watchdog kills the command. A later call replaces it. */
   allowUntil(killAtMs: number): void {
     if (this.#tree !== undefined) this.#watchdog.stdin?.write(`${this.#child.pid} ${killAtMs}\n`);
   }

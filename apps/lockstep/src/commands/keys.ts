@@ -10,7 +10,7 @@ import { formatLeft } from './locks.ts';
 
 export interface KeyOptions {
   readonly admin: readonly string[];
-  /** Left out: the member's first protocol. */
+  /** Defaults to the member's first protocol. */
   readonly protocol?: string;
   readonly json?: true;
 }
@@ -37,7 +37,7 @@ export async function printKey(
 }
 
 const PAGE_KEYS = 1000;
-/** A table is for looking. `get KEY` and `-o json` give whole values. */
+/** The table truncates values. `get KEY` and `-o json` print them in full. */
 const VALUE_SHOWN_MAX = 80;
 
 /** Prints the keys with a prefix. Each page is read at its own revision. */

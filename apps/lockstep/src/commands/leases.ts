@@ -3,7 +3,6 @@ import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson } from '../client/output.ts';
 import { printTable } from '../client/table.ts';
 
-/** Prints the leases and sessions of one protocol, or of all. */
 export async function printLeases(
   addresses: readonly string[],
   protocol: string | undefined,

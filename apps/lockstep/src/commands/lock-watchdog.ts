@@ -22,7 +22,7 @@ async function stop(atMs: number): Promise<void> {
   process.exit(0);
 }
 
-// A supervisor that signals every process of a service must not take the watchdog away first.
+// A supervisor may signal every process of a service. The watchdog must survive that.
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
 
 createInterface({ input: process.stdin })
@@ -32,7 +32,7 @@ createInterface({ input: process.stdin })
     root = pid;
     killAtMs = atMs;
     cancel();
-    // Timers run before input is read: a renewal that is already in the pipe gets its turn first.
+    // Timers fire before input is read, so first let a renewal in the pipe be processed.
     cancel = setLongTimer(atMs - monotonicMs(), () =>
       setImmediate(() => killAtMs === atMs && stop(0)),
     );

@@ -16,7 +16,7 @@ import {
 } from './job.ts';
 import { checkProcessControl } from './process-tree.ts';
 
-/** Exit codes of our own; the command's code is passed on otherwise. */
+/** In all other cases the command's exit code is passed on. */
 const EXIT_TIMED_OUT = EXIT_CODES.timedOut.code;
 const EXIT_LOST = EXIT_CODES.lost.code;
 
@@ -83,7 +83,7 @@ export async function runLocked(
   });
 
   const end = await Promise.race([lost, job?.ended(graceMs) ?? interrupted.then(() => 0)]);
-  // After a suspension the command's exit may be seen before the timer that is overdue.
+  // After a suspension, the command's exit may be handled before the overdue timer fires.
   const isLate = monotonicMs() >= killAt();
   const loss = typeof end !== 'number' ? end : isLate ? SUSPENDED : undefined;
   if (loss !== undefined) {

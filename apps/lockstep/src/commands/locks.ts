@@ -20,7 +20,6 @@ interface ListedLock extends Lock {
   readonly queue?: readonly Other[];
 }
 
-/** Prints the locks of all protocols in one list. */
 export async function printLocks(
   addresses: readonly string[],
   json: boolean,
@@ -33,7 +32,7 @@ export async function printLocks(
   }
 }
 
-/** Each costs a request. In a longer list, only the first locks with waiters get their details. */
+/** Details cost one request per lock. In a longer list, only locks with waiters get them. */
 const DETAILED_LOCKS_MAX = 20;
 
 /** Adds the other holders and the waiters. */

@@ -17,7 +17,6 @@ export interface ChangeFlags {
   readonly wait?: true;
 }
 
-/** Prints the members of the cluster and their parts in it. */
 export async function printMembers(addresses: readonly string[], json: boolean): Promise<void> {
   const { members } = await askMembers(addresses);
   if (json) {
@@ -37,7 +36,7 @@ export async function printMembers(addresses: readonly string[], json: boolean):
   );
 }
 
-/** How to start a member of a cluster with peer TLS, in addition to the flags of any member. */
+/** The extra flags and advice for starting a member of a cluster with peer TLS. */
 const secureStart = (name: string): string[] => [
   '    --peer-cert-file CERT --peer-key-file KEY --peer-trusted-ca-file CA',
   '',
@@ -45,14 +44,13 @@ const secureStart = (name: string): string[] => [
   `start the folder from \`lockstep init member ${name}=HOST\` instead.`,
 ];
 
-/** Adds a member that is not running yet and prints how to start it. */
 export async function addMember(
   name: string,
   peer: string,
   learner: boolean,
   flags: ChangeFlags,
 ): Promise<void> {
-  // The one that is to start with this name would be refused.
+  // Validate now: `serve` would refuse to start with an invalid name.
   checkValue('name', { kind: 'name' }, name);
   const peerAddress = addressOf('--peer', peer);
   const before = await askMembers(flags.admin);
@@ -88,7 +86,7 @@ export async function addMember(
   if (!flags.json) console.log(`${name} has caught up${learner ? '' : ' and votes'}`);
 }
 
-/** Gives a learner its vote. A running learner that is still behind is waited for. */
+/** Promotes a learner to voter. Waits for a running learner to catch up first. */
 export async function promoteMember(which: string, flags: ChangeFlags): Promise<void> {
   const member = await find(flags.admin, which);
   if (member.role === 'learner') await awaitCatchUp(flags.admin, member.id, flags.wait === true);
@@ -96,7 +94,7 @@ export async function promoteMember(which: string, flags: ChangeFlags): Promise<
   printResult(flags.json, table, `${nameOf(member)} votes`);
 }
 
-/** Takes a member out of the cluster for good; if it runs, it stops by itself. */
+/** Removes a member permanently. A running member then stops by itself. */
 export async function removeMember(which: string, flags: ChangeFlags): Promise<void> {
   const member = await find(flags.admin, which);
   const table = await change({ action: 'remove', member: member.id }, flags);
@@ -104,7 +102,7 @@ export async function removeMember(which: string, flags: ChangeFlags): Promise<v
   printResult(flags.json, table, `${nameOf(member)} is removed${directory}`);
 }
 
-/** Tells the others where a member listens for them now. */
+/** Changes the peer address in a member's record. */
 export async function updateMember(which: string, peer: string, flags: ChangeFlags): Promise<void> {
   const peerAddress = addressOf('--peer', peer);
   const member = await find(flags.admin, which);
@@ -117,7 +115,7 @@ export async function updateMember(which: string, peer: string, flags: ChangeFla
 export async function transferLeader(which: string | undefined, flags: ChangeFlags): Promise<void> {
   const target = which === undefined ? {} : { member: (await find(flags.admin, which)).id };
   const table = await change({ action: 'transfer-leader', ...target }, flags).catch((error) => {
-    // The request is well-formed, so only a member that lacks the action calls it bad.
+    // The request is well-formed, so a 400 means that the member does not know the action.
     const isOld =
       error instanceof AdminFailure && error.status === 400 && !/reason/.test(error.message);
     throw isOld ? new Error(`${error.address}: ${TOO_OLD}`) : error;
@@ -129,7 +127,7 @@ export async function transferLeader(which: string | undefined, flags: ChangeFla
 const change = (action: MemberAction, { admin, reason }: ChangeFlags): Promise<MemberTable> =>
   sendAny<MemberTable>(admin, '/members', { ...action, reason });
 
-/** By name, id or peer address. One that another tool added has no name until it starts. */
+/** Finds a member by name, id or peer address. One added by another tool may have no name yet. */
 async function find(addresses: readonly string[], which: string): Promise<MemberRow> {
   const { members } = await askMembers(addresses);
   const found = members.find(

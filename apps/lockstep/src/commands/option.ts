@@ -7,7 +7,6 @@ import { printTable } from '../client/table.ts';
 import { parseSwitch, parseWholeNumber, type Unit } from '../settings/option-value.ts';
 import { suggestion } from '../settings/suggestion.ts';
 
-/** Prints all cluster options, or the value of one. */
 export async function printOptions(
   addresses: readonly string[],
   name: string | undefined,
@@ -41,7 +40,7 @@ export async function printOptions(
   );
 }
 
-/** Sets a cluster option, for all members. Throws INVALID_OPTION for a value not accepted. */
+/** Throws INVALID_OPTION for an invalid value. */
 export async function changeOption(
   addresses: readonly string[],
   name: string,
@@ -91,7 +90,7 @@ function typedValue(row: OptionRow, text: string): number | string | boolean | u
   }
 }
 
-/** Cluster options name their unit by their last word. */
+/** The last word of a cluster option's name implies its unit. */
 function unitOf(name: string): Unit | undefined {
   if (name.endsWith('-bytes')) return 'bytes';
   return /-(timeout|ttl|period)$/.test(name) ? 'milliseconds' : undefined;

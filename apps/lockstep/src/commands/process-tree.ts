@@ -7,11 +7,11 @@ interface ProcessRow {
   readonly pid: number;
   readonly parent: number;
   readonly group: number;
-  /** Start time: tells this process from a later one with the same pid. */
+  /** The start time distinguishes this process from a later one with the same pid. */
   readonly started: string;
 }
 
-/** As the root of a tree: its processes are found by the markers alone. */
+/** A tree with this root finds its processes by the markers alone. */
 export const NO_PID = -1;
 
 const POLL_MS = 20;
@@ -66,7 +66,7 @@ export class ProcessTree {
     return [...found.keys()];
   }
 
-  /** When `ps` fails, as it does at the limit of processes: the last list, and the root's group. */
+  /** Fallback when `ps` fails, as at the process limit: the last list and the root's group. */
   #listBlindly(): number[] {
     const root = this.#root !== NO_PID && this.#groupIsOurs ? [this.#root, -this.#root] : [];
     return [...new Set([...root, ...this.#known.keys()])].filter(exists);

@@ -29,7 +29,7 @@ import { describeFloor } from '../member/revision-floor.ts';
 
 export interface RecoverFlags {
   readonly dataDir: string;
-  /** Where later members reach this one; left out: as on record. */
+  /** The peer address for members that join later. Defaults to the recorded one. */
   readonly advertisePeer?: string | undefined;
   readonly yes: boolean;
   readonly json?: boolean | undefined;
@@ -40,13 +40,13 @@ export interface RecoverFlags {
 type Recovery = Refounded & { readonly cluster: string; readonly address: string };
 
 /**
- * `lockstep recover`: after a majority was lost for ever, a stopped survivor becomes a cluster of
- * its own, under a new id. Everything new is made beside what is there; then one rename of the
- * identity file switches over, so that a crash leaves the one or the other. Nothing is deleted.
+ * `lockstep recover`: after the permanent loss of a majority, turns a stopped member into a new
+ * cluster with a new id. New files are written beside the old ones, and nothing is deleted. One
+ * rename of the identity file switches over, so a crash leaves either the old or the new cluster.
  */
 export async function recoverMember(flags: RecoverFlags): Promise<void> {
   const { dataDir, advertisePeer } = flags;
-  // What is written into the identity file must not be found unreadable at the next start.
+  // An invalid address in the identity file would make the next start fail.
   if (advertisePeer !== undefined && !isPeerAddress(advertisePeer)) {
     const what = 'accepts host:port that members can dial';
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', `'${advertisePeer}'`, what);
@@ -137,7 +137,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   else console.log(conclusion(identity, { ...made, cluster, address }, directory.image));
 }
 
-/** `image-7` behind `image-6`. */
+/** `image-7` follows `image-6`. */
 function nextImage(name: string | undefined): string {
   const number = name === undefined ? 0 : Number(name.slice(name.lastIndexOf('-') + 1));
   return `image-${number + 1}`;
@@ -148,7 +148,7 @@ interface FirstMembers {
   readonly names: readonly string[];
 }
 
-/** Of a directory that does not say how its cluster was formed. */
+/** For a directory that does not record its cluster's initial members. */
 const UNKNOWN: NonNullable<DataIdentity['formation']> = { members: '', token: '' };
 
 function firstMembers(formation: DataIdentity['formation'], name: string): FirstMembers {

@@ -13,19 +13,19 @@ import type { RedisSource } from './redis-source.ts';
 /** Items of a collection per command, and commands in flight for one key. */
 const PAGE = 200;
 const PIPELINED = 16;
-/** A collection is built under such a name and renamed when it is whole. */
+/** A collection is built under this prefix and renamed when it is complete. */
 const UNFINISHED = 'lockstep-import:';
-/** Of items in one command, unless it is one item: a list may hold jobs of any size. */
+/** Limits the items in one command. A single larger item is sent alone. */
 const ITEMS_BYTES = 512 * 1024;
 /** Larger keys are copied one at a time, so that memory holds only one of them. */
 const SMALL = { items: 128, bytes: 64 * 1024 } as const;
 
-/** What became of a key: `gone` at the source meanwhile, or `there` already on our side. */
+/** `gone`: the key has vanished from the source. `there`: it already exists in the target. */
 export type Outcome = 'imported' | 'there' | 'gone';
 
 type Write = readonly [command: string, ...items: ByteString[]];
 
-/** Copies keys, each with its type and the time it has left. */
+/** Copies keys with their types and TTLs. */
 export class KeyCopier {
   readonly #source: RedisSource;
   readonly #target: RespClient;
@@ -65,7 +65,7 @@ export class KeyCopier {
     return (await this.#target.call('SET', key, value, ...options)) === null ? 'there' : 'imported';
   }
 
-  /** Built under another name first, so that a stopped import leaves no half of a key behind. */
+  /** Writes under a temporary name, so that an interrupted import leaves no partial key. */
   async #writeCollection(key: ByteString, read: SourceKey): Promise<Outcome> {
     const target = this.#target;
     const unfinished = UNFINISHED + key;
@@ -104,7 +104,7 @@ export class KeyCopier {
   }
 }
 
-/** Such a refusal is about one key; any other (no leader, no space) ends the import. */
+/** These errors affect one key. Any other, such as no leader or no space, ends the import. */
 function targetRefusal(error: unknown): never {
   if (!(error instanceof ErrorReply) || !/^(ERR|WRONGTYPE) /.test(error.message)) throw error;
   throw new LeftOut(`refused with '${error.message}'`);
@@ -145,7 +145,7 @@ function* writesOf(key: ByteString, read: SourceKey): Generator<Write> {
   if (read.type === 'stream' || read.type === 'string') return yield* streamWrites(key, read);
   const { command, words } = FILLS[read.type];
   const given = read.value as ByteString[];
-  // ZRANGE answers member and score, ZADD takes score and member.
+  // ZRANGE returns member then score, but ZADD takes score then member.
   const items = read.type === 'zset' ? given.map((_, at) => given[at ^ 1]!) : given;
   let first = 0;
   let bytes = 0;
@@ -162,14 +162,14 @@ function* writesOf(key: ByteString, read: SourceKey): Generator<Write> {
   yield [command, ...items.slice(first)];
 }
 
-/** Entries keep their IDs, and the next one gets an ID above all that the source has given. */
+/** Entries keep their IDs, and new IDs will be above all that the source has issued. */
 function* streamWrites(key: ByteString, { value, lastId = '0-0' }: SourceKey): Generator<Write> {
   const entries = value as [id: string, fields: ByteString[]][];
   for (const [id, fields] of entries) {
     if (isTooLarge(fields.join('').length, key)) throw tooLarge('an entry');
     yield ['XADD', id, ...fields];
   }
-  // Only an entry makes a stream.
+  // Only XADD creates a stream, so add an entry and trim it at once.
   if (entries.length === 0) yield ['XADD', 'MAXLEN', '0', '0-1', 'none', ''];
   yield ['XSETID', lastId];
 }

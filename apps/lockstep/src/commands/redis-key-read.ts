@@ -1,15 +1,15 @@
-// Reads a key of the source as it was at one moment: one command gives the whole value. Reading it
-// in pages would mix versions, and never end for a key that keeps changing.
+// Reads a source key atomically: one command returns the whole value. Reading in pages would mix
+// versions, and might never finish for a key that keeps changing.
 import { type ByteString, LIMITS } from '@lockstep/model';
 import { ErrorReply, type RespValue } from '../client/resp-client.ts';
 import type { RedisSource, Words } from './redis-source.ts';
 
-/** A key that is not taken over; the message follows "keys". */
+/** A key that is not imported. The report prints the message after the word "keys". */
 export class LeftOut extends Error {
   override name = 'LeftOut';
 }
 
-/** For each type: the command that gives its size, and the one that gives all of it. */
+/** For each type, the commands that return its size and its whole value. */
 export const TYPES = {
   string: { size: 'STRLEN', read: ['GET'] },
   list: { size: 'LLEN', read: ['LRANGE', '0', '-1'] },
@@ -25,18 +25,18 @@ export interface SourceKey {
   readonly type: KeyType;
   /** The reply of the type's `read`. */
   readonly value: RespValue;
-  /** On the clock of `performance.now()`; undefined: never. */
+  /** On the `performance.now()` clock. Undefined if the key does not expire. */
   readonly expiresAtMs: number | undefined;
-  /** Of a stream: the highest ID that it has given. */
+  /** The highest ID that a stream has issued. */
   readonly lastId?: string;
 }
 
-/** Answer of PTTL for a key that is not there. */
+/** PTTL's reply for a missing key. */
 const GONE = -2;
 const ATTEMPTS = 10;
 /** Hash fields in one HPTTL. */
 const FIELDS_PER_CALL = 1000;
-/** Room for the words beside a value. */
+/** Room for the command's other arguments. */
 const WORDS_BYTES = 1024;
 
 export const isTooLarge = (bytes: number, key: ByteString): boolean =>
@@ -45,7 +45,7 @@ export const isTooLarge = (bytes: number, key: ByteString): boolean =>
 const isWrongType = (reply: RespValue | undefined): boolean =>
   reply instanceof ErrorReply && reply.message.startsWith('WRONGTYPE');
 
-/** Its type, and its bytes or items; undefined when there is no such key. */
+/** The key's type, and its size in bytes or items. Undefined if the key does not exist. */
 export async function measureKey(
   source: RedisSource,
   key: ByteString,
@@ -101,7 +101,7 @@ async function readOnce(
   if (info instanceof Error && /no such key/.test(info.message)) return 'changed';
   const failure = replies.find((reply) => reply instanceof Error);
   if (failure !== undefined) throw failure;
-  // Without a transaction, the TTL belongs to the value only if it is the same on both sides.
+  // Without MULTI, the TTL belongs to the value only if the reads before and after agree.
   const [first, last] = [Number(before), Number(after)];
   const isSteady = first < 0 === last < 0 && first >= last;
   if (!isSteady || first - last > answeredAtMs - askedAtMs + 1) return 'changed';
@@ -122,7 +122,7 @@ function withStreamInfo(read: SourceKey, info: readonly RespValue[]): SourceKey 
   return { ...read, lastId: String(told('last-generated-id')) };
 }
 
-/** Since Redis 7.4 fields may expire one by one; taken over, they would stay for ever. */
+/** Since Redis 7.4, hash fields can have a TTL. Once imported, they would never expire. */
 async function refuseExpiringFields(
   source: RedisSource,
   key: ByteString,

@@ -6,7 +6,6 @@ import { ErrorReply, RespClient, type RespValue } from '../client/resp-client.ts
 import { formatAddress } from '../settings/option-value.ts';
 
 export interface SourceOptions {
-  /** The Redis that is read. */
   readonly source: RedisAddress;
   readonly sourceUser: string;
   readonly sourcePassword: string;
@@ -20,15 +19,15 @@ const DATABASES_TRIED_MAX = 1024;
 
 export const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text));
 
-/** The server's refusal as a value; a lost connection still throws. */
+/** Returns an error reply as a value. Rethrows connection errors. */
 function refusalOf(error: unknown): ErrorReply {
   if (error instanceof ErrorReply) return error;
   throw error;
 }
 
-/** The Redis that an import reads. It gets by with a user who has only `+@read`. */
+/** The Redis that an import reads. A user with only `+@read` is sufficient. */
 export class RedisSource {
-  /** What the import cannot see or vouch for. */
+  /** Reasons why the import may be incomplete. */
   readonly warnings: string[] = [];
   readonly #client: RespClient;
   #hasTransactions = false;
@@ -67,7 +66,7 @@ export class RedisSource {
     return this.#client.call(...words).catch(refusalOf);
   }
 
-  /** Replies to reads in one transaction, or in one pipeline if the user may not use MULTI. */
+  /** Runs the reads in one transaction, or in one pipeline if the user may not use MULTI. */
   async together(reads: readonly Words[]): Promise<RespValue[]> {
     const all = this.#hasTransactions ? [['MULTI'], ...reads, ['EXEC']] : reads;
     const replies = await Promise.all(all.map((words) => this.attempt(...words)));

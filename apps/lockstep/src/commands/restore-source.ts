@@ -12,7 +12,7 @@ export interface RestoreSource {
   /** Further lines for the command's output, and further fields for its JSON. */
   readonly summary?: readonly string[];
   readonly json?: object;
-  /** What the output calls it. Left out: `file`. */
+  /** The word for the source in the output. Defaults to `file`. */
   readonly noun?: string;
   /** Flags for `serve` that replace --listen-peer in the output. */
   readonly serveFlags?: string | undefined;

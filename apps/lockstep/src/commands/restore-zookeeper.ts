@@ -17,7 +17,6 @@ import type { RestoreSource } from './restore-source.ts';
 export interface ZooKeeperSettings {
   readonly logDirectory?: string | undefined;
   readonly zoo?: ZooCfg | undefined;
-  /** The path of `zoo`. */
   readonly zooCfg?: string | undefined;
 }
 
@@ -73,7 +72,6 @@ const TOO_LARGE =
   'the data exceeds the default quota of 2 GiB; start a cluster with a higher ' +
   '--quota-backend-bytes and use `lockstep import zookeeper`';
 
-/** `lockstep snapshot status` of ZooKeeper's directories. */
 export async function printZooKeeperData(
   path: string,
   log: string | undefined,

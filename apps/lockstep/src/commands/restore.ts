@@ -30,10 +30,10 @@ const IMAGE = 'image-1';
 const LOG = 'wal';
 
 /**
- * `lockstep snapshot restore`: makes the data directory of one founding member of a new cluster out
- * of a snapshot, ours or etcd's, or out of ZooKeeper's files. Each founding member does it for
- * itself, with the same file and the same `--initial-cluster`. The identity file comes last: before
- * it the directory is nobody's.
+ * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
+ * from a Lockstep or etcd snapshot, or from ZooKeeper's files. Every initial member must use the
+ * same file and `--initial-cluster`. The identity file is written last, so a partial restore is not
+ * a member.
  */
 export async function restoreSnapshot(
   path: string,
@@ -108,7 +108,7 @@ async function restoreLocked(
   configPath: string | undefined,
 ): Promise<void> {
   const { name } = given.self;
-  // Another snapshot, token or bump is another cluster: members of the two never meet.
+  // A different snapshot, token or bump gives a different cluster id, so members cannot mix.
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
   const origin = createHash('sha256').update(source).digest('hex');
   const token = `restored-${origin.slice(0, 32)}`;

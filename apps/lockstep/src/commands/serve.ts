@@ -65,7 +65,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import { VERSION } from '../version.ts';
 
-/** The member found itself wrong, or a device failed it: it must not be restarted blindly. */
+/** An inconsistency or a disk failure: the member must not be restarted blindly. */
 const EXIT_FATAL = EXIT_CODES.fatal.code;
 
 /** Runs one member until SIGINT or SIGTERM. `notes` go to its log. Rejects when it cannot start. */
@@ -139,7 +139,7 @@ export async function serve(
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||
-    // Until then, the member does not know whether the cluster has users.
+    // Until it has joined, the member does not know whether the cluster has users.
     !hasJoined(replica) ||
     requiresAuthentication(adapters, settings, replica.state, zoo);
   const context = {
@@ -253,7 +253,7 @@ function openMember(
       {
         identity: { cluster: hex64(clusterId), member: self.id },
         incarnation: data.incarnation,
-        // Whoever joins has no vote before the leader gives it one.
+        // A joining member does not vote until the leader promotes it.
         bootstrap: configurationOf(joins ? others : members),
         joins,
         peers: others.map(({ id, dialAddress }) => ({ id, address: dialAddress })),
@@ -336,7 +336,7 @@ function announceWhenReady(
   ask();
 }
 
-/** Flags seed cluster options at formation only; afterwards the cluster's value counts. */
+/** The flag sets the cluster option only at bootstrap. Afterwards the cluster's value applies. */
 function reportMismatch(settings: Settings, replica: MemberReplica, log: Logger): void {
   const own = parseDuration(settings['election-timeout']);
   const ofCluster = replica.state.option(ELECTION_TIMEOUT_OPTION);
@@ -347,7 +347,7 @@ function reportMismatch(settings: Settings, replica: MemberReplica, log: Logger)
 const electionMsOf = (settings: Settings): number =>
   parseDuration(settings['election-timeout']) ?? 1000;
 
-/** For the last resort of a member: stopped at once, with the reason and an exit code. */
+/** Logs the reason and exits at once, without an orderly shutdown. */
 function die(error: Error, log: Logger): never {
   const code = exitCodeOf(error);
   const expected = error instanceof LockstepError && code !== undefined;

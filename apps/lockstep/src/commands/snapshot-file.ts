@@ -5,12 +5,12 @@ import { BACKUP_HEAD } from '@lockstep/replica';
 import type { Progress } from '../client/progress.ts';
 
 const HASH_BYTES = 32;
-/** etcd's files are whole sectors, and a hash behind them. */
+/** An etcd snapshot is a whole number of sectors, followed by a hash. */
 const SECTOR_BYTES = 512;
 const ZOOKEEPER_FILE = /\b(snapshot|log)\.[0-9a-f]+(\.gz|\.snappy)?$/;
 const PIECE_BYTES = 1024 * 1024;
 
-/** A snapshot, ours or etcd's, open for reading at any place. */
+/** A Lockstep or etcd snapshot, open for random access. */
 export class SnapshotFile {
   readonly #file: number;
   readonly sizeBytes: number;
@@ -21,7 +21,7 @@ export class SnapshotFile {
     this.#file = openSync(path, 'r');
     this.sizeBytes = fstatSync(this.#file).size;
     this.isOwn = this.read(0, BACKUP_HEAD.length).equals(BACKUP_HEAD);
-    // An etcd file with a hash is checked against that, which tells damage from a wrong file.
+    // The caller verifies an etcd file's hash, and so reports damage instead of a wrong format.
     if (this.isOwn || this.hasHash) return;
     try {
       new BoltReader(this.read);
@@ -58,13 +58,12 @@ export class SnapshotFile {
     return this.sizeBytes % SECTOR_BYTES === HASH_BYTES;
   }
 
-  /** Whether an etcd file fits its hash. */
+  /** Whether an etcd file matches its hash. */
   get fitsHash(): boolean {
     const end = this.sizeBytes - HASH_BYTES;
     return this.#digest(end).equals(this.read(end, HASH_BYTES));
   }
 
-  /** What tells this snapshot from others. */
   get fingerprint(): string {
     return this.#digest(this.sizeBytes).toString('hex');
   }

@@ -13,12 +13,10 @@ import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
-/** What a snapshot holds. */
 interface Contents {
-  /** Which program saved it. */
   readonly format: 'lockstep' | 'etcd';
   readonly revision: number;
-  /** Live keys or nodes by door. */
+  /** Live keys or nodes by protocol. */
   readonly keys: Readonly<Record<string, number>>;
   readonly sizeBytes: number;
 }
@@ -26,7 +24,7 @@ interface Contents {
 /** A member waits for a read index and writes its checkpoint before it answers. */
 const START_MS_MAX = 120_000;
 
-/** `lockstep snapshot save`: the data of all protocols, from a member with a quorum if one has. */
+/** `lockstep snapshot save`. Prefers a member that has a quorum. */
 export async function saveSnapshot(
   addresses: readonly string[],
   path: string,
@@ -78,7 +76,7 @@ async function download(
   }
 }
 
-/** `lockstep snapshot status`: of ours or etcd's. Reads it whole and verifies it. */
+/** `lockstep snapshot status`. Reads and verifies a whole Lockstep or etcd snapshot. */
 export function printSnapshot(path: string, json: boolean): void {
   const contents = readContents(path);
   console.log(json ? JSON.stringify(contents) : describe(contents));
@@ -128,7 +126,7 @@ function loadState(records: ImageSnapshot): StateMachine {
   while (!isLast) {
     records.next(0, (_error, page) => {
       isLast = page.length === 0;
-      // A key of one byte says where the image stands, and is no record of the state.
+      // A one-byte key holds the checkpoint's position and is not a record of the state.
       for (const { key, value } of page) if (key.length > 1) state.load(key, value);
     });
   }

@@ -1,4 +1,4 @@
-// What `lockstep serve` would refuse, found without changing a file or taking a member's port.
+// Runs the startup checks of `lockstep serve` without changing a file or binding a member's port.
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
@@ -60,7 +60,7 @@ function listenersOf(settings: Settings, zoo: ZooCfg | undefined): Listener[] {
   return [...own, ...http.map((one) => ({ flag: '--zoo-cfg', address: formatAddress(one) }))];
 }
 
-/** A port that another process holds is no error: that may be this very member. */
+/** A port in use is not an error, because this member may be running already. */
 async function checkAddresses(listeners: readonly Listener[]): Promise<void> {
   for (const [at, { flag, address }] of listeners.entries()) {
     const refusal = (why: string) => new LockstepError('INVALID_OPTION', flag, address, why);

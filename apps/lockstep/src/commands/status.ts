@@ -47,7 +47,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
 }
 
-/** At which feature level the cluster is, and whom a higher one waits for. */
+/** The cluster's feature level, and the members that must be upgraded before it can rise. */
 function levelLine(self: MemberStatus, members: ClusterStatus['members']): string {
   const newest = Math.max(...members.map((member) => member.featureLevel));
   const line = `feature level ${self.featureLevel}`;

@@ -12,7 +12,7 @@ export interface WatchOptions extends KeyOptions {
   readonly rev?: number;
 }
 
-/** Resuming survives elections and restarts that take up to this long. */
+/** A watch resumes after elections and restarts that take up to this long. */
 const OUTAGE_MS_MAX = 30_000;
 const RETRY_MS = 500;
 const PROBE_INTERVAL_MS = 5000;
@@ -49,12 +49,12 @@ export async function watchKeys(key: string, options: WatchOptions): Promise<nev
   }
 }
 
-/** How far the output has come. A connection can end between the changes of one revision. */
+/** Tracks what was printed. A connection can end between two changes of one revision. */
 export class Position {
   /** Every change up to this revision is printed. */
   #complete: number | undefined;
   #revision = 0;
-  /** Changes of `#revision` that are printed, and that this connection has delivered. */
+  /** How many changes of `#revision` were printed, and how many this connection delivered. */
   #printed = 0;
   #delivered = 0;
 
@@ -103,7 +103,7 @@ async function reopen(open: () => Promise<Opened>): Promise<Opened> {
 
 /** Ends when the connection does, or when the member is paused or has lost its quorum. */
 async function* eventsOf({ address, response }: Opened): AsyncGenerator<KeyEvent> {
-  // A quiet key and a member that is cut off look the same on this connection.
+  // On this connection, an idle key and a partitioned member look the same.
   const probe = setInterval(
     () => askOptions([address]).catch(() => response.destroy()),
     PROBE_INTERVAL_MS,

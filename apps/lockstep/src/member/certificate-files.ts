@@ -1,4 +1,4 @@
-// What `doctor` is told about the certificates, CAs and revocation lists that a member uses.
+// Describes a member's certificates, CAs and revocation lists for `doctor`.
 import type { X509Certificate } from 'node:crypto';
 import type { CertificateFile } from '@lockstep/admin';
 import { allows, type Credentials, type TlsFiles } from '@lockstep/listener';
@@ -27,7 +27,7 @@ function describe(credentials: Credentials, files: TlsFiles): CertificateFile[] 
   const lists = revoked.flatMap(({ thisUpdate: validFrom, nextUpdate: validTo, format }) =>
     validTo === undefined ? [] : [{ path: revokedFile!, validFrom, validTo, listFormat: format }],
   );
-  // A chain ends with its first expiry. In a rotation, a CA file has the old CA and the new one.
+  // A chain expires with its first certificate. A CA file, as in a rotation, with its last.
   return [
     ...byExpiry(certFile, own.chain, ownFault(credentials, files)).slice(0, 1),
     ...byExpiry(clientCertFile, client?.chain, clientFault(credentials, files)).slice(0, 1),

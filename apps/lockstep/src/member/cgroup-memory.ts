@@ -1,5 +1,5 @@
-// Node reads the memory limit of the process's own cgroup only. A limit on a parent, such as a
-// systemd slice or a Kubernetes pod, ends the process just the same.
+// Node reads the memory limit of the process's own cgroup only. Exceeding the limit of a parent,
+// such as a systemd slice or a Kubernetes pod, also kills the process.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -38,6 +38,6 @@ export function cgroupMemoryBytes(root = '/'): number {
           /^hierarchical_memory_limit (\d+)$/m.exec(read(join(directory, 'memory.stat')))?.[1],
       );
     });
-  // "max" and a missing file are no numbers above 0.
+  // The filter drops "max" and missing files.
   return Math.min(...limits.map(Number).filter((bytes) => bytes > 0));
 }

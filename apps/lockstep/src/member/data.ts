@@ -27,7 +27,7 @@ import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
 
-/** An operating error of the data directory, with its path. */
+/** An I/O error in the data directory. The message includes the path. */
 class DataError extends Error {
   override name = 'DataError';
 }
@@ -57,7 +57,7 @@ export async function openMemberData(
   const path = settings['data-dir'];
   // Bad flags leave no directory behind.
   if (!existsSync(path)) formationOf(settings);
-  // Its remedy changes every owner, so it is only for a directory that Lockstep has used.
+  // The error suggests `chown -R`, so only check a directory that Lockstep has used.
   if (existsSync(join(path, 'lock'))) checkAccess(path, ['lock', 'identity.json']);
   if (isRootAsGuest(path)) {
     say(`Running as root in another user's directory: a clean stop returns ${path} to that user.`);
@@ -88,7 +88,7 @@ export async function openMemberData(
   }
 }
 
-/** Throws what `openMemberData` would, as far as reading shows it. The member may be running. */
+/** Throws the errors of `openMemberData` that reading can detect. The member may be running. */
 export async function checkMemberData(settings: Settings): Promise<void> {
   const path = settings['data-dir'];
   if (existsSync(path)) checkAccess(path, ['lock', 'identity.json']);

@@ -1,4 +1,3 @@
-// What a running member of an ensemble does with its own list of servers.
 import type { Replica } from '@lockstep/replica';
 import { ENSEMBLE_LEVEL, encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -10,9 +9,9 @@ import type { Closable } from './shutdown.ts';
 const INTERVAL_MS = 250;
 
 /**
- * An ensemble is bootstrapped without peer addresses. Tools and members that join need them, so
- * each member records where it reaches the others. Its own address is left to the others, who may
- * know it by another name.
+ * An ensemble is bootstrapped without peer addresses, but tools and joining members need them. So
+ * each member records the addresses at which it reaches the others. It records its own only when it
+ * is alone, because the others may know it by another name.
  */
 export function hintPeerAddresses(replica: Replica, { members }: Formation): Closable {
   let pending = 0;
@@ -41,7 +40,7 @@ export function hintPeerAddresses(replica: Replica, { members }: Formation): Clo
   };
 }
 
-/** In ZooKeeper an edited list changes the ensemble at a restart. Here it does not. */
+/** ZooKeeper applies an edited server list at a restart. Lockstep does not, so it warns. */
 export function warnOfEditedList(settings: Settings, replica: Replica, log: Logger): void {
   const text = settings['initial-cluster'];
   if (!isEnsemble(text)) return;

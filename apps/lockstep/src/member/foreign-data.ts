@@ -8,7 +8,7 @@ import type { ZooCfg } from '../settings/zoo-cfg.ts';
 
 interface ForeignServer {
   readonly name: string;
-  /** The entries of its data directory that show it. */
+  /** Matches the directory entries that identify this server's data. */
   readonly entry: RegExp;
   readonly migration: string;
 }
@@ -59,7 +59,7 @@ export function checkForForeignData(
     places.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
   }
   if (own === OPTIONS.find(({ name }) => name === 'data-dir')?.default) {
-    // Where etcd keeps its data when it is given no directory either.
+    // etcd's default data directories.
     places.push({ server: ETCD, directory: `${settings.name}.etcd` });
     places.push({ server: ETCD, directory: 'default.etcd' });
   }

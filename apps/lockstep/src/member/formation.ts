@@ -4,31 +4,31 @@ import type { Configuration } from '@lockstep/raft';
 import { formatAddress, parseAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 
-/** A member of a new cluster, the same on every member that forms it; or of the cluster joined. */
+/** An initial member of a new cluster, identical on all members, or a member of a joined one. */
 export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;
   readonly etcdId: bigint;
   /** The address in the member's record. It is '' in an ensemble; see `isEnsemble`. */
   readonly peerAddress: string;
-  /** The address by this member's own list. */
+  /** The address in this member's own list. */
   readonly dialAddress: string;
   readonly observer: boolean;
 }
 
 export interface Formation {
   readonly clusterId: bigint;
-  /** In ascending order of name, which gives the ids 1, 2, 3 … */
+  /** Sorted by name. At bootstrap, this order gives the ids 1, 2, 3 … */
   readonly members: readonly FoundingMember[];
   readonly self: FoundingMember;
   /** Members as `name=host:port`, in order of id, separated by commas. */
   readonly text: string;
   readonly token: string;
-  /** Joined a cluster that others have formed: their ids and its own, in the order of the text. */
+  /** The members' ids in the order of `text`. Set after a join, restore or recovery. */
   readonly ids?: readonly MemberId[];
 }
 
-/** How the token of a cluster that `lockstep recover` made begins. */
+/** The token prefix of a cluster that `lockstep recover` created. */
 export const RECOVERED_TOKEN = 'recovered-';
 
 /**
@@ -47,9 +47,8 @@ function hash64(...parts: readonly string[]): bigint {
 }
 
 /**
- * What `--initial-cluster` and the token mean. Without it the member is alone.
- * Throws INVALID_OPTION when this member's name is not in it, or an address is no place at which
- * others could reach a member.
+ * Parses `--initial-cluster` and the token. Without the flag, this is the only member. Throws
+ * INVALID_OPTION if the list lacks this member or has an unreachable address such as 0.0.0.0.
  */
 export function formationOf(settings: Settings): Formation {
   const { name } = settings;
@@ -72,7 +71,7 @@ export function formationOf(settings: Settings): Formation {
   return { ...formation, self };
 }
 
-/** The formation of first members written as `name=host:port,…`; `self` is the one of that name. */
+/** Parses initial members written as `name=host:port,…`. `self` is the member called `name`. */
 export function formationFrom(
   text: string,
   token: string,
@@ -102,7 +101,7 @@ export function formationFrom(
   return { clusterId, members, self, text: listed.join(','), token, ...joined };
 }
 
-/** The formation that release 0.2.0 makes of an ensemble: by addresses, and every server votes. */
+/** An ensemble as release 0.2.0 bootstraps it: identified by addresses, and every server votes. */
 export function withoutRoles({ members, token, self }: Formation): Formation {
   const text = members.map(({ name, dialAddress }) => `${name}=${dialAddress}`).join(',');
   const formation = formationFrom(text, token, self.name);
@@ -129,7 +128,7 @@ export function configurationOf(members: readonly FoundingMember[]): Configurati
   return { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
 }
 
-/** `0.0.0.0` is never published, also not by a member that is alone for now. */
+/** `0.0.0.0` is never published, even by the only member of a cluster. */
 function alonePeerAddress(settings: Settings): string {
   const advertised = settings['advertise-peer'];
   const listened = settings['listen-peer'];
@@ -139,7 +138,7 @@ function alonePeerAddress(settings: Settings): string {
   throw new LockstepError('INVALID_OPTION', flag, given, REACHABLE);
 }
 
-/** True for the address that listens everywhere and is nowhere. */
+/** True for a wildcard address such as `0.0.0.0` or `::`. */
 export function isUnspecified(text: string): boolean {
   const host = parseAddress(text)?.host;
   return host !== undefined && (/^[0:.]+$/.test(host) || host === '');
@@ -147,9 +146,7 @@ export function isUnspecified(text: string): boolean {
 
 const REACHABLE = 'name the address at which others reach this member with --advertise-peer';
 
-/**
- * What an existing data directory knows better than the flags it was started with, one line each.
- */
+/** One warning for each flag that the existing data directory overrides. */
 export function overruledFlags(
   settings: Settings,
   { self, token, ids }: Formation,
@@ -163,7 +160,7 @@ export function overruledFlags(
     const flag = settings['advertise-peer'] === '' ? '--listen-peer' : '--advertise-peer';
     lines.push(`${flag} is ${given}, but the cluster knows this member at ${known}`);
   }
-  // One that joined took its cluster's token, and a recovered cluster made its own.
+  // A joined member has its cluster's token, and a recovered cluster has a generated one.
   if (token.startsWith(RECOVERED_TOKEN)) {
     const ignored = '--initial-cluster describes the old cluster and is ignored';
     if (settings['initial-cluster'] !== '') {
@@ -175,5 +172,4 @@ export function overruledFlags(
   return lines;
 }
 
-/** A 64-bit id as 16 hex digits. */
 export const hex64 = (id: bigint): string => id.toString(16).padStart(16, '0');

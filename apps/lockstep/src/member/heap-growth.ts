@@ -1,15 +1,14 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** From one full collection to the next the heap may grow by the larger of these. */
+/** Between two full collections, the heap may grow by the larger of these. */
 const ROOM_BYTES = 96 * 1024 * 1024;
 const ROOM_PERCENT = 25;
 const LOOK_MS = 1000;
 
 /**
- * Left alone, V8 lets a heap grow to a multiple of what is alive before it collects. For a large
- * one that is too much: a member with a million locks took 900 MiB, a third of it garbage. For a
- * small one it is too little, since buffers count as growth: the log's newest entries alone had a
- * busy member collect everything twice a second.
+ * By default V8 lets the heap grow to a multiple of its live size before it collects. That wastes
+ * hundreds of MiB in a large heap. In a small heap it collects too often, because buffers such as
+ * the newest log entries count as growth.
  */
 export function boundHeapGrowth(): void {
   const look = (): void => {

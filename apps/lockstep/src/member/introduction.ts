@@ -5,16 +5,16 @@ import { lookupPeer } from '@lockstep/transport';
 import { withDeadline } from '../client/deadline.ts';
 import { askHttp } from '../client/http-client.ts';
 
-/** What a member tells whoever asks at its peer listener, before any link: `GET /members`. */
+/** The response to `GET /members` on the peer port, which needs no peer connection. */
 export interface ClusterDescription {
-  /** 64-bit cluster id as 16 hex digits, and the token it was formed with. */
+  /** The 64-bit cluster id as 16 hex digits. */
   readonly cluster: string;
   readonly token: string;
   readonly members: readonly DescribedMember[];
-  /** Removed for good, and in no configuration any more. */
+  /** Members that were removed and are no longer in any Raft configuration. */
   readonly removed: readonly MemberId[];
   readonly voters: readonly MemberId[];
-  /** Why the asker's certificate was refused. It is then told only `cluster` and `removed`. */
+  /** Why the caller's certificate was refused. It then gets only `cluster` and `removed`. */
   readonly refusal?: string;
 }
 
@@ -24,13 +24,13 @@ export interface DescribedMember {
   readonly name: string;
   readonly peerAddress: string;
   readonly learner: boolean;
-  /** '' before its first hello bound it to one. */
+  /** The directory's UUID; '' until the member's first hello. */
   readonly dataDirectory: string;
-  /** Of its last hello; releases up to 0.2.0 do not report it. */
+  /** As of its last hello. Releases up to 0.2.0 do not report it. */
   readonly incarnation?: number;
 }
 
-/** What this member knows, with or without a quorum. */
+/** Reads local state, so it needs no quorum. */
 export function describeCluster(
   replica: MemberReplica,
   cluster: string,
@@ -60,7 +60,7 @@ export function describeCluster(
   };
 }
 
-/** Enough for a member that is not added yet, or was removed, to learn that. */
+/** Reveals just enough for a caller to learn that it was removed or is not yet added. */
 export function describeToStranger(
   description: ClusterDescription | null,
   refusal: string,
@@ -72,10 +72,7 @@ export function describeToStranger(
 
 const ANSWER_MS_MAX = 1000;
 
-/**
- * The descriptions of those that answer within a second, in the order of the addresses; asked with
- * the certificate that members show each other, if they do.
- */
+/** The descriptions from the peers that respond within a second, in the order of `addresses`. */
 export async function askPeers(
   addresses: readonly string[],
   credentials: Credentials | undefined,
@@ -97,7 +94,7 @@ async function askPeer(
         ? (JSON.parse(text) as ClusterDescription | null)
         : null;
     });
-    // A member that is still opening its log has nothing to say yet.
+    // A member that is still opening its log returns null.
     return answer === null || !Array.isArray(answer.members) ? undefined : answer;
   } catch {
     return undefined;

@@ -14,13 +14,13 @@ import {
 } from './formation.ts';
 import { askPeers, type ClusterDescription, type DescribedMember } from './introduction.ts';
 
-/** A member that joins asks so often, once a second, before it gives up. */
+/** A joining member asks this many times, once a second, before it gives up. */
 const ASKS_MAX = 30;
 
 /**
- * What a fresh data directory begins with. A new cluster is formed only when no member that answers
- * knows better; one that exists is joined as what its `member add` says. Throws
- * INVALID_OPTION for flags that form no cluster, and what `joiningFrom` and `formingRefusal` say.
+ * Decides whether a new data directory bootstraps a cluster or joins one. It bootstraps only if no
+ * reachable peer contradicts that. Throws INVALID_OPTION and the errors of `joiningFrom` and
+ * `formingRefusal`.
  */
 export async function formOrJoin(
   settings: Settings,
@@ -53,7 +53,7 @@ const refusedText = ({ name }: FoundingMember, refusal: string): string =>
 
 /**
  * As in ZooKeeper, a new server starts with a list of the present servers and itself, and waits
- * until `reconfig` adds it. A server whom nobody answers is an initial member.
+ * until `reconfig` adds it. A server that reaches no peer is an initial member.
  */
 async function enterEnsemble(
   settings: Settings,
@@ -80,7 +80,7 @@ async function enterEnsemble(
   }
 }
 
-/** Undefined while the cluster has no place for this member. */
+/** Undefined until this member has been added to the cluster. */
 export function placeInEnsemble(
   settings: Settings,
   formation: Formation,
@@ -109,7 +109,7 @@ function placeOf(
   return named ?? members.find(({ peerAddress }) => peerAddress === self.dialAddress);
 }
 
-/** Members are only added and removed, and ids only grow: the larger counts know more. */
+/** Ids and the list of removed members only grow, so a higher sum is a newer description. */
 function newestFirst(descriptions: readonly ClusterDescription[]): ClusterDescription[] {
   const knows = ({ members, removed, refusal }: ClusterDescription): number =>
     refusal === undefined
@@ -118,7 +118,7 @@ function newestFirst(descriptions: readonly ClusterDescription[]): ClusterDescri
   return [...descriptions].sort((a, b) => knows(b) - knows(a));
 }
 
-/** Why a member must not form the cluster that its flags describe: there is one already. */
+/** Refuses a bootstrap if a peer's description shows that the cluster already exists. */
 export function formingRefusal(
   { clusterId, self, members }: Formation,
   descriptions: readonly ClusterDescription[],
@@ -136,8 +136,8 @@ export function formingRefusal(
 }
 
 /**
- * Why a member may not take part any more, by what another says of it: it was removed, or its place
- * is bound to another data directory than this one, which then was lost. Undefined when it may.
+ * Refuses a member that, according to a peer, was removed or is bound to another data directory.
+ * The latter means that its original directory was lost.
  */
 export function standingRefusal(
   { members, removed }: ClusterDescription,
@@ -151,7 +151,7 @@ export function standingRefusal(
   return new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
 }
 
-/** The place that `member add` has made for this member, found by its peer address. */
+/** Joins as the member that `member add` created, found by its peer address. */
 export function joiningFrom(
   settings: Settings,
   { self, members: listed }: Formation,
@@ -166,7 +166,7 @@ export function joiningFrom(
   if (place.dataDirectory !== '') throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
   const listedAt = (name: string): string =>
     listed.find((member) => member.name === name)?.dialAddress ?? '';
-  // Members that have not started yet have no name, and nothing to tell either.
+  // Skip other members that have not started yet: they have no name.
   const named = members
     .map(({ id, name, peerAddress }) => ({ id, peerAddress, name: id === place.id ? '' : name }))
     .map((member) => (member.id === place.id ? { ...member, name: self.name } : member))
@@ -178,7 +178,7 @@ export function joiningFrom(
   return joinedFormation(text, token, self.name, ids, cluster);
 }
 
-/** The formation of a member that joined, as its data directory remembers it. */
+/** Rebuilds the `Formation` of a joined member from what its data directory stores. */
 export function joinedFormation(
   text: string,
   token: string,

@@ -6,10 +6,10 @@ interface Addressed {
   readonly peerAddress: string;
 }
 
-/** Where members are, for the peer port to compare with the hosts that certificates name. */
+/** The members' peer addresses, which the peer port compares with the hosts in certificates. */
 export class KnownAddresses {
   readonly #formation: Formation;
-  /** Of members that joined or moved while this one was away, as its peers describe them. */
+  /** Addresses that peers report, for members that joined or moved while this one was away. */
   readonly #heard = new Map<MemberId, string>();
 
   constructor(formation: Formation) {
@@ -22,7 +22,7 @@ export class KnownAddresses {
     }
   };
 
-  /** A record replaces what was listed, except in an ensemble: each server has its own list. */
+  /** A record overrides the initial list, except in an ensemble, where each server has its own. */
   all(records: readonly Addressed[], removed: readonly { id: MemberId }[]): PeerAddress[] {
     for (const { id, peerAddress } of records) {
       if (this.#heard.get(id) === peerAddress) this.#heard.delete(id);

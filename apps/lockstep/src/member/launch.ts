@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
 
-/** As for any fault that stops a member. */
+/** The exit code of any fatal error in a member. */
 const EXIT_FATAL = 70;
 
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
@@ -14,7 +14,7 @@ type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) =>
  * later), otherwise in a worker thread. Either way the process and its id stay the same.
  */
 export async function launchMember(main: URL): Promise<void> {
-  // An IPC channel would survive neither way.
+  // An IPC channel would survive neither `execve` nor the move to a worker.
   const bytes = process.send === undefined ? largerHeapBytes(readMemoryFacts()) : undefined;
   if (bytes === undefined) {
     await import(main.href);

@@ -4,8 +4,8 @@ import { onInterrupt } from '../client/interrupt.ts';
 import { returnToOwner } from './ownership.ts';
 
 /**
- * Works on a data directory while no member can start on it. Rejects when one runs there. However
- * the work ends, its files belong to the owner of the directory.
+ * Runs `work` with the data directory locked, and rejects if a member is running there. Afterwards
+ * the files belong to the directory's owner, even if the work fails.
  */
 export async function whileLocked(directory: string, work: () => Promise<void>): Promise<void> {
   const handBack = (): void => returnToOwner(directory);

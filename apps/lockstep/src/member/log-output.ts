@@ -2,12 +2,12 @@ import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 
 const BACKLOG_BYTES_MAX = 1024 * 1024;
 const RETRY_MS = 100;
-/** At exit, a slow reader gets so many times 10 ms to take the last lines. */
+/** At exit, wait up to this many times 10 ms for a slow reader to take the last lines. */
 const EXIT_ATTEMPTS = 50;
 
 /**
- * Writes log lines at once when it can, and never throws or waits. What a full pipe or disk does
- * not take is kept and retried; beyond a limit the oldest lines are dropped.
+ * Writes log lines synchronously if possible, and never throws or blocks. Lines that a full pipe or
+ * disk rejects are queued and retried. Beyond a limit, the oldest lines are dropped.
  */
 export class LogOutput {
   /** Called when the output works again after lines were dropped. */
@@ -27,7 +27,7 @@ export class LogOutput {
     const bytes = Buffer.from(line);
     this.#backlog.push(bytes);
     this.#backlogBytes += bytes.length;
-    // The first line stays, since it may be written in part.
+    // Keep the first line, because it may be partly written.
     while (this.#backlogBytes > BACKLOG_BYTES_MAX && this.#backlog.length > 2) {
       this.#backlogBytes -= this.#backlog[1]!.length;
       this.#backlog[1] = this.#backlog[0]!;
@@ -37,7 +37,7 @@ export class LogOutput {
     if (this.#retry === undefined) this.#flushOrRetry();
   }
 
-  /** For the end of the process: the last line says why it stopped. */
+  /** Blocks briefly, because the last line says why the process stopped. */
   flushAtExit(): void {
     const pause = new Int32Array(new SharedArrayBuffer(4));
     for (let left = EXIT_ATTEMPTS; left > 0 && !this.#flush(); left--) {
@@ -84,8 +84,10 @@ export function openStandardOutput(): LogOutput {
   return output;
 }
 
-/** Node keeps terminals blocking, and another process on the same pipe can make it blocking again.
- * A descriptor opened anew has a mode of its own. */
+/**
+ * Node keeps terminals blocking, and another process on the same pipe can make it blocking again. A
+ * newly opened descriptor has its own mode.
+ */
 function reopenNonBlocking(): number | undefined {
   try {
     const stats = fstatSync(1);

@@ -2,10 +2,9 @@ import type { Instruments } from '@lockstep/admin';
 import type { Done, FileError, FileHandle, ImageStore } from '@lockstep/model';
 import { LevelImageDirectory, NodeFileSystem } from '@lockstep/storage';
 
-/** Seconds since a moment of `performance.now`. */
 const since = (ms: number): number => (performance.now() - ms) / 1000;
 
-/** A member's files, with an eye on how long the log takes to be durable. */
+/** Measures how long durable log writes take. */
 export class MeasuredFileSystem extends NodeFileSystem {
   readonly #instruments: Instruments;
 
@@ -28,7 +27,7 @@ export class MeasuredFileSystem extends NodeFileSystem {
   }
 }
 
-/** A member's images, with an eye on how long a batch takes. */
+/** Measures how long checkpoint batches take to write. */
 export class MeasuredImages extends LevelImageDirectory {
   readonly #instruments: Instruments;
 

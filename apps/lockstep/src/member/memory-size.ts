@@ -7,7 +7,7 @@ export const MIB = 1024 * 1024;
 
 /** The rest is for what lies outside the heap: log entries, LevelDB, sockets, the page cache. */
 const HEAP_SHARE = 0.5;
-/** What an explicit heap size must leave for those. */
+/** The memory that an explicit heap size must leave outside the heap. */
 const OUTSIDE_HEAP_BYTES = 256 * MIB;
 /** Code, connections and requests in flight. */
 const HEAP_WITHOUT_DATA_BYTES = 40 * MIB;
@@ -17,13 +17,12 @@ const DATA_BYTES_MIN = 2 * MIB;
 /** V8 reports one limit for both generations; by default the young one takes under a tenth. */
 const OLD_GENERATION_SHARE = 0.9;
 
-/** What a process may use. */
 export interface MemoryFacts {
-  /** Of the container, or of the machine. */
+  /** The memory of the container or the machine. */
   readonly totalBytes: number;
   /** V8's limit for long-lived objects. */
   readonly heapBytes: number;
-  /** The operator chose the heap size with an option of Node. */
+  /** The operator set the heap size with a Node option. */
   readonly isExplicit: boolean;
 }
 
@@ -51,8 +50,8 @@ export function oldSpaceOption(options: string): number | undefined {
 }
 
 /**
- * The heap that a member should be restarted with; undefined when the present one will do. Node
- * takes half of the memory by itself, but never more than 2 or 4 GiB.
+ * The heap size to restart a member with; undefined if the present one is large enough. By default
+ * Node uses half of the memory, but never more than 2 or 4 GiB.
  */
 export function largerHeapBytes(facts: MemoryFacts): number | undefined {
   const wanted = facts.totalBytes * HEAP_SHARE;

@@ -6,9 +6,9 @@ let soon: (() => void)[] = [];
 let isRunning = false;
 
 /**
- * For the doors: what a call-back posts runs right behind it, so that a turn's replies leave
- * before the event loop looks at its sockets again. What is posted by that waits for the next
- * round of the loop: work done piece by piece must let others pass.
+ * The adapters' scheduler. A posted callback runs on the next tick, so an iteration's replies are
+ * sent before the event loop polls sockets again. Anything that callback posts waits for the next
+ * iteration, so sliced work cannot starve I/O.
  */
 export const doorScheduler: Scheduler = {
   post: (callback) => {

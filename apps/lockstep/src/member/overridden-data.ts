@@ -1,5 +1,5 @@
-// A service file or an image sets LOCKSTEP_DATA_DIR. A command that is typed in a shell does not
-// see that variable, so a restore may have gone to the directory that a settings file names.
+// A service file or a container may set LOCKSTEP_DATA_DIR. A command typed in a shell does not see
+// that variable, so a restore may have gone to the directory that a settings file names.
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
@@ -44,7 +44,7 @@ function memberData(directory: string, own: string): Found {
 
 function zookeeperData({ settings, zoo, zooPath }: ServeSettings): Found | undefined {
   const own = settings['data-dir'];
-  // With the directory of zoo.cfg, `checkForForeignData` looks.
+  // `checkForForeignData` covers a member that uses the directory from zoo.cfg.
   if (zoo === undefined || own === zoo.options['data-dir']) return undefined;
   const directory = zoo.dataDirectories.find(mayHoldZooKeeperData);
   if (directory === undefined) return undefined;
@@ -68,7 +68,7 @@ function mayHoldZooKeeperData(directory: string): boolean {
   }
 }
 
-/** False for a path that this user may not look at. */
+/** False for a path that this user may not access. */
 function isMissing(path: string): boolean {
   try {
     statSync(path);

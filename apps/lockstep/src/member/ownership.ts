@@ -29,7 +29,7 @@ export function returnToOwner(directory: string): void {
   for (const name of readdirSync(directory).filter((one) => OWN.test(one))) {
     for (const path of below(join(directory, name))) {
       const found = lstatSync(path, { throwIfNoEntry: false });
-      // A second link could be to any of root's files.
+      // Skip hard links: they could point to any of root's files.
       if (found?.uid === 0 && (found.isDirectory() || found.nlink === 1))
         lchownSync(path, uid, gid);
     }
@@ -45,8 +45,8 @@ export function inheritOwner(created: string, last: string): void {
 }
 
 /**
- * Throws DATA_DIRECTORY_FORBIDDEN if this user cannot open these entries of a data directory. The
- * member would otherwise stop on one file at a time, or take its checkpoint for damaged.
+ * Throws DATA_DIRECTORY_FORBIDDEN if this user cannot open these entries of a data directory.
+ * Otherwise the member would fail on one file at a time, or treat its checkpoint as damaged.
  */
 export function checkAccess(directory: string, entries: readonly string[]): void {
   const paths = entries.flatMap((entry) => [...below(join(directory, entry))]);
@@ -59,7 +59,7 @@ export function checkAccess(directory: string, entries: readonly string[]): void
 export function chownCommand(directory: string): string {
   const path = shellWord(`${resolve(directory)}/`);
   const [uid, gid] = [process.geteuid?.(), process.getegid?.()];
-  // Outside a systemd service, its dynamic user may have another number.
+  // A systemd dynamic user may have a different uid outside its service.
   const isOwner = existsSync(directory) && statSync(directory).uid === uid;
   const owner = isOwner && process.platform === 'linux' ? `--reference=${path}` : `${uid}:${gid}`;
   return `chown -R ${owner} ${path}`;

@@ -5,13 +5,13 @@ import type { DataIdentity } from '@lockstep/storage';
 
 const FILE = 'rejected.txt';
 
-/** `recover` and `snapshot restore` make another cluster, to which the file does not apply. */
+/** `recover` and `snapshot restore` create a new cluster, to which the file does not apply. */
 const headOf = ({ uuid, cluster }: DataIdentity): string =>
   `directory ${uuid} of cluster ${cluster}\n`;
 
 /**
- * Records that the member stopped on an older copy or another history. The evidence lies in its
- * peers' memory, so a supervisor that restarts the member would otherwise get it in at last.
+ * Records that the member stopped because its directory is outdated or its history diverged. The
+ * evidence is only in the peers' memory, so repeated restarts would eventually be admitted.
  */
 export function recordRejection(path: string, identity: DataIdentity, error: Error): void {
   if (!(error instanceof LockstepError)) return;

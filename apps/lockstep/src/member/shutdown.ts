@@ -6,7 +6,7 @@ export interface Closable {
 }
 
 export interface Door extends Closable {
-  /** Takes nothing new and answers what is in flight; a client that waits may put the end off. */
+  /** Accepts nothing new and answers requests in flight. A blocked client can delay `done`. */
   drain?(done: () => void): void;
   /** Called first in a shutdown, so that readiness probes fail while requests are still served. */
   markStopping?(): void;
@@ -14,27 +14,27 @@ export interface Door extends Closable {
 
 export interface Stoppable {
   readonly doors: readonly Door[];
-  /** What makes work of its own accord, ended before the replica. */
+  /** Background work, stopped before the replica. */
   readonly duties: readonly Closable[];
   readonly replica: Closable & { handOver(done: () => void): void };
-  /** Gives the lock on the data directory back. */
+  /** Unlocks the data directory. */
   release(): Promise<void>;
 }
 
 const SHUTDOWN_MS_MAX = 5000;
-/** Blocked clients are cut after this long: they find another member. */
+/** Blocked clients are disconnected after this long and reconnect to another member. */
 const DRAIN_MS_MAX = 1000;
 
 /**
- * Orderly stop. Leadership goes first, so that clients of the other members notice no more than a
- * hand-over; then the doors answer what is in flight, and say goodbye as their protocols do; then
- * the replica, and the lock on the directory at last. A second signal of the same kind ends it.
+ * Orderly shutdown. Leadership is transferred first, so that other members' clients do not wait for
+ * an election timeout. Then the ports drain and close, the replica closes, and the directory is
+ * unlocked. A second signal of the same kind exits at once.
  */
 export function stopOnSignal(parts: Stoppable, log: Logger): void {
   let first: string | undefined;
   const stop = (signal: string): void => {
-    // Ctrl-C under a supervisor gives SIGINT from the terminal and SIGTERM from the supervisor:
-    // that is one wish to stop. The same signal twice is impatience.
+    // Ctrl-C under a supervisor sends SIGINT from the terminal and SIGTERM from the supervisor.
+    // That is one request to stop. Only the same signal twice forces an exit.
     if (first === signal) process.exit(1);
     if (first !== undefined) return;
     first = signal;

@@ -1,4 +1,4 @@
-/** Stops the member; `reason` is the signal's name, or why else it has to stop. */
+/** Stops the member. `reason` is a signal's name or another cause. */
 export type Stop = (reason: string) => void;
 
 /** A member that is still starting has served no client, and its files survive a crash. */

@@ -6,7 +6,7 @@ import type { Settings } from '../settings/settings.ts';
 import { dataLimitBytes, MIB, readMemoryFacts } from './memory-size.ts';
 
 const CHECK_MS = 250;
-/** A store at its limit may fill and free all the time: a change is logged after so many checks. */
+/** A store at its limit may fill and free constantly, so changes are logged at most this often. */
 const CHECKS_BETWEEN_LINES = 8;
 
 const mebibytes = (bytes: number): string => `${Number((bytes / MIB).toFixed(1))} MiB`;
@@ -23,7 +23,7 @@ export function memoryLimitOf(settings: Settings, log: Logger): number {
   return limit;
 }
 
-/** Keeps this member's memory limit on record, and logs when memory, quota or disk run out. */
+/** Publishes this member's memory limit, and logs when memory, quota or disk run out. */
 export class SpaceMonitor {
   readonly #replica: Replica;
   readonly #clock: Clock;

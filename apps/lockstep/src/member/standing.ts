@@ -6,10 +6,9 @@ import { askPeers, type DescribedMember } from './introduction.ts';
 import { standingRefusal } from './joining.ts';
 
 /**
- * A member that hears no leader may be none any more: removed while it was away, or its directory
- * was lost and another bound in its place. Its peers refuse the link then and it would wait for
- * ever, so it asks them, over and over, and `ended` is told why it has to stop. `heard` gets
- * the members that each peer knows.
+ * A member without a leader may have been removed while it was away, or its id may be bound to
+ * another data directory. Peers then refuse its connections, and it would wait forever. So it polls
+ * them, and calls `ended` if it must stop. `heard` receives each peer's member list.
  */
 export function watchStanding(
   replica: MemberReplica,

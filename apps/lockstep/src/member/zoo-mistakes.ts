@@ -9,7 +9,7 @@ export function refuseZooMistakes(zoo: ZooCfg | undefined): void {
   throw new LockstepError('INVALID_OPTION', '--zoo-cfg', 'the file', zoo.mistakes.join(' '));
 }
 
-/** A member that has served before only warns, so that a restart or an upgrade costs no quorum. */
+/** A member that has served before only warns, so that a restart or upgrade cannot lose quorum. */
 export async function checkZooCfg(settings: Settings, zoo: ZooCfg | undefined): Promise<void> {
   if (zoo?.mistakes.length && !(await hasServed(settings['data-dir']))) refuseZooMistakes(zoo);
 }

@@ -4,7 +4,7 @@ import { followSecrets, readSecretLines, type SettingsLog } from './secret-file.
 import type { Settings } from './settings.ts';
 
 const VARIABLE = 'LOCKSTEP_ADMIN_TOKEN';
-/** Wrong guesses are not slowed down, so the token itself has to withstand them. */
+/** Wrong guesses are not rate-limited, so the token must be long enough to resist them. */
 const LENGTH_MIN = 16;
 
 /**
@@ -29,7 +29,7 @@ export function openAdminToken(
   return tokens;
 }
 
-/** The tokens of any port, by the same rules. */
+/** Follows the token file of any port, with the same rules as for the admin token. */
 export function followTokenFile(flag: string, path: string, log: SettingsLog): Secrets {
   const read = (): string[] =>
     readSecretLines(flag, path).map((line) => checked(`${flag} ${path}`, line.trim()));

@@ -2,17 +2,17 @@ import { getCiphers } from 'node:tls';
 import { LockstepError } from '@lockstep/model';
 import { parseList } from './option-value.ts';
 
-/** Those of TLS 1.3 are all strong, and stay whatever is listed for the versions before it. */
+/** The TLS 1.3 suites are all strong, so they stay enabled whatever the flag lists. */
 const OF_TLS_1_3 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384'].concat(
   'TLS_CHACHA20_POLY1305_SHA256',
 );
 
-/** etcd still takes these, and old lists have them. The library has dropped them. */
+/** etcd still accepts these and old lists contain them, but OpenSSL has dropped them. */
 const BROKEN = /^TLS_(ECDHE_(RSA|ECDSA)|RSA)_WITH_(RC4_128|3DES_EDE_CBC)_SHA$/;
 
 /**
- * The suites that `--cipher-suites` lists, in the words of the TLS library; undefined when it lists
- * none. Throws INVALID_OPTION for one that the library does not have.
+ * The suites of `--cipher-suites` by their OpenSSL names; undefined if the list is empty. Throws
+ * INVALID_OPTION for a suite that OpenSSL lacks.
  */
 export function cipherSuites(
   list: string,
@@ -33,7 +33,7 @@ export function cipherSuites(
   return [...OF_TLS_1_3, ...older.map(libraryName)].join(':');
 }
 
-/** `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` is `ECDHE-RSA-AES128-GCM-SHA256` to the library. */
+/** OpenSSL calls `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` `ECDHE-RSA-AES128-GCM-SHA256`. */
 function libraryName(name: string): string {
   return name
     .replace(/^TLS_(RSA_WITH_)?/, '')

@@ -24,7 +24,7 @@ export interface ConfigFile {
   readonly warnings: readonly string[];
 }
 
-/** Sections of etcd's file, and what the options in them are called as flags. */
+/** The sections of etcd's file, each with a function from its keys to flag names. */
 const SECTIONS: ReadonlyMap<string, (name: string) => string> = new Map([
   [
     'client-transport-security',
@@ -40,7 +40,7 @@ const SECTIONS: ReadonlyMap<string, (name: string) => string> = new Map([
 const QUOTE = 'YAML gives # ! & * [ { and others a meaning, so put the value in single quotes';
 const CORE_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null)$/;
 
-/** Any spelling counts, so that a mistyped key is reported instead of dropped with its password. */
+/** Matches any spelling, so that a mistyped key is reported instead of silently dropped. */
 const isPassword = (name: string): boolean => /^redis.?password$/i.test(name);
 
 /**

@@ -5,9 +5,9 @@ import type { OptionName } from './options.ts';
 /** A setting of etcd that has no option of the same name here. */
 export type EtcdFlag = { readonly name: string } & (
   | { readonly means: OptionName }
-  /** Accepted without effect; why that is no loss. */
+  /** Accepted and ignored. The text says why that is harmless. */
   | { readonly because: string }
-  /** Would leave the user without what he asked for; what to do instead. */
+  /** Refused, because ignoring it would mislead. The text says what to do instead. */
   | { readonly instead: string }
 );
 
@@ -27,7 +27,7 @@ const TRACES = 'tracing is not supported; --metrics extensive reports call durat
 const rows = (names: string, row: { because: string } | { instead: string }): EtcdFlag[] =>
   names.split(' ').map((name) => ({ name, ...row }));
 
-/** Stood before the names of settings that had yet to prove themselves. */
+/** etcd's prefix for settings that are not yet stable. */
 const EARLY = 'experimental-';
 
 const ETCD_FLAGS: readonly EtcdFlag[] = [
@@ -75,7 +75,7 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   }),
   ...rows('self-signed-cert-validity', { because: 'there are no self-signed certificates' }),
   ...rows('discovery discovery-srv discovery-token discovery-endpoints', { instead: FOUND }),
-  // Without one of those above they say nothing.
+  // These have no effect without one of the discovery flags above.
   ...rows('discovery-srv-name discovery-fallback discovery-proxy discovery-user', {
     because: FOUND,
   }),
@@ -99,8 +99,8 @@ export const ETCD_NAMES: readonly string[] = [
 const BY_NAME = new Map(ETCD_FLAGS.map((flag) => [flag.name, flag]));
 
 /**
- * What a setting is called here; undefined when it has no effect, which `say` is told with the
- * reason. Throws INVALID_OPTION where going on without it would be worse than not starting.
+ * Lockstep's name for a setting. Returns undefined if it has no effect, and passes the reason to
+ * `say`. Throws INVALID_OPTION for a setting that must not be ignored.
  */
 export function ownName(
   name: string,
@@ -112,7 +112,7 @@ export function ownName(
   const flag = BY_NAME.get(settled);
   if (flag === undefined) return settled;
   if ('means' in flag) return flag.means;
-  // What is switched off, or not given, is not missed.
+  // An empty or disabled setting needs no warning.
   if (text === '' || parseSwitch(text) === false) return undefined;
   if ('instead' in flag) throw new LockstepError('INVALID_OPTION', place, text, flag.instead);
   say(`${place} has no effect: ${flag.because}`);

@@ -12,7 +12,7 @@ export interface JaasModule {
   readonly options: readonly JaasOption[];
 }
 
-/** Its message has the line, and no text of the file: any word may be a password. */
+/** The message gives the line number but no text from the file, which may hold passwords. */
 export class JaasError extends Error {
   constructor(line: number, why: string) {
     super(`line ${line}: ${why}`);
@@ -28,7 +28,7 @@ interface Token {
 
 const TOKEN = new RegExp(
   [
-    // One slash begins a comment too. The JDK refuses `#`, which earlier releases took for one.
+    // A single slash also starts a comment. The JDK refuses `#`, but earlier releases allowed it.
     String.raw`(?<skipped>[\0- ]|/\*[^]*?(?:\*/|$)|/[^\n]*|#(?<=(?:^|\n)[ \t]*#)[^\n]*)`,
     String.raw`(?<word>[A-Za-z$_*\xa0-\uffff][\w$*.\xa0-\uffff-]*)`,
     // The end of the line ends a string too.

@@ -6,7 +6,7 @@ import { readTextFile } from './text-file.ts';
 
 /** The keys of zoo.cfg that decide how the file is read. */
 export interface JaasRules {
-  /** Left out: `Server`. */
+  /** Defaults to `Server`. */
   readonly section?: string | undefined;
   /** Replaces the password of the user `super`. */
   readonly superPassword?: string | undefined;

@@ -24,7 +24,7 @@ export class JavaProperties {
   readonly #properties = new Map<string, Property>();
   readonly #asked = new Set<string>();
   readonly #secrets = new Set<string>();
-  /** Values that Java reads as something else than they seem to say, by key. */
+  /** Warnings by key, for values that Java reads differently from what they appear to say. */
   readonly #misread = new Map<string, string>();
 
   /** `text` has `\n` line ends. A key may have `prefix`, but the plain key takes precedence. */
@@ -97,7 +97,6 @@ export class JavaProperties {
     throw this.refusal(key, 'accepts a port from 0 to 65535');
   }
 
-  /** Undefined when the key is not there. */
   flag(key: string): boolean | undefined {
     const text = this.text(key);
     return text === undefined ? undefined : /^(true|yes)$/i.test(text);
@@ -133,12 +132,12 @@ export class JavaProperties {
     return this.keys().filter((key) => !this.#asked.has(key));
   }
 
-  /** Those that the file lacks too. */
+  /** Includes keys that the file lacks. */
   keysAsked(): string[] {
     return [...this.#asked];
   }
 
-  /** Warnings about values that Java, and so this reader, takes with what looks like decoration. */
+  /** Warnings about values that Java misreads, or whose quotes or comments become part of them. */
   warnings(): string[] {
     return [...this.#properties]
       .filter(([key]) => this.#asked.has(key))

@@ -13,7 +13,7 @@ const CHECK_MS = 1000;
 /** Older members do not know the command, nor some of the options. */
 const SEEDING_LEVEL = 2;
 
-/** What flags say of cluster options; those at their defaults say nothing. */
+/** The cluster options that flags set. A flag at its default sets nothing. */
 export function optionSeeds(settings: Settings): Seeds {
   const seeds = new Map<string, number>();
   const quota = Number(settings['quota-backend-bytes']);
@@ -29,7 +29,7 @@ export function optionSeeds(settings: Settings): Seeds {
   // As in etcd a bare number is hours.
   const periodMs = isNumber ? Number(retention) * HOUR_MS : parseDuration(retention);
   if (periodMs === undefined) throw refusal(retention, 'accepts 30m, 12h, or a number of hours');
-  // Only age counts then.
+  // Compact by age only.
   seeds.set(autoCompactionRevisions.name, 0);
   return seeds.set(autoCompactionPeriod.name, Math.round(periodMs));
 }
@@ -39,8 +39,8 @@ function refusal(given: string, why: string): LockstepError {
 }
 
 /**
- * Sets cluster options that nobody has set yet to what the leader's flags say, as soon as every
- * member knows them. Afterwards the cluster's value counts, whatever flags say.
+ * Sets cluster options that are still unset to the values of the leader's flags, once every member
+ * supports them. Afterwards the cluster's value takes precedence over flags.
  */
 export class OptionSeeding {
   readonly #replica: Replica;

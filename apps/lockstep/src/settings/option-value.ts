@@ -1,7 +1,7 @@
 import { LockstepError } from '@lockstep/model';
 import { expandHome } from './text-file.ts';
 
-/** What kind of text an option takes; each has one parser and a line on what it accepts. */
+/** The type of an option's value. Each kind has a parser and a description for errors and help. */
 export type Value =
   | { readonly kind: 'text' }
   | { readonly kind: 'name' }
@@ -14,7 +14,7 @@ export type Value =
       readonly kind: 'address';
       readonly closable?: boolean;
       readonly optional?: boolean;
-      /** Takes more than one, with commas between. */
+      /** Accepts a comma-separated list. */
       readonly several?: boolean;
       /** Takes `unix://PATH` too. */
       readonly sockets?: boolean;
@@ -23,7 +23,7 @@ export type Value =
       readonly kind: 'duration';
       readonly min: number;
       readonly max: number;
-      /** A bare number above `max` is nanoseconds, as etcd's configuration file has this option. */
+      /** A bare number above `max` is in nanoseconds, as in etcd's configuration file. */
       readonly nanoseconds?: boolean;
     }
   | { readonly kind: 'integer'; readonly min: number; readonly max: number; readonly unit?: Unit }
@@ -34,7 +34,7 @@ export type Value =
       readonly aliases?: Readonly<Record<string, string>>;
     };
 
-/** What a whole number counts, so that `2GiB` or `5m` can be given for it. */
+/** The unit of an integer option, which allows values such as `2GiB` or `5m`. */
 export type Unit = 'bytes' | 'seconds' | 'milliseconds';
 
 export interface Address {
@@ -88,8 +88,8 @@ export function accepted(type: Value): string {
 }
 
 /**
- * The value in the one spelling that the rest of the program reads: `yes` is `true`, `2GiB` a
- * number. Throws INVALID_OPTION that names the place, the value and what is accepted.
+ * Returns the canonical spelling of a value: `yes` becomes `true`, and `2GiB` a number. Throws
+ * INVALID_OPTION with the source, the value and the accepted range.
  */
 export function checkValue(place: string, type: Value, text: string): string {
   const value = canonical(type, text);
@@ -197,7 +197,7 @@ export function parseList(text: string): string[] {
     .filter((word) => word !== '');
 }
 
-/** `host:port`, `[v6]:port`, with `http://` or `https://` before it accepted. */
+/** Parses `host:port` or `[v6]:port`, with an optional `http://` or `https://`. */
 export function parseAddress(text: string): Address | undefined {
   const match = /^(?:https?:\/\/)?(\[[0-9a-fA-F:.]+\]|[^:/\s]+):(\d{1,5})\/?$/.exec(text);
   const port = Number(match?.[2]);
@@ -205,7 +205,6 @@ export function parseAddress(text: string): Address | undefined {
   return { host: match[1].replace(/^\[|\]$/g, ''), port };
 }
 
-/** `unix://PATH`. */
 export const isSocket = (text: string): boolean => /^unix:\/\/.+$/.test(text);
 
 /** The addresses of a listener that may have several, as given; empty when it is closed. */

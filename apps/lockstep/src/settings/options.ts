@@ -7,12 +7,12 @@ export interface Option {
   readonly name: string;
   readonly type: Value;
   readonly default: string;
-  /** Member settings may differ; cluster settings seed the cluster at formation. */
+  /** Member settings may differ between members. Cluster settings apply at bootstrap. */
   readonly scope: 'member' | 'cluster';
   readonly doc: string;
 }
 
-/** What one entry of the log can carry without holding up the others for long. */
+/** The most that one log entry can carry without delaying other entries for long. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 
 const address: Value = { kind: 'address' };
@@ -418,7 +418,7 @@ export const OPTIONS = [
   },
 ] as const satisfies readonly Option[];
 
-/** Where a part of the options begins, for `--help`. */
+/** The `--help` headings, keyed by the first option of each group. */
 export const HEADINGS: Readonly<Record<string, string>> = {
   name: 'Member:',
   'listen-peer': "Addresses ('none' closes a client port):",

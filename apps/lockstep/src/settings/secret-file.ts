@@ -52,7 +52,7 @@ export interface FollowedFiles<T> {
   readonly describe: (value: T) => string;
 }
 
-/** Looks at the files once a second too, so that the log reports a change without any request. */
+/** Also polls the files once a second, so that a change is logged without any request. */
 export function followFiles<T>(followed: FollowedFiles<T>, log: SettingsLog): Reloaded<T> {
   const { name, files, read, describe } = followed;
   const reloaded = new Reloaded({

@@ -56,7 +56,7 @@ const PEERS: Names = {
   allowedHosts: 'peer-cert-allowed-hostname',
 };
 
-/** `TLS1.2`, as etcd writes it, is `TLSv1.2` to the library. */
+/** etcd writes `TLS1.2`, and Node expects `TLSv1.2`. */
 const versionOf = (text: string) => text.replace('TLS', 'TLSv') as SecureVersion;
 
 /** Certificates of a member; undefined where it has none. */
@@ -104,7 +104,7 @@ export function openSecurity(settings: Settings, log: SettingsLog): Security {
   return security;
 }
 
-/** Undefined when the flags name only the address that listens everywhere. */
+/** Undefined if the flags give only a wildcard address. */
 function peerHostOf(settings: Settings): string | undefined {
   const { host } =
     parseAddress(settings['advertise-peer']) ??

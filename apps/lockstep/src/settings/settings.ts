@@ -11,14 +11,14 @@ export type Settings = Readonly<Record<OptionName, string>>;
 
 type Source = Readonly<Record<string, string | undefined>>;
 
-/** Settings of one source by our names: the text, and where it was given. */
+/** The settings of one source by Lockstep's names, each with its text and where it was given. */
 type Given = ReadonlyMap<string, readonly [text: string, place: string]>;
 
 /**
  * A flag takes precedence over a variable, a variable over the file, and the file over the default.
- * etcd's names are understood in each; `ETCD_*` variables rank below our own. `say` receives
- * warnings, and `places` names the line of each key of `file`. `origins` receives the place of
- * each setting that is not a default. Throws INVALID_OPTION with the place.
+ * etcd's names work in each, and `ETCD_*` variables rank below `LOCKSTEP_*`. `say` receives
+ * warnings. `places` gives the line of each key in `file`. `origins` receives the source of each
+ * setting that is not a default. Throws INVALID_OPTION.
  */
 export function resolveSettings(
   flags: Source,
@@ -34,7 +34,7 @@ export function resolveSettings(
   const sources = [
     given(Object.keys(flags), (name) => [flags[name], `--${name}`], say),
     given(names, (name) => [environment[variableOf(name)], variableOf(name)], say),
-    // An empty one counts as none, there as here.
+    // As in etcd, an empty variable is unset.
     given(
       inEtcd,
       (name) => [environment[etcdVariableOf(name)] || undefined, etcdVariableOf(name)],
@@ -73,7 +73,7 @@ export function resolveSettings(
   return settings as Settings;
 }
 
-/** From the first source that gives a password or a password file; the file only if it applies. */
+/** Uses the first source that gives a password or a password file. Other files are not read. */
 function redisPassword(
   sources: readonly Given[],
   say: (text: string) => void,
@@ -122,7 +122,7 @@ const etcdVariableOf = (name: string): string => `ETCD_${name.toUpperCase().repl
 
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 
-/** Fewer heartbeats than that, and one late packet is an election. */
+/** With fewer heartbeats per election timeout, one late packet would start an election. */
 function checkTiming(settings: Settings): void {
   const election = settings['election-timeout'];
   const heartbeat = settings['heartbeat-interval'];
@@ -132,7 +132,7 @@ function checkTiming(settings: Settings): void {
   throw new LockstepError('INVALID_OPTION', '--election-timeout', `'${election}'`, why);
 }
 
-/** A Sentinel tells clients where the plain Redis port is, and has nothing else to tell. */
+/** A Sentinel only directs clients to the plain Redis port, so that port must be open. */
 function checkSentinel(settings: Settings): void {
   const sentinel = settings['listen-redis-sentinel'];
   if (sentinel === 'none' || settings['listen-redis'] !== 'none') return;

@@ -4,7 +4,7 @@ export function nearest(name: string, known: readonly string[]): string {
   return far.reduce((best, one) => (one[0] < best[0] ? one : best))[1];
 }
 
-/** The same, but undefined when no known name is close enough to have been meant. */
+/** Like `nearest`, but undefined if no known name is close enough. */
 export function suggestion(name: string, known: readonly string[]): string | undefined {
   if (known.length === 0) return undefined;
   const best = nearest(name, known);
@@ -15,7 +15,7 @@ export function suggestion(name: string, known: readonly string[]): string | und
 /** `data_dir`, `dataDir` and `data-dir` are the same name. */
 const plain = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
 
-/** How many letters must be added, left out or changed to make `b` of `a`. */
+/** Levenshtein distance. */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (const [i, letter] of [...a].entries()) {

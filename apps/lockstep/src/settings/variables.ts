@@ -24,10 +24,10 @@ const KNOWN = [
     'OWNER',
   ].map((name) => PREFIX + name),
 ];
-/** What Kubernetes sets in every pod beside a service that is called lockstep. */
+/** Kubernetes sets these in every pod of a namespace that has a service named lockstep. */
 const OF_A_SERVICE = /^LOCKSTEP_(\w+_)?(SERVICE|PORT)(_|$)/;
 
-/** What `lockstep lock` marks its command's processes with. */
+/** `lockstep lock` marks its command's processes with such a variable. */
 const OF_A_JOB = /^LOCKSTEP_JOB_[\dA-F]+$/;
 
 /** One line for each variable that looks like an option and sets none. */

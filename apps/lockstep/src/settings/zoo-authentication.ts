@@ -17,7 +17,7 @@ const PROVIDER = /^org\.apache\.zookeeper\.server\.auth\.(SASL|X509)Authenticati
 
 export interface ZooAuthentication {
   readonly options: AuthenticationOptions;
-  /** Empty when the key is: the operator has decided against SASL. */
+  /** Empty if the key has an empty value, which turns SASL off on purpose. */
   readonly jaasFile: string | undefined;
   readonly jaasRules: JaasRules;
   readonly notes: readonly string[];
@@ -43,7 +43,7 @@ export function readAuthentication(file: JavaProperties, hasJaasFlag: boolean): 
     digestAlgorithm: digestAlgorithm(file),
     refusesDigest: digestEnabled === undefined ? undefined : !/^true$/i.test(digestEnabled),
     otherSchemes: providers.flatMap((key) => schemeOf(key) ?? []),
-    // A restore refuses a bad file too. A member logs the warnings when it follows the file.
+    // Read here so that a restore also refuses a bad file. A member logs the warnings later.
     saslUsers:
       named && !hasJaasFlag
         ? readJaasUsers(file.placeOf(JAAS_KEY), named, jaasRules, () => {})

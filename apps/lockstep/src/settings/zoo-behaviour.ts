@@ -9,7 +9,7 @@ import type { JavaProperties } from './java-properties.ts';
 /** ZooKeeper's tick when the file gives none. */
 const TICK_MS = 3000;
 
-/** Larger frames would not fit into an entry of the log. */
+/** Larger frames would not fit into a log entry. */
 export const FRAME_BYTES_MAX = 4_000_000;
 
 export function doorOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions> {
@@ -49,7 +49,7 @@ function connectionThrottle(file: JavaProperties): ZooKeeperDoorOptions['connect
     : { tokens, refillMs: Math.max(1, refillMs), refillTokens };
 }
 
-/** Either makes a server that has too much to do read less. */
+/** Both keys make an overloaded server stop reading requests, so the lower one applies. */
 function outstandingMax(file: JavaProperties): number | undefined {
   const limits = [
     file.systemNumber('globalOutstandingLimit'),
@@ -58,7 +58,7 @@ function outstandingMax(file: JavaProperties): number | undefined {
   return limits.length === 0 ? undefined : Math.min(...limits);
 }
 
-/** Without the keys that the file does not have, so that defaults hold. */
+/** Drops undefined values, so that the defaults apply. */
 export function present<T extends object>(values: T): { [K in keyof T]?: NonNullable<T[K]> } {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
   return Object.fromEntries(given) as { [K in keyof T]?: NonNullable<T[K]> };

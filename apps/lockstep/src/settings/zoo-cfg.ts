@@ -12,25 +12,25 @@ import { unreadKeys } from './zoo-keys.ts';
 import { readServers } from './zoo-servers.ts';
 import { readTls } from './zoo-tls.ts';
 
-/** What a ZooKeeper configuration means here. */
+/** A zoo.cfg, translated to Lockstep's settings. */
 export interface ZooCfg {
-  /** Options of `serve`; flags, variables and the YAML file come before them. */
+  /** Options of `serve`. Flags, variables and the YAML file take precedence over them. */
   readonly options: Partial<Record<OptionName, string>>;
   /** The file, line and key that each option comes from. */
   readonly places: Readonly<Record<string, string>>;
   readonly door: Partial<ZooKeeperDoorOptions>;
   /** Where ZooKeeper keeps its snapshots and its log. */
   readonly dataDirectories: readonly string[];
-  /** For cluster options that nobody has set yet. */
+  /** Initial values for cluster options that are still unset. */
   readonly seeds: Seeds;
   readonly jaasRules: JaasRules;
-  /** What is not done as the file asks, one line each. */
+  /** One warning for each setting that is not applied as written. */
   readonly notes: readonly string[];
-  /** Those of `notes` with which a member would not do what the operator means. */
+  /** The `notes` that are serious enough to refuse a first start. */
   readonly mistakes: readonly string[];
 }
 
-/** The settings beside zoo.cfg. */
+/** The settings from sources other than zoo.cfg. */
 export interface Surroundings {
   readonly environment: Environment;
   /** Whether a flag, a variable or the YAML file sets an option. */
@@ -89,7 +89,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   return { options, places, door, seeds, dataDirectories, jaasRules, notes, mistakes };
 }
 
-/** The key behind each option that a bad value can reach; the others come from `server.N`. */
+/** The zoo.cfg key behind each option, for errors. Other options come from `server.N`. */
 const SOURCE_KEYS: Readonly<Record<string, string>> = {
   'data-dir': 'dataDir',
   'listen-zookeeper': 'clientPortAddress',
@@ -110,9 +110,9 @@ function inUse(key: string, options: ZooCfg['options']): string {
   return value === undefined ? '' : ` Without it this file sets --${option} ${value}.`;
 }
 
-/** The keys that decide who may connect, and with which rights. */
+/** The keys that control authentication and authorization. */
 const SECURITY_KEY = /auth|sasl|^(superUser|skipACL|4lw\.commands|ssl)/i;
-/** Flags that stand in for a key. */
+/** Flags that can replace a key. */
 const FLAGS: Readonly<Record<string, OptionName>> = {
   [JAAS_KEY]: 'zookeeper-jaas-file',
   'ssl.keyStore.location': 'cert-file',
@@ -121,7 +121,7 @@ const FLAGS: Readonly<Record<string, OptionName>> = {
   'ssl.enabledProtocols': 'tls-min-version',
 };
 
-/** JVM options that neither zoo.cfg nor a flag repeats. */
+/** Reports JVM options that neither zoo.cfg nor a flag repeats. */
 function lostOptions(
   file: JavaProperties,
   { environment, isGiven }: Surroundings,

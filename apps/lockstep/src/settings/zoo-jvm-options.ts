@@ -11,7 +11,7 @@ export interface JvmOption {
   readonly key: string;
 }
 
-/** What the start scripts of ZooKeeper, Kafka and Debian, and the JVM itself, read. */
+/** Variables read by the JVM and by the start scripts of ZooKeeper, Kafka and Debian. */
 const VARIABLES = [
   ...['SERVER_JVMFLAGS', 'JVMFLAGS', 'KAFKA_OPTS', 'EXTRA_ARGS', 'JAVA_OPTS'],
   ...['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'],
@@ -59,7 +59,7 @@ export function findJaasFiles(zooCfg: string): string[] {
   }
 }
 
-/** Nobody has named these files, so one that cannot be read is no error. */
+/** The operator did not name these files, so an unreadable one is not an error. */
 function peek(path: string): string {
   try {
     const found = statSync(path);

@@ -1,8 +1,8 @@
-// What the operator has to know about the keys of a zoo.cfg that Lockstep does not read.
+// Warnings about the keys of a zoo.cfg that Lockstep does not read.
 import type { JavaProperties } from './java-properties.ts';
 import { suggestion } from './suggestion.ts';
 
-/** Keys that nobody will miss: how ZooKeeper keeps its own files, sessions, threads and votes. */
+/** Keys that need no warning: they tune ZooKeeper's own files, sessions, threads and elections. */
 const MEANINGLESS = new RegExp(
   `^(${[
     ...['autopurge', 'snap', 'preAllocSize', 'fsync', 'forceSync', 'digest\\.', 'dataLogDir'],

@@ -111,7 +111,7 @@ function peerOptions(own: Server, servers: readonly Server[], everywhere: boolea
   };
 }
 
-/** The address of `clientPort` or `secureClientPort`. Without a host, it is every interface. */
+/** The address of `clientPort` or `secureClientPort`. The host defaults to all interfaces. */
 export function listenAddress(
   file: JavaProperties,
   key: 'clientPort' | 'secureClientPort',

@@ -6,7 +6,7 @@ import { listenAddress, type ZooOptions } from './zoo-servers.ts';
 
 const STORES = ['ssl.keyStore', 'ssl.trustStore'] as const;
 
-/** Certificates are PEM files, of which the key store holds the key too. */
+/** The stores must be PEM files. The key store holds both the certificate and the key. */
 export function readTls(file: JavaProperties): { options: ZooOptions; notes: string[] } {
   if (file.flag('sslQuorum') === true) {
     throw file.refusal('sslQuorum', 'encrypt peer connections with --peer-cert-file instead');

@@ -32,7 +32,7 @@ export function createFolders(folders: ReadonlyMap<string, Folder>): void {
   }
 }
 
-/** A member that runs from this folder never reads half a file. */
+/** Replaces atomically, so that a running member never reads a partial file. */
 export function replaceFile(path: string, text: string): void {
   const next = `${path}.new`;
   rmSync(next, { force: true });

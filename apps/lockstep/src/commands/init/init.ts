@@ -51,7 +51,7 @@ export interface InitFlags {
   readonly json?: true;
 }
 
-/** Probes and tunnels reach a member by these. */
+/** Probes and tunnels reach a member by these hosts. */
 const LOCAL_HOSTS = ['localhost', '127.0.0.1'];
 
 export async function createCluster(words: readonly string[], flags: InitFlags): Promise<void> {
@@ -119,7 +119,7 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   const shared: Shared = {
     memberCaPem: read(model, 'member-ca.pem'),
     clientCaPem: read(model, 'client-ca.pem'),
-    // A rotation on the members' machines leaves their folders here with the old token.
+    // Prefer the admin's copy: a rotation on the members' machines leaves their folders here stale.
     adminToken: read(
       existsSync(join(dir, ADMIN, 'admin-token')) ? join(dir, ADMIN) : model,
       'admin-token',
@@ -128,7 +128,7 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
     state: 'existing',
     listen: listenOf(flags),
   };
-  // A certificate names the member's own host first, and then those that all members have.
+  // A certificate lists the member's own host first, then the hosts shared by all members.
   const [, ...common] = subjectOf(readCertificate(join(model, MEMBER_CERTIFICATE))).hosts;
   const hosts = [...common, ...(flags.host ?? []).map((host) => hostOf('--host', host))];
   const certificate = await certify(await authorityOf(dir, 'member'), member, hosts, flags);
@@ -187,7 +187,7 @@ interface WrittenCluster {
   readonly dir: string;
   readonly members: readonly PlannedMember[];
   readonly memberFolders: readonly string[];
-  /** The administrator's too. */
+  /** Includes the administrator's folder. */
   readonly clientFolders: readonly string[];
 }
 

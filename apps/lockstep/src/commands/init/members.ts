@@ -4,7 +4,7 @@ import { domainToASCII } from 'node:url';
 import { LockstepError } from '@lockstep/model';
 import { formatAddress } from '../../settings/option-value.ts';
 
-/** By the name after `--listen-`, in the order that `--base-port` numbers them. */
+/** Keyed by the suffix of `--listen-`, in the order in which `--base-port` numbers them. */
 const STANDARD_PORTS = {
   peer: 2380,
   etcd: 2379,
@@ -13,7 +13,7 @@ const STANDARD_PORTS = {
   consul: 8501,
   admin: 7070,
 };
-/** Between the standard ports of members that share a host. */
+/** Offset between the standard ports of members that share a host. */
 const PORT_STEP = 10;
 
 export type PortName = keyof typeof STANDARD_PORTS;
@@ -71,7 +71,7 @@ export function basePortOf(members: readonly PlannedMember[]): number | undefine
   return numbered.length === 0 ? undefined : Math.min(...numbered.map(({ ports }) => ports.peer));
 }
 
-/** A name is also that of a folder. */
+/** The name is also used as a folder name. */
 export function checkName(what: string, name: string): void {
   if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name)) {
     const why = 'accepts a letter or digit, then up to 63 letters, digits, dots, dashes and _';
@@ -98,7 +98,7 @@ export function hostOf(what: string, text: string): string {
   }
   const name = /[/\\?#%\s]/.test(text) ? '' : domainToASCII(text).replace(/\.$/, '');
   const isName = name.split('.').every((label) => /^\w([\w-]{0,61}\w)?$/.test(label));
-  // `domainToASCII` turns the likes of 10.1 and 010.0.0.1 into some IP address.
+  // `domainToASCII` turns text such as 10.1 or 010.0.0.1 into an IP address. Refuse that.
   if (isName && name.length <= 253 && isIP(name) === 0) return name;
   throw refusal(what, text, 'accepts a DNS name or an IP address');
 }
