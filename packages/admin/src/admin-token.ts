@@ -9,13 +9,13 @@ const SWEEP_MS = 1000;
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
-/** Compares digests, so that the time shows neither the contents nor the length of a secret. */
+/** Compares digests, so that timing reveals neither the contents nor the length of a secret. */
 const isEqual = (a: string, b: string): boolean => timingSafeEqual(digest(a), digest(b));
 
 const sign = (token: string, claim: string): string =>
   createHmac('sha256', token).update(`login ${claim}`).digest('hex');
 
-/** What a request has proven. */
+/** The valid credentials of a request. */
 interface Proof {
   readonly token: string;
   /** The cookie; undefined for a bearer token. */
@@ -39,13 +39,13 @@ export class AdminToken {
     this.#wallMs = wallMs;
   }
 
-  /** How the request proves that its sender knows a token, if it does. */
+  /** How the request is authenticated, if it is. */
   proofOf(request: IncomingMessage): 'bearer' | 'login' | undefined {
     const proof = this.#proofOf(request);
     return proof && (proof.login === undefined ? 'bearer' : 'login');
   }
 
-  /** WebSockets and watches are authenticated only once, so they must close when the proof ends. */
+  /** WebSockets and watches authenticate only once, so close them when the token or login ends. */
   closeWithProof(request: IncomingMessage, response: ServerResponse): void {
     const proof = this.#proofOf(request);
     if (proof === undefined) return;
@@ -117,7 +117,7 @@ export const bearerOf = ({ headers }: IncomingMessage): string | undefined =>
 const isSecure = ({ socket }: IncomingMessage): boolean =>
   (socket as Partial<TLSSocket>).encrypted === true;
 
-/** Browsers let no other host and no plain HTTP page set a cookie with the prefix. */
+/** Browsers let neither another host nor a plain HTTP page set a `__Host-` cookie. */
 const cookieName = (request: IncomingMessage): string =>
   isSecure(request) ? '__Host-lockstep-login' : 'lockstep-login';
 

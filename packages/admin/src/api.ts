@@ -1,5 +1,5 @@
-// What the routes under /api send and receive. Types only, and no imports: the console is built
-// from this file too. Names and holders are clients' text: show them as text, never as markup.
+// The types of the routes under /api. The console is built from this file too, so it has no
+// imports. Names and holders come from clients: show them as text, never as markup.
 
 /** The body of every answer with a status of 400 or above. */
 export interface ApiFailure {
@@ -18,10 +18,10 @@ export interface LockId {
 export interface Lock extends LockId {
   readonly holder: string;
   readonly token: number;
-  /** Left out: the lock has no lease. */
+  /** Absent if the lock has no lease. */
   readonly leaseMsLeft?: number;
   readonly waiters: number;
-  /** Its holder was lost, and nobody gets it until `leaseMsLeft` has passed. */
+  /** The holder was lost, and no client can get the lock until `leaseMsLeft` has passed. */
   readonly closed?: true;
 }
 
@@ -34,9 +34,9 @@ export interface LockList {
 /** A holder of a lock, or a waiter. */
 export interface Contender {
   readonly owner: string;
-  /** Left out for a waiter that has none yet. */
+  /** Absent for a waiter that has no token yet. */
   readonly token?: number;
-  /** How long it has held or waited. Left out: not known. */
+  /** How long it has held or waited, if known. */
   readonly ageMs?: number;
   /** `Lease.id` of the lease or session that it depends on. */
   readonly lease?: string;
@@ -79,7 +79,7 @@ export interface LockEvent extends LockId {
   readonly heldMs?: number;
   /**
    * For `forced`: `unlock` (an administrator), or `delete`, `overwrite`, `rename` or `flush` by a
-   * client that did not show that it was the holder. For `expired`: `disconnect`.
+   * client that did not prove that it was the holder. For `expired`: `disconnect`.
    */
   readonly cause?: string;
   /** For `forced`: who did it and why, if known. */
@@ -128,7 +128,7 @@ export type Bytes = { readonly text: string } | { readonly base64: string };
 export interface KeyList {
   readonly revision: number;
   readonly entries: readonly KeyEntry[];
-  /** Pass it as `after` for the next page. Left out on the last page. */
+  /** Pass it as `after` for the next page. Absent on the last page. */
   readonly next?: string;
 }
 
@@ -136,7 +136,7 @@ export interface KeyEntry {
   /** The whole key. A folder ends with its separator, and is the `prefix` of the next level. */
   readonly key: string;
   readonly folder: boolean;
-  /** With `flat=1`. */
+  /** Only with `flat=1`. */
   readonly record?: KeyRecord;
 }
 
@@ -191,7 +191,7 @@ export interface ProtocolList {
   readonly protocols: readonly {
     readonly name: string;
     readonly history: boolean;
-    /** For a further set of keys, such as a numbered database: the protocol that it belongs to. */
+    /** For an additional keyspace, such as a numbered database: the protocol that it belongs to. */
     readonly partOf?: string;
   }[];
 }
@@ -209,9 +209,9 @@ export interface BridgePlace {
 export interface Bridge {
   readonly name: string;
   readonly places: readonly BridgePlace[];
-  /** The operator has allowed its places to admit different clients. */
+  /** The operator has allowed the places to differ in authentication. */
   readonly crossAuthentication?: true;
-  /** The operator has said that what looks like a wildcard or a typing error is meant. */
+  /** The operator has confirmed that what looks like a wildcard or a typo is intended. */
   readonly literal?: true;
 }
 
@@ -220,7 +220,7 @@ export interface BridgeList {
   readonly bridges: readonly Bridge[];
 }
 
-/** In `places`: this protocol gets no place. */
+/** In `places`, leaves this protocol out of the bridge. */
 export interface NoBridgePlace {
   readonly protocol: string;
   readonly location: null;
@@ -255,7 +255,7 @@ export interface BridgeKey {
 
 export interface BridgeChangeReply {
   readonly bridge: Bridge;
-  /** False when it was bound, or allowed, in just this way already. */
+  /** False if the same bridge or allowance already existed. */
   readonly changed: boolean;
   /** After `add`. */
   readonly keys?: readonly BridgeKey[];
@@ -269,7 +269,7 @@ export interface BridgeChangeReply {
  */
 export interface BridgeFindings {
   readonly findings: readonly Alarm[];
-  /** False when a limit cut the search or the list short. */
+  /** False if a limit truncated the search or the list. */
   readonly complete: boolean;
 }
 
@@ -285,7 +285,7 @@ export interface ClusterView {
   readonly revision: number;
   readonly members: readonly MemberView[];
   readonly alarms: readonly Alarm[];
-  /** Of the whole cluster in the last second, by protocol. */
+  /** Cluster-wide traffic in the last second, by protocol. */
   readonly traffic: Readonly<Record<string, Traffic>>;
 }
 
@@ -293,9 +293,9 @@ export interface MemberView {
   readonly id: number;
   readonly name: string;
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
-  /** Whether it was heard from lately. */
+  /** Whether this member has heard from it recently. */
   readonly reachable: boolean;
-  /** Entries that it has yet to apply. Left out: not known. */
+  /** Entries that it has yet to apply, if known. */
   readonly lag?: number;
   readonly version: string;
   readonly addresses: Readonly<Record<string, string>>;
@@ -305,7 +305,7 @@ export interface Alarm {
   /** Stable, such as `no-quorum`, `quota` or `peer-certificate`. */
   readonly id: string;
   readonly level: 'warning' | 'error';
-  /** The member that it concerns. Left out: the cluster. */
+  /** The affected member. Absent if the alarm concerns the cluster. */
   readonly member?: string;
   readonly reason: string;
   readonly remedy: string;
@@ -315,7 +315,7 @@ export interface Alarm {
 
 export interface Traffic {
   readonly requestsPerSecond: number;
-  /** Left out without requests. */
+  /** Absent if there were no requests. */
   readonly p50Ms?: number;
   readonly p99Ms?: number;
 }
@@ -360,7 +360,7 @@ export type StreamMessage =
       readonly cluster: ClusterView;
       readonly events: readonly ClusterEvent[];
     }
-  /** Once a second, for the locks of the last `visible`: a renewal takes no revision. */
+  /** Once a second for the locks of the last `visible`, because renewals create no revision. */
   | { readonly type: 'countdown'; readonly locks: readonly Lock[] };
 
 /** To the WebSocket: the locks on screen, at most 200. */

@@ -10,13 +10,12 @@ export type RecordAct = (act: Omit<AdministrativeAct, 'caller'>) => void;
 
 const TEXT_LENGTH_MAX = 500;
 
-/** Names the caller at once: the connection may be gone when the act is applied. */
+/** Resolves the caller now, because the connection may be gone when the change is applied. */
 export function auditOf(request: IncomingMessage, audit: Audit | undefined): RecordAct {
   const caller = callerOf(request);
   return (act) => audit?.({ ...act, caller });
 }
 
-/** The optional `reason` of a request. */
 export const reasonOf = (given: unknown): string | undefined =>
   typeof given === 'string' && given !== '' ? given : undefined;
 

@@ -2,12 +2,12 @@ import type { MemberId } from '@lockstep/model';
 import type { Replica, ReplicaStatus } from '@lockstep/replica';
 import type { Alarm, ClusterEvent, MemberView } from './api.ts';
 
-/** An alarm is logged once it has lasted so many seconds: a restart or an election raises none. */
+/** An alarm is logged only after this long, so that a restart or an election logs none. */
 const ALARM_AFTER_SECONDS = 3;
 /** The members of a new cluster do not start at the same moment. */
 const STARTUP_SECONDS = 15;
 const STARTUP_ALARMS: readonly string[] = ['no-quorum', 'member-down', 'mixed-versions', 'stalled'];
-/** A member that has more entries than this to apply logs its progress, every so many seconds. */
+/** A member that lags by more entries than this logs its progress periodically. */
 const CATCH_UP_ENTRIES = 1000;
 const CATCH_UP_SECONDS = 5;
 
@@ -76,7 +76,7 @@ export class ClusterJournal {
     this.#isCampaigning = isCampaigning;
   }
 
-  /** An operator chooses the survivor to recover from by this sentence. */
+  /** Operators use this log line to choose the member to recover from. */
   #position({ member, lastTerm, lastIndex }: ReplicaStatus): string {
     const term = lastTerm === undefined ? '' : `term ${lastTerm}, `;
     return `The log of ${this.#nameOf(member)} ends at ${term}index ${lastIndex}.`;

@@ -4,7 +4,7 @@ import { Gauge, type Metric } from 'prom-client';
 import type { ClusterMonitor } from './cluster-monitor.ts';
 import { scrapedNumber, scrapedNumbers } from './scraped.ts';
 
-/** A scrape does not wait longer for a disk that hangs; it reports the last value. */
+/** If the disk hangs for longer, a scrape reports the last value. */
 const DISK_WAIT_MS = 200;
 
 /** What the cluster monitor knows, and the space on the disk of the data directory. */

@@ -13,7 +13,7 @@ import type { ApiRoute } from './route.ts';
 import { TrafficSampler, type TrafficSamples, totalTraffic } from './traffic.ts';
 
 const TICK_MS = 1000;
-/** A report is outdated after so many ticks. Ticks do not advance while this process is paused. */
+/** A report expires after this many ticks. Ticks do not advance while this process is paused. */
 const REPORT_TICKS = 3;
 const EVENTS_MAX = 200;
 
@@ -24,9 +24,9 @@ export interface ClusterMonitorOptions {
   /** The certificates that this member uses at present. */
   readonly certificates?: () => readonly CertificateFile[];
   readonly peersSecured?: boolean;
-  /** The release that a member runs. Left out: the version in its record. */
+  /** The release that a member runs. Defaults to the version in its record. */
   readonly releaseOf?: (member: MemberRecord) => string;
-  /** Left out: no alarms about bridges. */
+  /** Without it, there are no alarms about bridges. */
   readonly bridges?: BridgeMonitorOptions;
   readonly onEvent?: (event: ClusterEvent, fields?: object) => void;
 }
@@ -34,7 +34,7 @@ export interface ClusterMonitorOptions {
 interface Received {
   readonly report: MemberReport;
   readonly tick: number;
-  /** Taken on arrival: against a later commit index, the age of the report would count as lag. */
+  /** Computed on arrival. Against a later commit index, the report's age would appear as lag. */
   readonly lag: number;
 }
 
@@ -121,7 +121,6 @@ export class ClusterMonitor {
     this.#options.onEvent?.(event, fields);
   }
 
-  /** Records an administrative act as an event. */
   readonly audit: Audit = (act) => {
     const { action, caller } = act;
     if (action === 'download snapshot') this.#lastSnapshotAt = this.#options.clock.wallMs();
@@ -167,7 +166,7 @@ export class ClusterMonitor {
     this.#traffic = this.#sampler.sample(instruments?.meters ?? new Map(), nowMs - this.#tickedMs);
     this.#tickedMs = nowMs;
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
-    // The next process of a member may be of a release that sends no reports.
+    // A member may restart with a release that sends no reports.
     for (const id of this.#received.keys()) if (!isConnected(id, status)) this.#received.delete(id);
     if (status.peers.length > 0) replica.gossip(REPORT_GOSSIP, encodeReport(this.#report(status)));
     this.bridges?.tick();
@@ -245,7 +244,6 @@ export class ClusterMonitor {
   }
 }
 
-/** `GET /api/cluster`. */
 export const clusterRoute = (monitor: ClusterMonitor): ApiRoute => ({
   method: 'GET',
   path: '/api/cluster',
@@ -257,7 +255,7 @@ const isCandidate = ({ role }: ReplicaStatus): boolean => role.endsWith('candida
 const isConnected = (member: MemberId, { peers }: ReplicaStatus): boolean =>
   peers.some(({ id, connected }) => id === member && connected);
 
-/** Only a leader knows them, and only of members that have answered in its term. */
+/** Only the leader knows this, and only for members that have responded in its term. */
 function missingEntries({ role, peers, commitIndex }: ReplicaStatus): Record<string, number> {
   const known = role === 'leader' ? peers.filter(({ match }) => match > 0) : [];
   return Object.fromEntries(known.map(({ id, match }) => [id, Math.max(0, commitIndex - match)]));

@@ -1,4 +1,4 @@
-// Who may send which request to the admin port, WebSocket upgrades included.
+// Authorization for the admin port, including WebSocket upgrades.
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -15,7 +15,7 @@ import type { ApiFailure } from './api.ts';
 import { isConsolePath } from './console-files.ts';
 import { isMeant } from './host-name.ts';
 
-/** Routes that show what clients have stored. Every POST changes something. */
+/** Routes outside `/api` that return clients' data. */
 const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
 const LOGIN: readonly string[] = ['/api/session', '/api/login', '/api/logout'];
 /** Probes and collectors use many host names, and get no client data. */
@@ -27,11 +27,11 @@ export const GUARDED = {
 };
 
 export interface AccessRules {
-  /** Left out: plain HTTP. */
+  /** Without credentials, the port serves plain HTTP. */
   readonly credentials?: Credentials | undefined;
-  /** Host names by which requests over plain HTTP may call this member. */
+  /** Host names accepted over plain HTTP, besides IP addresses and localhost. */
   readonly names?: readonly string[];
-  /** True while only trusted callers may read clients' data. Left out: if there is a token. */
+  /** True while only trusted callers may read clients' data. Defaults to true if a token is set. */
   readonly guarded?: () => boolean;
   /** Called for each request or login with a wrong token. */
   readonly onWrongToken?: (caller: string) => void;
@@ -74,7 +74,7 @@ export function mayRead(request: IncomingMessage, rules: AccessRules): boolean {
   return !isGuarded && !lacksCertificate(request, rules);
 }
 
-/** Why the request is refused, whatever its route; undefined if it may go on. */
+/** Why the request is refused before routing; undefined if it may proceed. */
 export function refusalOf(
   request: IncomingMessage,
   path: string,
@@ -94,7 +94,7 @@ export function refusalOf(
   return untrusted(request, GUARDED);
 }
 
-/** What an untrusted caller lacks. `otherwise` applies without an admin token, CA or name list. */
+/** The error for an untrusted caller. `otherwise` applies without an admin token, CA or names. */
 export function untrusted(request: IncomingMessage, otherwise: ApiFailure): Refusal {
   const hint = 'see docs/operations/security.md';
   if (tokenOf(request) !== undefined) {
@@ -106,7 +106,7 @@ export function untrusted(request: IncomingMessage, otherwise: ApiFailure): Refu
   return [403, { error: 'this request needs an admin certificate', hint }];
 }
 
-/** The TLS handshake admits browsers that come to log in. That must open nothing else. */
+/** The handshake accepts browsers without a certificate, but only so that they can log in. */
 const lacksCertificate = ({ socket }: IncomingMessage, { credentials }: AccessRules): boolean =>
   credentials?.asksClients === true && !(socket as TLSSocket).authorized;
 

@@ -3,8 +3,8 @@ import { isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 
 /**
- * Whether a request names this member as its host. A web page can have its own name lead here and
- * would then be answered as if it came from here; it cannot do so with an address, nor over TLS.
+ * Checks the Host header, to prevent DNS rebinding. Rebinding works neither with an IP address nor
+ * over TLS, so those requests always pass.
  */
 export function isMeant({ socket, headers }: IncomingMessage, names: readonly string[]): boolean {
   if ((socket as Partial<TLSSocket>).encrypted === true) return true;

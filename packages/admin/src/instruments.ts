@@ -2,7 +2,7 @@ import type { MemberId } from '@lockstep/model';
 import { RequestMeter } from '@lockstep/replica';
 import { Counter, Histogram, type Registry } from 'prom-client';
 
-/** Doubling from a millisecond, as etcd's. */
+/** The same buckets as in etcd. */
 const DISK_BUCKETS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 const NETWORK_BUCKETS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i);
 
@@ -18,7 +18,7 @@ export interface ConnectionFailure {
   readonly times: number;
 }
 
-/** A trusted certificate that the peer port did not take for a member's. */
+/** A certificate from a trusted CA that the peer port did not accept as a member's. */
 export interface CertificateRefusal {
   readonly cause: string;
   readonly remedy: string;
@@ -26,17 +26,17 @@ export interface CertificateRefusal {
   readonly at: number;
 }
 
-/** Bytes to and from a peer, the frames they went in, and frames that could not go. */
+/** Bytes and frames exchanged with a peer, and frames that could not be sent. */
 type Traffic = Record<'sent' | 'received' | 'framesSent' | 'framesReceived' | 'failed', number>;
 
 /**
- * What can only be measured while it happens, at disk and network. The names are etcd's, whose
- * dashboards and alerts read them.
+ * Disk and network measurements that must be recorded as they happen. The metrics have etcd's
+ * names, so that etcd's dashboards and alerts work.
  */
 export class Instruments {
-  /** How peers are labelled; members know the names once they have a state. */
+  /** A peer's metric label. Replaced once the member has loaded its state. */
   labelOf: (peer: MemberId) => string = String;
-  /** Is told of each time too. */
+  /** Also called with each measurement. */
   onLogSync: (seconds: number) => void = () => {};
   onImageCommit: (seconds: number) => void = () => {};
   /** Slow log writes since the last fast one. */
@@ -68,7 +68,7 @@ export class Instruments {
     buckets: NETWORK_BUCKETS,
     registers: [],
   });
-  /** Counted at every frame, so named only when they are shown. */
+  /** Updated for every frame, so labels are resolved only at a scrape. */
   readonly #traffic = new Map<MemberId, Traffic>();
 
   register(registry: Registry): void {
@@ -117,7 +117,7 @@ export class Instruments {
     this.onImageCommit(seconds);
   }
 
-  /** A frame was given to a peer's socket, or there was none or it was full. */
+  /** `taken` is false if the peer had no socket or its socket was full. */
   sent(peer: MemberId, bytes: number, taken: boolean): void {
     const traffic = this.#trafficOf(peer);
     if (taken) {

@@ -6,9 +6,8 @@ export type Answer = (status: number, body: object) => void;
 const BODY_BYTES_MAX = 64 * 1024;
 
 /**
- * Reads the JSON object of a request that changes something. Refused unless it comes from somebody
- * trusted, and as JSON, which no web page of another origin may send unasked. What is no object
- * counts as an empty one.
+ * Reads the JSON object of a write request. The caller must be trusted. The content type must be
+ * JSON, which a cross-origin page cannot send without a preflight. A non-object is read as `{}`.
  */
 export function readJsonBody(
   request: IncomingMessage,
@@ -25,7 +24,7 @@ export function readJsonBody(
   readJson(request, answer, take, bytesMax);
 }
 
-/** The same for any caller. */
+/** Like `readJsonBody`, but for any caller. */
 export function readJson(
   request: IncomingMessage,
   answer: Answer,

@@ -19,7 +19,7 @@ import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
 import { AdminRequest, acceptUpgrades } from './upgrade.ts';
 
-/** What `/locks` answers. */
+/** The response of `/locks`. */
 export interface LockTable {
   readonly locks: readonly LockRow[];
 }
@@ -31,16 +31,16 @@ export interface AdminOptions extends AccessRules {
   readonly port: number;
   /** The admin token. With one, loopback and ordinary client certificates are not trusted. */
   readonly token?: string | Secrets | undefined;
-  /** Whether members show each other certificates. */
+  /** Whether peer connections use TLS certificates. */
   readonly peersSecured?: boolean;
   readonly ports: MemberPorts;
   readonly metrics: Metrics;
-  /** Locks of all doors; `clusterMs` is the leader's present cluster time. */
+  /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
   readonly locks: (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
   /** The routes under `/api`. */
   readonly routes?: readonly ApiRoute[];
   readonly audit?: Audit;
-  /** The built web console, served at `/`. Left out: none. */
+  /** The built web console, if any, served at `/`. */
   readonly consoleDirectory?: string;
 }
 
@@ -51,8 +51,7 @@ export interface Admin {
   close(done: () => void): void;
 }
 
-/** HTTP for people and collectors: the routes in `PATHS`. POST sets a cluster option or changes
- * members; everything else is GET. */
+/** Starts the admin HTTP server, with the routes in `PATHS` and `options.routes`. */
 export function startAdmin(
   options: AdminOptions,
   done: (error: Error | undefined, admin?: Admin) => void,
@@ -159,7 +158,7 @@ function answer(
 
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 
-/** Healthy: a barrier, hence a majority, answers, and writes are committed. */
+/** A member is healthy if a read index succeeds, which needs a quorum, and writes commit. */
 function sendHealth(replica: Replica, response: ServerResponse): void {
   if (replica.status().diskFull) {
     send(response, 503, { health: 'false', reason: 'no space left on the disk' });

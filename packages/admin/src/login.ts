@@ -54,7 +54,7 @@ function logIn(options: LoginOptions, request: IncomingMessage, response: Server
       reply(401, { error: 'the admin token is wrong' });
     } else {
       response.setHeader('set-cookie', cookie);
-      // The answer describes the caller as its next request will find it.
+      // Describe the caller as logged in, as its next request will be.
       request.headers.cookie = cookie.split(';')[0];
       auditOf(request, options.audit)({ action: 'log in', subject: '' });
       reply(200, accessOf(request, options));

@@ -16,25 +16,25 @@ import { type Answer, readJsonBody } from './json-body.ts';
 /** One member as `/members` shows it. */
 export interface MemberRow {
   readonly id: MemberId;
-  /** 64-bit id of the etcd door, in hex as etcdctl prints it. */
+  /** The 64-bit etcd member id, in hex as etcdctl prints it. */
   readonly etcdId: string;
   /** '' before it has started, unless it was added with a name. */
   readonly name: string;
   readonly peerAddress: string;
   readonly started: boolean;
-  /** `joining`: to be a voter once it has caught up. */
+  /** `joining`: becomes a voter once it has caught up. */
   readonly role: 'leader' | 'voter' | 'learner' | 'joining';
   /** A learner that may be promoted. */
   readonly caughtUp: boolean;
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-/** What `GET /members` answers, and every change with it. */
+/** The response of `GET /members` and of every membership change. */
 export interface MemberTable {
   readonly members: readonly MemberRow[];
-  /** Members show each other certificates, a new one too. */
+  /** Whether members need peer certificates. */
   readonly secured: boolean;
-  /** The one that was changed. */
+  /** The member that was changed. */
   readonly changed?: MemberId;
 }
 
@@ -58,7 +58,6 @@ export interface MemberPorts {
   readonly random: Random;
 }
 
-/** What is known here of the members. */
 interface Surroundings {
   readonly replica: Replica;
   readonly ports: MemberPorts;
@@ -78,7 +77,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
   unhealthy: 'too few voters can be reached; bring them back, or remove them first',
 };
 
-/** Every member with its part in the cluster, linearizable. */
+/** Lists the members and their roles. The read is linearizable. */
 export function showMembers(surroundings: Surroundings, answer: Answer): void {
   surroundings.replica.barrier({
     reached: () => answer(200, tableOf(surroundings)),
@@ -86,7 +85,7 @@ export function showMembers(surroundings: Surroundings, answer: Answer): void {
   });
 }
 
-/** Changes the members (`MemberAction`) and answers when the change is in force; 409 refuses it. */
+/** Applies a `MemberAction` and responds once it has taken effect. A refusal is a 409. */
 export function changeMembers(
   surroundings: Surroundings,
   request: IncomingMessage,

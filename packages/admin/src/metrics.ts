@@ -5,13 +5,10 @@ import { QUOTA_OPTION } from '@lockstep/state-machine';
 import { collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { Instruments } from './instruments.ts';
 
-/** Each look at the event loop wakes an idle member: more often costs more than it tells. */
+/** Each sample of the event loop wakes an idle member, so a shorter interval costs too much. */
 const LOOK_MS = 20;
 
-/**
- * Of prom-client's own metrics, those that look at every connection for each scrape: a tenth of a
- * second with some ten thousand.
- */
+/** These default metrics of prom-client visit every connection at each scrape, which is slow. */
 const COSTLY = [
   ...['nodejs_active_handles', 'nodejs_active_handles_total', 'nodejs_active_resources'],
   ...['nodejs_active_resources_total', 'process_open_fds'],
@@ -94,7 +91,7 @@ export class Metrics {
       'lockstep_event_loop_delay_max_seconds',
       'Longest event-loop stall since the last scrape.',
       () => {
-        // From one look to the next.
+        // The maximum includes the sampling interval.
         const betweenMs = this.#loop.max / 1e6;
         this.#loop.reset();
         return Math.max(0, betweenMs - LOOK_MS) / 1000;
@@ -102,12 +99,11 @@ export class Metrics {
     );
   }
 
-  /** Adds metrics that another part of the member keeps. */
   include(metrics: readonly Metric[]): void {
     for (const metric of metrics) this.#registry.registerMetric(metric);
   }
 
-  /** Rendering takes milliseconds: whoever asks meanwhile, a thousand times even, shares it. */
+  /** Rendering takes milliseconds, so concurrent scrapes share one result. */
   text(): Promise<string> {
     this.#rendering ??= this.#registry.metrics().finally(() => {
       this.#rendering = undefined;

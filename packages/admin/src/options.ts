@@ -21,7 +21,7 @@ export interface OptionRow extends ClusterOption {
   readonly accepted: string;
 }
 
-/** What `GET /options` answers. */
+/** The response of `GET /options`. */
 export interface OptionTable {
   readonly options: readonly OptionRow[];
 }
@@ -98,7 +98,7 @@ function proposeOption(
   });
 }
 
-/** Why a list of member names is refused: a mistyped name would have no effect, silently. */
+/** Refuses an unknown member name, because a typo would silently have no effect. */
 function unknownMember({ state }: Replica, list: string): string | undefined {
   const members = state
     .members()
@@ -109,12 +109,12 @@ function unknownMember({ state }: Replica, list: string): string | undefined {
   return unknown && `no member is named '${unknown}'; the members are ${members.join(', ')}`;
 }
 
-/** An object may lie too deep to be written. */
+/** An object may be nested too deeply for JSON.stringify. */
 function shown(given: unknown): string | undefined {
   return typeof given === 'object' ? 'an object' : JSON.stringify(given);
 }
 
-/** An older member that applies may know other options or ranges than this one. */
+/** The option is validated again at apply, where an older member may know other ranges. */
 function answerApplied(outcome: CommandOutcome, row: OptionRow, answer: Answer): void {
   if (outcome.kind === 'void') {
     answer(503, { error: `not applied: ${outcome.reason}`, outcome: 'failed' });

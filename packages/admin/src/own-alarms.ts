@@ -3,7 +3,7 @@ import type { ReplicaStatus } from '@lockstep/replica';
 import type { Alarm } from './api.ts';
 import { type Instruments, SLOW_SYNC_MS } from './instruments.ts';
 
-/** So many slow log writes in a row are the disk's fault. A paused process delays only one. */
+/** This many slow log writes in a row indicate a slow disk. A paused process delays only one. */
 const SLOW_SYNCS_MAX = 5;
 /** A peer that is killed also hangs up, but only once. */
 const HANG_UPS_MAX = 3;
@@ -19,7 +19,7 @@ export interface CertificateFile {
   readonly validTo: number;
   /** Given for a revocation list: how its file is encoded. */
   readonly listFormat?: 'PEM' | 'DER';
-  /** Why others will refuse it, or it them. Continues a sentence about the file. */
+  /** Why TLS connections with it will fail. `reason` continues a sentence about the file. */
   readonly fault?: { readonly reason: string; readonly remedy: string } | undefined;
 }
 

@@ -36,9 +36,9 @@ const STOPPING = 'the member is shutting down';
 const STARTING = 'the member is starting: it loads its data or waits to join';
 
 /**
- * Holds the admin address while a member loads its data or waits to join, so that a liveness probe
- * does not kill a slow start. Everything but `/livez` answers 503. Resolves to the function that
- * frees the address. A bind error is left to `startAdmin`, which meets and reports it later.
+ * Serves the admin address while a member loads its data or waits to join, so that a liveness probe
+ * does not kill a slow start. Everything but `/livez` returns 503. Resolves to a function that
+ * frees the address. Bind errors are ignored here, because `startAdmin` reports them later.
  */
 export function serveStartupProbes(
   address: string,

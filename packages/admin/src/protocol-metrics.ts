@@ -95,7 +95,7 @@ function countExpiries(
     idle: true,
     skipped: () => {},
     transaction({ origin, events }) {
-      // No client's command expires a lease, and the replay of the log was counted before.
+      // Client commands never expire leases, and expiries in the log replay are not new.
       if (origin !== 0 || !replica.serving) return;
       for (const event of events) {
         if (event.kind !== 'lease-ended' || event.cause !== 'expired') continue;

@@ -6,7 +6,7 @@ import { createSlicer } from './slicer.ts';
 
 const slicer = createSlicer();
 
-/** Resolves to the cluster's time once this member has all that was committed before the call. */
+/** Waits for a read index, and resolves to the cluster time. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
   return new Promise((resolve, failed) => {
     replica.barrier({
@@ -20,7 +20,7 @@ export function submitted(replica: Replica, command: Uint8Array): Promise<Comman
   return new Promise((applied, failed) => replica.submit(command, { applied, failed }));
 }
 
-/** Does long work in slices, and gives it up when the caller goes away. */
+/** Runs long work in slices, and abandons it when the caller disconnects. */
 export function inSlices<T>({ response }: ApiCall, work: Sliced<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     response.once('close', () => reject(new ApiError(499, 'the connection was closed')));

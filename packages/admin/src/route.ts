@@ -6,11 +6,11 @@ import { callerOf } from './guard.ts';
 import { readJsonBody } from './json-body.ts';
 import { send } from './send.ts';
 
-/** A route under `/api`. Reading one follows the rules of `/locks`; a POST, those of `/options`. */
+/** A route under `/api`. A GET is authorized like `/locks`, and a POST like `/options`. */
 export interface ApiRoute {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  /** The largest body of a POST. Left out: 64 KiB. */
+  /** The largest body of a POST. Defaults to 64 KiB. */
   readonly bodyBytesMax?: number;
   /** Resolves to the JSON answer, or to undefined if it wrote the response itself. */
   answer(call: ApiCall): Promise<object | undefined>;

@@ -65,7 +65,7 @@ export function scrapedDurations(
     });
     return { name, help, type: 'histogram', aggregator: 'sum', values };
   };
-  // A Histogram cannot be given counts, so its two ways of being read are replaced.
+  // A Histogram cannot be given bucket counts, so replace its two read methods.
   const metric = new Histogram({ name, help, labelNames: [label], registers: [] });
   return Object.assign(metric, { get, getForPromString: get });
 }

@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { chunksOf, jsonPieces } from '@lockstep/model';
 
-/** A client that takes nothing for so long is disconnected, because others wait behind it. */
+/** A client that reads nothing for this long is disconnected, because others wait for it. */
 const STALLED_MS = 10_000;
 
 /** Answers with JSON, or with Prometheus text for a string. */
@@ -16,12 +16,12 @@ export function send(response: ServerResponse, status: number, body: object | st
   response.end(text ? body : `${JSON.stringify(body)}\n`);
 }
 
-/** Call it before long work: clients take the headers as the sign that a member answers. */
+/** Call it before long work: the headers show clients that the member is responding. */
 export function sendHeaders(response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'application/json' }).flushHeaders();
 }
 
-/** Answers 200 with JSON that may be long, one chunk per turn of the event loop. */
+/** Responds with 200 and JSON of any length, one chunk per iteration of the event loop. */
 export async function sendSliced(response: ServerResponse, body: object): Promise<undefined> {
   if (!response.headersSent) sendHeaders(response);
   for (const chunk of chunksOf(jsonPieces(body))) {
@@ -32,7 +32,7 @@ export async function sendSliced(response: ServerResponse, body: object): Promis
   response.end('\n');
 }
 
-/** Resolves when the client has taken what was written, or is gone. */
+/** Resolves when the client has read the buffered output or has disconnected. */
 export function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {

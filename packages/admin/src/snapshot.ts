@@ -5,8 +5,8 @@ import { backupBytes, type Replica } from '@lockstep/replica';
 import { type Audit, auditOf, reasonOf } from './audit.ts';
 
 /**
- * Streams a backup of all doors: what was committed when it was asked for, and perhaps more.
- * Without a majority it is what this member has. A reader that is slow holds nothing up but itself.
+ * Streams a backup of all protocols with at least everything committed before the request. Without
+ * a quorum it streams this member's local state. A slow reader delays only itself.
  */
 export function sendSnapshot(
   replica: Replica,
@@ -25,7 +25,7 @@ export function sendSnapshot(
       }
       record({ action: 'download snapshot', subject: '', reason });
       response.writeHead(200, { 'content-type': 'application/octet-stream' });
-      // What is cut does not end in its hash: whoever reads it knows.
+      // A truncated backup lacks its final hash, so readers detect it.
       pipeline(Readable.from(backupBytes(view)), response)
         .catch(() => response.destroy())
         .finally(() => view.close());

@@ -7,7 +7,7 @@ export interface MemberStatus extends ReplicaStatus {
   readonly version: string;
   readonly clusterId: string;
   readonly stateHash: string;
-  /** What the cluster may write, as this member knows it. */
+  /** The cluster's feature level, as this member knows it. */
   readonly featureLevel: number;
   readonly liveBytes: number;
   /** Estimated memory of the data, and the lowest limit among the voters (0: none). */
@@ -18,7 +18,7 @@ export interface MemberStatus extends ReplicaStatus {
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-/** What `/status` answers: the member asked, and who else there is to ask. */
+/** The response of `/status`: this member's status and the list of all members. */
 export interface ClusterStatus {
   readonly self: MemberStatus;
   readonly members: readonly {

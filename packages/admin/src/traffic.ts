@@ -4,7 +4,7 @@ import type { Traffic } from './api.ts';
 /** One protocol's requests at one member in the last second. */
 export interface TrafficSample {
   readonly perSecond: number;
-  /** As `RequestMeter.buckets`. Members add them up, which percentiles would not allow. */
+  /** As `RequestMeter.buckets`. Unlike percentiles, buckets can be summed across members. */
   readonly buckets: readonly number[];
 }
 

@@ -27,7 +27,7 @@ export const mayCross = (state: StateView, name: ByteString): boolean =>
 export const isLiteral = (state: StateView, name: ByteString): boolean =>
   (allowancesOf(state, name) & Allowance.Literal) !== 0;
 
-/** An alarm that the operator can end with `command`. */
+/** Adds the `command` with which the operator can accept the finding. */
 function allowable(alarm: Alarm, state: StateView, command: string): Alarm {
   const isStored = state.featureLevel >= STRICT_BRIDGE_LEVEL;
   const how = isStored ? 'with this command' : 'once all members are upgraded';
@@ -72,7 +72,7 @@ const claimText = ({ place, key, lock }: UnservedClaim): string =>
 
 const sentence = (text: string): string => text.replace(/\.?$/, '.');
 
-/** A long name was cut when it was noted. */
+/** A long name was truncated when it was recorded, so it cannot be looked up. */
 const mayBeBridged = (state: StateView, lock: ByteString): boolean =>
   lock.length >= REFUSED_NAME_BYTES_MAX || bridgedLock(state, lock) !== undefined;
 

@@ -1,20 +1,20 @@
-// Any client of one place can read the holder of a bridged lock, take the lock and keep it. So a
-// bridge gives no client more than it had only if all its open places admit the same clients.
+// Any client of one place can read the holder of a bridged lock, take the lock and keep it. A
+// bridge therefore widens access unless all its open places admit the same clients.
 import type { Sliced } from '@lockstep/model';
 import type { Binding, BoundPlace, StateReader } from '@lockstep/state-machine';
 import { isPattern, type PlaceKinds, protocolOf } from './places.ts';
 
-/** What the least protected port of a protocol asks of a client. */
+/** The authentication that the least protected port of a protocol requires. */
 export interface ProtocolAccess {
   readonly certificate: boolean;
   /** A password, a token, or a user with the right permissions. */
   readonly login: boolean;
 }
 
-/** Of one member, by protocol. A protocol whose ports are all closed is left out. */
+/** One member's requirements, by protocol. Omits a protocol whose ports are all closed. */
 export type MemberAccess = Readonly<Record<string, ProtocolAccess>>;
 
-/** By the name of the member. */
+/** Keyed by member name. */
 export type ClusterAccess = ReadonlyMap<string, MemberAccess>;
 
 export function isMemberAccess(given: unknown): given is MemberAccess {
@@ -29,8 +29,8 @@ const LOGIN = 'has its own password or users';
 const ACL = 'has an ACL on this lock';
 
 /**
- * Who gets in where, if the places differ in that. Users and ACLs belong to one protocol and can
- * depend on the key, so a place that has them differs from every other.
+ * Describes each place's authentication if the places differ. Users and ACLs belong to one protocol
+ * and can depend on the key, so a place that has them differs from every other.
  */
 export function crossingOf(
   state: StateReader,

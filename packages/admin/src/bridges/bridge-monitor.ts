@@ -25,7 +25,7 @@ const REPORT_POLL_MS = 50;
 
 export interface BridgeMonitorOptions {
   readonly extensions: readonly Extension[];
-  /** What this member's ports ask of clients at present. */
+  /** The authentication that this member's ports require now. */
   readonly access: () => MemberAccess;
 }
 
@@ -36,7 +36,7 @@ export interface AccessReport {
 }
 
 export interface AccessSurvey {
-  /** With the last report of members that are down. */
+  /** Includes the last report of members that are down. */
   readonly known: ClusterAccess;
   /** Members that serve clients, but whose release sends no such report. */
   readonly tooOld: readonly string[];
@@ -44,7 +44,7 @@ export interface AccessSurvey {
   readonly unheard: readonly string[];
 }
 
-/** Knows what each member asks of its clients, and raises the alarms about bridges. */
+/** Tracks the authentication that each member requires, and raises the alarms about bridges. */
 export class BridgeMonitor {
   readonly #replica: Replica;
   readonly #clock: Clock;
@@ -70,7 +70,7 @@ export class BridgeMonitor {
     else this.#reports.delete(from);
   }
 
-  /** Goes on through the bindings. The alarm changes when it has seen them all. */
+  /** Checks the next batch of bindings. The alarm is updated after each full pass. */
   tick(): void {
     this.#round ??= this.#findCrossings();
     const step = this.#round.next();
@@ -83,12 +83,12 @@ export class BridgeMonitor {
     return [...this.#crossings, ...refusalAlarms(this.#replica.state, REFUSAL_ALARM_MS, 1)];
   }
 
-  /** Of this member and those that it is connected to. */
+  /** The requirements of this member and of its connected peers. */
   serving(): ClusterAccess {
     return this.#accessOf(this.#others().filter((one) => this.#isConnected(one)));
   }
 
-  /** Waits a moment for members that have just started. */
+  /** Briefly waits for reports from members that have just started. */
   async survey(): Promise<AccessSurvey> {
     const isOld = (one: MemberRecord): boolean =>
       hasStarted(one) && one.featureLevel < STRICT_BRIDGE_LEVEL && this.#isConnected(one);

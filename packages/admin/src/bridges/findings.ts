@@ -1,4 +1,4 @@
-// What `doctor` asks a member about bridges. It reads local state, so it needs no quorum.
+// The bridge checks that a member runs for `doctor`. They read local state and need no quorum.
 import type { Sliced } from '@lockstep/model';
 import { type Extension, STRICT_BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
@@ -19,14 +19,13 @@ import { surveyLocks } from './lock-survey.ts';
 import { eachBinding, isPattern, type PlaceKinds, placeKinds } from './places.ts';
 import { Nesting, spellingFaults } from './spelling.ts';
 
-/** Of each id. */
+/** Per finding id. */
 const FINDINGS_MAX = 20;
-/** A nightly job that was refused is still named in the morning. */
+/** Long enough that a refused nightly job is still reported in the morning. */
 const REFUSAL_FINDING_MS = 86_400_000;
-/** At one place. */
+/** Per place. */
 const UNSERVED_MAX = 3;
 
-/** `GET /api/bridges/findings`. */
 export function bridgeFindingsRoute(
   locks: LockMonitor,
   extensions: readonly Extension[],
@@ -46,7 +45,7 @@ export function bridgeFindingsRoute(
   async function answer({ query, response }: ApiCall): Promise<BridgeFindings> {
     if (query.get('search') !== '1') return limited(refusals(), true);
     await locks.loaded();
-    // Its own slicer runs one search at a time, and delays no other route.
+    // A separate slicer runs one search at a time without delaying other routes.
     return new Promise((resolve) => slicer.run(search(), resolve, () => response.destroyed));
   }
 

@@ -9,18 +9,18 @@ import type { LockSource } from '../locks/lock-source.ts';
 import { warning } from './alarms.ts';
 import { eachBinding, excerpt, type PlaceKinds, placesText, quoted } from './places.ts';
 
-/** Names that are kept to be compared with those of the protocol that has the most locks. */
+/** Limits the names kept for comparison. The protocol with the most locks needs none kept. */
 const NAMES_MAX = 200_000;
 /** A longer name cannot be bridged. */
 const NAME_BYTES_MAX = 1100;
 
-/** What stays of a name without case, punctuation and the words `lock` and `locks`. */
+/** A name without case, punctuation and the words `lock` and `locks`. */
 function outline(name: ByteString): string {
   const words = name.toLowerCase().split(/[^a-z0-9\x80-\xff]+/);
   return words.filter((word) => word !== '' && word !== 'lock' && word !== 'locks').join('/');
 }
 
-/** Each protocol's own way to write the name `job`: `/job`, `job/`, `job/.lock`. */
+/** Strips protocol conventions: `/job`, `job/` and `job/.lock` all become `job`. */
 const plainName = (name: ByteString): ByteString => name.replace(/^\/|\/(\.lock)?$/g, '');
 
 /** Finds a bridge whose name or place has the outline of a name. */

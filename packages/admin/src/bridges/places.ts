@@ -1,4 +1,3 @@
-// Bindings as people read them.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';
@@ -25,7 +24,7 @@ export const stemOf = (name: ByteString): ByteString => name.replace(/\*$/, '');
 
 export const starOf = (name: ByteString): string => (isPattern(name) ? '*' : '');
 
-/** The state may change between two of them. */
+/** The state may change between two yields. */
 export function* eachBinding(replica: Replica): Iterable<Binding> {
   for (let from = ''; ; ) {
     const found: Binding[] = [];
@@ -39,7 +38,7 @@ export function* eachBinding(replica: Replica): Iterable<Binding> {
   }
 }
 
-/** What cannot be seen, ends a quotation, or would be read as a flag. */
+/** Characters that are invisible, end a quotation, or would be read as a flag. */
 const UNPASTEABLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}']|(?<=^| )-/gu;
 
 /** In quotes, with `\xNN` escapes: safe in a terminal and a shell, and `lockstep` reads it back. */

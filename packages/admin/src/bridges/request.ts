@@ -1,4 +1,3 @@
-// From the body of a request to the binding that it asks for.
 import type { ByteString } from '@lockstep/model';
 import { keyBytes } from '@lockstep/replica';
 import { Allowance, type Binding, type BoundPlace } from '@lockstep/state-machine';
@@ -37,7 +36,7 @@ export function placesOf(kinds: PlaceKinds, name: ByteString, given: unknown): B
   });
 }
 
-/** Whether these places made the stored binding, in this release or in one that normalized less. */
+/** Whether `asked` matches the stored binding, which an older release may have normalized less. */
 export function repeats(kinds: PlaceKinds, stored: Binding, asked: readonly BoundPlace[]): boolean {
   const isSame = ({ keyspace, location }: BoundPlace, other: BoundPlace): boolean =>
     keyspace === other.keyspace &&

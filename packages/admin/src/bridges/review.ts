@@ -1,4 +1,4 @@
-// What `bridge add` checks before the log.
+// The input of the checks that `bridge add` runs before it proposes a command.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';

@@ -1,5 +1,5 @@
-// A name or place must bind the keys that it reads as. These checks run before the log, and
-// `doctor` runs them on stored bridges. Apply never does: it must keep accepting old entries.
+// Checks that a name or place binds the keys that it appears to. The checks run before a proposal,
+// and in `doctor` on stored bridges. Apply never runs them: it must accept old entries.
 import type { ByteString } from '@lockstep/model';
 import { keyBytes, keyText } from '@lockstep/replica';
 import {
@@ -31,7 +31,7 @@ export const combined = (faults: readonly SpellingFault[]): SpellingFault => ({
   mayBeMeant: faults.every(({ mayBeMeant }) => mayBeMeant),
 });
 
-/** Globs and placeholders. Braces alone are a hash tag of Redis. */
+/** Globs and placeholders. Plain braces are a Redis hash tag. */
 const WILDCARD = /\?|\[[^[\]]*\]|\{[^{}]*(,|\.\.)[^{}]*\}|\$\{/;
 const INVISIBLE = /(?! )[\p{Cc}\p{Cf}\p{Z}\ufffd]/gu;
 const SEPARATOR = /[^A-Za-z0-9\x80-\xff]$/;
@@ -78,7 +78,7 @@ function misspelledPlace(kinds: PlaceKinds, binding: Binding, place: BoundPlace)
   return found.filter((one) => one !== undefined);
 }
 
-/** With `isLiteral`, only the faults that no client could mean. */
+/** With `isLiteral`, returns only the faults that cannot be intended. */
 export function spellingFaults(
   kinds: PlaceKinds,
   binding: Binding,
@@ -119,7 +119,7 @@ export class Nesting {
     this.#kinds = kinds;
   }
 
-  /** What lies below a pattern's place overlaps it, which `checkBinding` refuses. */
+  /** Skips patterns: anything below a pattern's place overlaps it, which `checkBinding` refuses. */
   add({ name, places }: Binding): void {
     for (const { keyspace, location } of isPattern(name) ? [] : places) {
       if (this.#kinds.get(keyspace)!.form === 'queue') {
@@ -128,7 +128,7 @@ export class Nesting {
     }
   }
 
-  /** About the first place of `binding` that lies below one that was added. */
+  /** Reports the first place of the binding that lies below an added place. */
   faultOf({ name, places }: Binding): SpellingFault | undefined {
     for (const place of places) {
       for (const { index } of place.location.matchAll(/\//g)) {

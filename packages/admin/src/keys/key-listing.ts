@@ -4,7 +4,7 @@ import type { StateView } from '@lockstep/state-machine';
 
 export interface KeyQuery {
   readonly prefix: ByteString;
-  /** The last entry of the page before. */
+  /** The last entry of the previous page. */
   readonly after: ByteString | undefined;
   readonly limit: number;
   /** Every key with the prefix, instead of one level of folders and keys. */

@@ -6,7 +6,7 @@ import type { KeyRecord } from '../api.ts';
 import { ApiError } from '../route.ts';
 import { bytesOf } from './json-bytes.ts';
 
-/** `clusterMs` is left out for a former version, whose lease says nothing about today. */
+/** Omit `clusterMs` for an old version, whose lease no longer applies. */
 export function recordOf(
   state: StateView,
   key: ByteString,

@@ -21,13 +21,13 @@ export type KeySource = Pick<Adapter<never>, 'keys'>;
 
 const PAGE_ENTRIES = 200;
 const PAGE_ENTRIES_MAX = 1000;
-/** A page with values ends after about so many bytes. */
+/** The approximate size limit of a page with values. */
 const PAGE_BYTES = 1024 * 1024;
 
 /** The routes that read, change and watch the keys of every adapter. */
 export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): ApiRoute[] {
   const keys = new Keys(replica, adapters);
-  // JSON can take six bytes for one.
+  // JSON escapes can take six bytes per input byte.
   const bodyBytesMax = 6 * LIMITS.entryBytesMax;
   return [
     { method: 'GET', path: '/api/protocols', answer: async () => keys.protocols() },
@@ -61,7 +61,7 @@ class Keys {
     this.#adapters = adapters;
   }
 
-  /** An adapter's further stores are listed while they have keys. */
+  /** An adapter's additional stores are listed only while they have keys. */
   protocols(): ProtocolList {
     const { state } = this.#replica;
     const protocols = this.#adapters.flatMap(({ keys = [] }) =>
@@ -184,7 +184,7 @@ class Keys {
     await caughtUp(this.#replica);
     const former = await readAt(this.#replica, store, key, revision);
     if (former === undefined) throw noKey(store, key, revision);
-    // A key that has a lease today must still end with it.
+    // A rollback must not detach the key from its current lease.
     const present = store.read(this.#replica.state, key);
     const keepsLease = present !== undefined && present.lease !== 0;
     const unchanged = ifRevision ?? present?.modRevision ?? 0;

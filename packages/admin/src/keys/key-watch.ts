@@ -9,11 +9,11 @@ import { failureOf } from '../route.ts';
 import { drained } from '../send.ts';
 import { checkRevision, readVersions, recordOf } from './key-records.ts';
 
-/** History is looked through in steps of about so many changes, and read in smaller ones. */
+/** History is scanned in batches of about this many changes, and read in smaller ones. */
 const SCANNED_PER_TURN = 4096;
 const READ_AT_ONCE = 16;
 
-/** Streams the changes of some keys as JSON lines, until the client goes or falls behind. */
+/** Streams key changes as JSON lines until the client disconnects or falls behind. */
 export class KeyWatch {
   readonly #replica: Replica;
   readonly #store: KeyStore;
@@ -113,7 +113,7 @@ export class KeyWatch {
     this.#send(event);
     this.#unsubscribe();
     this.#response.end();
-    // Destroys the connection if the client takes nothing more.
+    // Destroys the connection if the client stops reading.
     if (this.#response.writableLength > 0) void drained(this.#response);
   }
 

@@ -36,7 +36,7 @@ export const BRIDGE = 'bridge';
 export type BridgedAdapter = Pick<Adapter<never>, 'name' | 'nameLease'> &
   Partial<Pick<Adapter<never>, 'extension'>>;
 
-/** Where an adapter's lock is, if that adapter says so itself. */
+/** The place of an adapter's lock, if the adapter's inspector has `placeOf`. */
 export type PlaceOf = (protocol: string, key: ByteString) => BoundPlace | undefined;
 
 /** The places that an adapter has in the bridged locks that have contenders. */
@@ -51,7 +51,7 @@ export function* contendedPlaces(state: StateView, adapter: BridgedAdapter): Ite
 interface Grant {
   readonly owner: ByteString;
   readonly ticket: Token;
-  /** Undefined for one that this member found when it started. */
+  /** Undefined for a grant that already existed when the inspector loaded. */
   readonly at: ClusterTimeMs | undefined;
 }
 
@@ -189,7 +189,7 @@ export class BridgeInspector implements LockInspector {
     const former = this.#grants.get(name);
     if (former?.ticket === holder?.ticket) return;
     this.#grants.delete(name);
-    // After `bridge remove` the holder goes on under its own protocol.
+    // After `bridge remove`, the holder keeps the lock under its own protocol.
     if (former !== undefined && bridgedLock(this.#state, name) !== undefined) {
       const heldMs = former.at === undefined ? undefined : time - former.at;
       const ending = commonEnding(transaction) ?? RELEASED;

@@ -15,7 +15,7 @@ export interface ChangeBatch {
 
 export const encode = (message: StreamMessage): Buffer => Buffer.from(JSON.stringify(message));
 
-/** The `changes` message that starts at a journal entry. Rows are the present ones. */
+/** The `changes` message that starts at a journal entry. Its rows show the current state. */
 export function changeBatch(
   monitor: LockMonitor,
   from: number,

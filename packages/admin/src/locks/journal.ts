@@ -1,11 +1,11 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
 import type { LockEnding } from '@lockstep/replica';
 
-/** `changed` is no event: it only tells streams to send the lock's row again. */
+/** `changed` is not an event. It only makes streams send the lock's row again. */
 export type EntryKind = 'granted' | 'queued' | 'changed' | LockEnding;
 
 export interface JournalEntry {
-  /** The number of the adapter. */
+  /** The index of the lock's source in `LockMonitor.sources`. */
   readonly source: number;
   readonly key: ByteString;
   readonly kind: EntryKind;
@@ -13,7 +13,7 @@ export interface JournalEntry {
   readonly token: Token | undefined;
   /** The time waited before a grant, or held before an ending. */
   readonly ms: number | undefined;
-  /** The transaction's revision. One that took none is half a step after the revision before. */
+  /** The transaction's revision, or the previous revision plus 0.5 if it created none. */
   readonly position: number;
   readonly at: WallTimeMs;
 }

@@ -18,12 +18,12 @@ interface Removal {
 /** The lock events of all protocols that this member remembers, for histories and streams. */
 export class LockLog {
   readonly recent = new Journal(65_536, 8 * MIB);
-  /** Releases by an administrator are kept twice, so that busy locks do not push them out. */
+  /** Releases by an administrator are also kept here, so that busy locks do not evict them. */
   readonly #unlocks = new Journal(1024, MIB);
   readonly #removals: Removal[] = [];
   readonly #replica: Replica;
   #interruptedAt = 0;
-  /** Counts the moments at which locks changed without entries. */
+  /** How often locks changed without journal entries. */
   interruptions = 0;
   /** The revision of the transaction being applied, 0 if it took none, and its wall time. */
   revision: Revision = 0;
@@ -53,7 +53,7 @@ export class LockLog {
     if (this.#removals.length > REMOVALS_MAX) this.#removals.shift();
   }
 
-  /** Locks changed without entries: no stream continues across this moment. */
+  /** Records that locks changed without journal entries. No stream can resume across this. */
   interrupt(): void {
     this.interruptions++;
     this.#interruptedAt = this.#replica.state.revision + 0.5;

@@ -84,7 +84,7 @@ export class LockMonitor {
       }
     }
     const sorted = yield* sortSliced(found, (a, b) => ascending(a.name, b.name));
-    // A lock that changed hands during the scan may have been found twice.
+    // A lock whose holder changed during the scan may have been found twice.
     return yield* mapSliced(sorted.entries(), ([at, lock]) => {
       const next = sorted[at + 1];
       return next?.key === lock.key && next.source === lock.source ? undefined : lock;

@@ -4,7 +4,7 @@ import type { LockSource } from './lock-source.ts';
 
 export interface LockFilter {
   readonly prefix: string;
-  /** With plain keys that merely have a TTL. */
+  /** Includes plain keys that only have a TTL. */
   readonly all: boolean;
 }
 

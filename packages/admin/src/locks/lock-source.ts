@@ -45,7 +45,7 @@ export class LockSource implements LockObserver {
     this.inspector = inspect(state, this);
   }
 
-  /** Starts again on the state of a snapshot. */
+  /** Replaces the inspector after a snapshot is installed. */
   restart(state: StateView): void {
     this.inspector = this.#inspect(state, this);
   }
@@ -108,7 +108,7 @@ export class LockSource implements LockObserver {
     };
   }
 
-  /** Undefined for an entry that is no event. */
+  /** Undefined for a `changed` entry. */
   event({ key, kind, owner, token, ms, position, at }: JournalEntry): LockEvent | undefined {
     if (kind === 'changed') return undefined;
     const duration = ms === undefined ? undefined : Math.round(ms);

@@ -21,13 +21,13 @@ import { StreamClient, TRY_AGAIN } from './stream-client.ts';
 const CLIENTS_MAX = 64;
 const BATCH_MS = 100;
 const TICK_MS = 1000;
-/** One turn of the event loop encodes for about this long. */
+/** The approximate encoding time per iteration of the event loop. */
 const TURN_MS = 5;
 
 export interface LockStreamOptions {
   readonly monitor: LockMonitor;
   readonly cluster: { view(): ClusterView; eventsAfter(sequence: number): ClusterEvent[] };
-  /** A client that reads nothing for this long is disconnected. Left out: 30 s. */
+  /** A client that reads nothing for this long is disconnected. Defaults to 30 s. */
   readonly stalledMs?: number;
 }
 
@@ -48,7 +48,7 @@ export class LockStream implements ApiRoute {
     autoPong: false,
     maxPayload: 1024 * 1024,
   });
-  /** They run only while there are clients. */
+  /** The timers run only while there are clients. */
   readonly #timers: NodeJS.Timeout[] = [];
   #isSendScheduled = false;
 
@@ -94,7 +94,7 @@ export class LockStream implements ApiRoute {
   async #greet(client: StreamClient, since: number | undefined): Promise<void> {
     const monitor = this.#monitor;
     const { log, replica } = monitor;
-    // Without a quorum the stream shows what this member has.
+    // Without a quorum, the stream shows this member's local state.
     if (replica.inContact) {
       await Promise.race([this.#time.refresh(), sleep(TICK_MS, undefined, { ref: false })]);
     }
@@ -156,7 +156,7 @@ export class LockStream implements ApiRoute {
         client.cursor = batch.next;
       }
       if (table !== undefined || client.cursor !== log.recent.end) this.#scheduleSend();
-      // Those who had to wait come first next time.
+      // Move the client to the back, so that skipped clients go first next time.
       this.#clients.delete(client);
       this.#clients.add(client);
     }

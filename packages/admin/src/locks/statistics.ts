@@ -6,7 +6,7 @@ export const BUCKETS_MS: readonly number[] = [
   3_600_000,
 ];
 
-/** A histogram that costs a few comparisons per value. That of prom-client hashes its labels. */
+/** A histogram that costs a few comparisons per value. prom-client's hashes its labels. */
 export class Durations {
   /** Per bucket, not cumulative. The last has no upper bound. */
   readonly counts = new Float64Array(BUCKETS_MS.length + 1);

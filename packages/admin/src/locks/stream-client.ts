@@ -12,7 +12,7 @@ const BUFFERED_BYTES_MAX = 1024 * 1024;
 const POLICY_VIOLATION = 1008;
 export const TRY_AGAIN = 1013;
 
-/** One WebSocket of `/api/stream`, and how far it has come. */
+/** One WebSocket of `/api/stream`, and its position in the journal. */
 export class StreamClient {
   readonly filter: LockFilter;
   /** The next journal entry to send; undefined before `hello`. */
@@ -38,7 +38,7 @@ export class StreamClient {
       this.#ping = undefined;
       this.#answeredMs = performance.now();
     });
-    // Answers to pings count against the same bound as messages.
+    // Pongs count against the same buffer limit as messages.
     socket.on('ping', (data) => this.hasRoom && socket.pong(data));
   }
 
@@ -54,7 +54,7 @@ export class StreamClient {
     this.#socket.send(message, { binary: false });
   }
 
-  /** Call it regularly. A ping is answered only after all that was sent before it has been read. */
+  /** Call it regularly. A client answers a ping only after reading everything sent before it. */
   dropIfStalled(stalledMs: number): void {
     if (performance.now() - this.#answeredMs > stalledMs) this.#socket.terminate();
     else if (this.#ping === undefined && this.isOpen) {

@@ -13,8 +13,8 @@ const conflict = (message: string): ApiError =>
   new ApiError(409, message, 'check the holder with `lockstep locks`');
 
 /**
- * `POST /api/unlock`. The command in the log names the tokens to remove, also with `force`, so it
- * cannot remove a holder who came after this member looked.
+ * `POST /api/unlock`. The command names the tokens to remove, even with `force`, so it cannot
+ * remove a holder that got the lock after this member read it.
  */
 export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<UnlockReply> {
   const { name, token, reason, sources } = parseRequest(monitor, call.body);
