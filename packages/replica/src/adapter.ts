@@ -3,7 +3,7 @@ import type { Extension, Lease, LockRow, StateView } from '@lockstep/state-machi
 import type { KeyStore, LeaseName } from './key-store.ts';
 import type { InspectLocks } from './locks/inspector.ts';
 
-/** A protocol in front of a replica. Each adapter package exports one such value. */
+/** Serves one protocol from a replica. Each adapter package exports one such value. */
 export interface Adapter<Options> {
   readonly name: string;
   /** Its keyspaces, procedures and lease kinds. Every member needs it, even with closed ports. */
@@ -12,7 +12,7 @@ export interface Adapter<Options> {
   readonly keys?: readonly KeyStore[];
   /** Names a lease of one of its kinds. Undefined leaves the lease out of listings. */
   nameLease?(lease: Lease): LeaseName | undefined;
-  /** Its clients' leases, without listing them. Left out: all leases of its kinds. */
+  /** Counts its clients' leases without listing them. Defaults to all leases of its kinds. */
   countLeases?(state: StateView): number;
   /** Starts to serve clients. `Options` holds the replica, the addresses and its own settings. */
   open(options: Options, done: (error: Error | undefined, open?: OpenAdapter) => void): void;
@@ -21,11 +21,11 @@ export interface Adapter<Options> {
    * call it only if there is no `inspectLocks`, from which `inspectedLocks` derives it.
    */
   listLocks(state: StateView, clusterMs: number): LockRow[] | Sliced<LockRow[]>;
-  /** Adds lock events, metrics and forced release. Left out: the admin port only lists locks. */
+  /** Adds lock events, metrics and forced release. Without it, the admin port only lists locks. */
   readonly inspectLocks?: InspectLocks;
 }
 
-/** At one member, at present. */
+/** The current counts at one member. */
 export interface ClientCounts {
   readonly connections: number;
   /** Watches or subscriptions. */

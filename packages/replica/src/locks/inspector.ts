@@ -8,17 +8,17 @@ import { type AppliedTransaction, ForcedRelease, type StateView } from '@lockste
  * replaces the state.
  */
 export interface LockInspector {
-  /** Indexes the locks that exist already. `applied` is called meanwhile too. */
+  /** Indexes the existing locks. `applied` is also called while this runs. */
   load?(): Sliced<void>;
   /** Reports what a transaction did to locks. It runs for every write, so it must be cheap. */
   applied(transaction: AppliedTransaction): void;
-  /** Every key that may be a lock, in any order, and undefined for each record passed over. */
+  /** Every key that may be a lock, in any order. Yields undefined for each skipped record. */
   keys(withPlainKeys: boolean, clusterMs?: number): Iterable<ByteString | undefined>;
-  /** The name that people see; no two keys have the same. Left out: the key itself. */
+  /** The display name, which must be unique per key. Defaults to the key itself. */
   nameOf?(key: ByteString): ByteString;
   /** The inverse of `nameOf`. */
   keyOf?(name: ByteString): ByteString;
-  /** Undefined when the lock is free. A plain key expires, but shows no other sign of a lock. */
+  /** Undefined when the lock is free. A plain key has a TTL but no other sign of being a lock. */
   summary(key: ByteString, clusterMs: number, withPlainKeys: boolean): LockSummary | undefined;
   holders(key: ByteString, clusterMs: number): LockParty[];
   /** The first `limit` waiters, in order. */
@@ -28,11 +28,11 @@ export interface LockInspector {
   counts(): { readonly held: number; readonly waiters: number };
   /** The command of a `forcedReleaseProcedure` that removes the holders with these tokens. */
   releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;
-  /** Where a bridge would bind this lock. Left out: at the key, in the adapter's first keyspace. */
+  /** Where a bridge would bind this lock. Defaults to the key in the adapter's first keyspace. */
   placeOf?(key: ByteString): BoundPlace;
-  /** What one place adds to `counts`. Left out: the summary of the key that is its location. */
+  /** What one place adds to `counts`. Defaults to the summary of the key at its location. */
   countsAt?(place: BoundPlace): { readonly held: number; readonly waiters: number };
-  /** Whether this adapter shows another adapter's lock under a row of its own, which hides it. */
+  /** Whether this inspector lists another protocol's lock as its own row, hiding the original. */
   represents?(protocol: string, key: ByteString): boolean;
 }
 
@@ -67,9 +67,9 @@ export interface LockObserver {
     heldMs: number | undefined,
     ending: LockEnding,
   ): void;
-  /** The summary changed in some other way than its time left. */
+  /** The summary changed in something other than its time left. */
   changed(key: ByteString): void;
-  /** Too many locks changed to name them. Those that `isRemoved` accepts have ended. */
+  /** Too many locks changed to report each. The locks that `isRemoved` matches have ended. */
   reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding): void;
 }
 
@@ -87,7 +87,7 @@ export interface LockEnding {
 export const RELEASED: LockEnding = { kind: 'released' };
 export const EXPIRED: LockEnding = { kind: 'expired' };
 
-/** The ending that a transaction means in every protocol; undefined for a client's command. */
+/** Recognizes an expiry or a forced release in any protocol. Undefined for a client's command. */
 export function commonEnding({ args, origin }: AppliedTransaction): LockEnding | undefined {
   if (!(args instanceof ForcedRelease)) return origin === 0 ? EXPIRED : undefined;
   const { by, reason } = args;

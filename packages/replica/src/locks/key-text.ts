@@ -3,11 +3,11 @@ import type { ByteString } from '@lockstep/model';
 
 const escaped = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
 const NEEDS_ESCAPES = /[\\\x80-\xff]/;
-/** A lead byte and what may continue it, or any other byte above ASCII. */
+/** A multi-byte UTF-8 sequence, or any other non-ASCII byte. */
 const SEQUENCE =
   /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
-/** UTF-8 text, with `\xNN` for other bytes and for a backslash that would read as such. */
+/** UTF-8 text, with `\xNN` for invalid bytes and for a backslash before an `x`. */
 export function keyText(key: ByteString): string {
   if (!NEEDS_ESCAPES.test(key)) return key;
   return key.replace(/\\(?=x)/g, escaped).replace(SEQUENCE, (sequence) => {

@@ -16,11 +16,11 @@ export interface Contender {
   holds: boolean;
 }
 
-/** What differs between the protocols. */
+/** The protocol-specific rules of a queue. */
 export interface QueueRules<C extends Contender> {
-  /** The holders among a lock's contenders, which come oldest first. At least one. */
+  /** Picks at least one holder from a lock's contenders, which are ordered oldest first. */
   holdersOf(contenders: readonly C[]): readonly C[];
-  /** A record that holds nothing, of a client that also waits with another record. */
+  /** The extra record of a client that waits with two. It counts as neither holder nor waiter. */
   duplicateOf?(contenders: readonly C[], holders: readonly C[]): C | undefined;
   /** The order of two contenders with the same token. */
   compare(a: Pick<C, 'key'>, b: Pick<C, 'key'>): number;
@@ -52,7 +52,7 @@ export class LockQueues<C extends Contender> {
   #contenders = 0;
   /** Holders and duplicates. */
   #notWaiting = 0;
-  /** Until then the index is incomplete, and would report a waiter as a holder. */
+  /** While loading, the index is incomplete and could report a waiter as a holder. */
   #isLoaded = false;
 
   constructor(state: StateView, observer: LockObserver, rules: QueueRules<C>) {

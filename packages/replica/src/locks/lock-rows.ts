@@ -29,7 +29,7 @@ const NO_OBSERVER: LockObserver = {
   reset: ignore,
 };
 
-/** The two lock members of an `Adapter`, from its inspector. `listLocks` sorts by name. */
+/** Derives an `Adapter`'s `inspectLocks` and `listLocks`. `listLocks` sorts by name. */
 export function inspectedLocks(
   protocol: string,
   inspectLocks: InspectLocks,
@@ -44,7 +44,7 @@ export function inspectedLocks(
       key === undefined ? undefined : lockRowOf(protocol, inspector, key, clusterMs),
     );
     const sorted = yield* sortSliced(rows, (a, b) => ascending(a.name, b.name));
-    // A lock that changed hands during the scan may have been found twice.
+    // A lock whose holder changed during the scan may have been found twice.
     return yield* mapSliced(sorted.entries(), ([at, row]) =>
       sorted[at + 1]?.name === row.name ? undefined : row,
     );
