@@ -1,23 +1,23 @@
 import type { Clock, Scheduler, Timer } from '@lockstep/model';
 import type { Life, Scheduled, World } from './world.ts';
 
-/** Clock rates are drawn within this, on purpose far beyond real quartz. */
+/** The range of clock rates. It is deliberately far wider than real clocks drift. */
 export const CLOCK_RATE_MAX = 1.1;
 export const CLOCK_RATE_MIN = 0.9;
 
 const WALL_BASE_MS = 1_700_000_000_000;
-/** What a posted call-back costs, so that time moves even in a tight exchange. */
+/** The delay of a posted callback, so that time advances even in a tight loop. */
 const POST_US = 3;
 
-/** The clock of one machine: rate and wall offset of its own; it outlives the processes on it. */
+/** One machine's clock, with its own rate and wall offset. It survives process restarts. */
 export class NodeClock {
   readonly #world: World;
   /** Timers go off at whole multiples of this. */
   readonly #granularityMs: number;
-  /** When it woke from its last sleep, or will. */
+  /** When the machine woke from its last sleep, or will wake. */
   awakeSinceUs = 0;
   #rate: number;
-  /** From then on it counts; in the future while the machine sleeps. */
+  /** The time from which the clock advances. It is in the future while the machine sleeps. */
   #baseUs = 0;
   #baseMs: number;
   #wallOffsetMs: number;
@@ -48,7 +48,7 @@ export class NodeClock {
     this.#wallOffsetMs += ms;
   }
 
-  /** Stands still for so long; the wall clock, set right on waking, has gone on. */
+  /** Stops the monotonic clock for `us`. The wall clock gains that time. */
   sleep(us: number): void {
     this.awakeSinceUs = Math.max(this.awakeSinceUs, this.#world.nowUs + us);
     this.#rebase();
@@ -61,19 +61,17 @@ export class NodeClock {
     return this.#baseUs > this.#world.nowUs;
   }
 
-  /** Wakes now if it sleeps. */
   resume(): void {
     this.#baseUs = Math.min(this.#baseUs, this.#world.nowUs);
   }
 
-  /** Counts from now on; what sleeps goes on sleeping. */
+  /** Moves the base time to now, unless the machine is asleep. */
   #rebase(): void {
     if (this.#baseUs > this.#world.nowUs) return;
     this.#baseMs = this.monotonicMs();
     this.#baseUs = this.#world.nowUs;
   }
 
-  /** The Clock port of one process life. */
   clockOf(life: Life): Clock {
     return {
       monotonicMs: () => this.monotonicMs(),
@@ -93,7 +91,7 @@ export class NodeClock {
       const leftMs = dueMs - this.monotonicMs();
       event = world.after(Math.ceil((leftMs * 1000) / this.#rate) + 1, life, 'timer', fire);
     };
-    // A slower rate or a sleep since then: not before the delay has passed on this clock.
+    // The clock may have slowed or slept since the timer was set. A timer must not fire early.
     const fire = (): void => {
       if (this.monotonicMs() < dueMs) arm();
       else callback();
@@ -107,7 +105,6 @@ export class NodeClock {
   }
 }
 
-/** The Scheduler port of one process life. */
 export function schedulerOf(world: World, life: Life): Scheduler {
   return { post: (callback) => void world.after(POST_US, life, 'post', callback) };
 }

@@ -36,7 +36,7 @@ export interface Plan {
   readonly kinds: readonly FaultKind[] | undefined;
 }
 
-/** Undefined: help was asked for. Throws an Error with what is wrong. */
+/** Returns undefined for `--help`. Throws on invalid arguments. */
 export function planOf(argv: readonly string[], nowSeconds: number): Plan | undefined {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean', default: false } as const;

@@ -6,11 +6,11 @@ import { beginLife, type Life, type World } from './world.ts';
 const STALL_MS_MAX = 4000;
 
 export interface DiskSpeed {
-  /** Mean of a write or sync. */
+  /** Mean duration of a sync. Other file operations take a twentieth of it. */
   meanUs: number;
-  /** Until then operations also take a spike of seconds now and then. */
+  /** Until this time, operations occasionally stall for seconds. */
   slowUntilUs: number;
-  /** Until then nothing completes at all. */
+  /** Operations do not complete before this time. */
   stuckUntilUs: number;
 }
 
@@ -20,8 +20,8 @@ export interface DiskEvents {
 }
 
 /**
- * The disk of one machine: log and identity files, and images. It outlives the processes. A power
- * loss can be armed to happen at any of its calls.
+ * One machine's disk: log, identity files and checkpoints. It survives process restarts. A power
+ * loss can be armed for any disk call.
  */
 export class SimDisk {
   readonly files: MemoryDisk;
@@ -31,11 +31,11 @@ export class SimDisk {
   readonly #stream: Stream;
   #life: Life;
   #callsLeft = Number.POSITIVE_INFINITY;
-  /** Until then reads of the log give something else. */
+  /** Until this time, reads of the log may return wrong bytes. */
   #misreadUntilUs = 0;
-  /** What stale reads show: the log's files as they stood. Undefined: misdirected reads. */
+  /** The old file contents that stale reads return. Undefined for misdirected reads. */
   #former: Map<string, Uint8Array> | undefined;
-  /** Wrong reads that this process got, and all before it. */
+  /** Wrong reads of the current process. `wrongReads` counts those of all processes. */
   misreads = 0;
   wrongReads = 0;
 
@@ -45,7 +45,7 @@ export class SimDisk {
     this.speed = speed;
     this.#life = beginLife(node);
     const random = world.stream(`crash:${node}`);
-    // Completions are delivered to whichever process runs; the disk itself forgets dead ones.
+    // Completions go to the running process. The disk itself drops those of dead processes.
     const scheduler = {
       post: (callback: () => void) => void world.after(2, this.#life, 'disk', callback),
     };
@@ -80,18 +80,16 @@ export class SimDisk {
     this.images.before = count;
   }
 
-  /** The process that now runs on this machine. */
   serve(life: Life): void {
     this.misreads = 0;
     this.#life = life;
   }
 
-  /** The power fails at the call after `calls` more. */
+  /** Arms a power loss for the `calls`-th disk call from now. */
   arm(calls: number): void {
     this.#callsLeft = calls;
   }
 
-  /** Whatever troubles it is over. */
   heal(): void {
     this.#callsLeft = Number.POSITIVE_INFINITY;
     this.speed.slowUntilUs = 0;
@@ -106,14 +104,14 @@ export class SimDisk {
     this.images.crash();
   }
 
-  /** Only the process died. */
+  /** The process dies, but the machine keeps unsynced writes. */
   kill(): void {
     this.#misreadUntilUs = 0;
     this.files.kill();
     this.images.kill();
   }
 
-  /** The next call of that kind fails; of a failed sync the dirty pages are lost. */
+  /** The next call of that kind fails. A failed sync loses the dirty pages. */
   failNext(kind: 'sync' | 'write' | 'read'): void {
     const error: FileError = { code: 'EIO', message: 'simulated input/output error' };
     this.files.failNext(kind, error);
@@ -121,8 +119,8 @@ export class SimDisk {
   }
 
   /**
-   * Until then reads of log files give bytes of another place, or the bytes of now although later
-   * ones were written. Ends with the process: what recovery reads is what it must go by.
+   * Makes log reads return bytes from another offset, or stale bytes, until `untilUs`. The fault
+   * ends with the process, because recovery has to trust what it reads.
    */
   misread(isStale: boolean, untilUs: number): void {
     this.#misreadUntilUs = untilUs;
@@ -151,7 +149,7 @@ export class SimDisk {
     return other;
   }
 
-  /** The medium takes `bytes` more and no more; Infinity: as many as one likes. */
+  /** The disk is full after `bytes` more. Infinity removes the limit. */
   limit(bytes: number): void {
     this.files.capacityBytes = this.files.usedBytes() + bytes;
   }
@@ -160,13 +158,13 @@ export class SimDisk {
     return this.files.capacityBytes !== Number.POSITIVE_INFINITY;
   }
 
-  /** One bit of a log segment, or of an image record, flips. False: nothing to damage. */
+  /** Flips one bit in the log or in a checkpoint. Returns false if there is nothing to damage. */
   rot(medium: 'log' | 'image'): boolean {
-    // Half of the damage strikes what was written last: others may count on just that.
+    // Half of the damage hits the newest bytes, which a quorum may depend on.
     return medium === 'log' ? this.#rotLog(this.#stream.chance(0.5)) : this.#rotImage();
   }
 
-  /** The same for the end of the log. */
+  /** Flips one bit near the end of the log. */
   rotEnd(): boolean {
     return this.#rotLog(true);
   }

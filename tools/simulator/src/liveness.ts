@@ -12,7 +12,7 @@ import type { World } from './world.ts';
 
 /** Virtual time in which a healed cluster must come to rest: elections, snapshots, recoveries. */
 const REST_MS = 60_000;
-/** Longest time to live that the workload asks for, with all grace a lease may get. */
+/** The workload's longest TTL, plus any grace period that a lease can get. */
 const LEASES_MS = 15_000;
 
 export interface LivenessOptions {
@@ -25,9 +25,9 @@ export interface LivenessOptions {
 }
 
 /**
- * Progress. First a quorum chosen at random heals and everything else stays as
- * broken as it is: the quorum must come to rest, with one leader, fresh writes from each member,
- * everything answered and all members equal. Then the rest heals and the same holds for all.
+ * Checks Progress. First a random quorum, the core, heals while the rest stays broken. The core
+ * must come to rest: one leader, a new write from each member, and equal state. Then the rest
+ * heals, all members must come to rest, and every request must be answered.
  */
 export class Liveness {
   readonly #options: LivenessOptions;
@@ -76,8 +76,8 @@ export class Liveness {
   }
 
   /**
-   * A majority of the voters, whoever they are; nobody whose log was damaged, since that member
-   * does not count until it has caught up. Undefined: not while the membership changes.
+   * Picks a random majority of the voters. Damaged members are excluded, because they do not count
+   * until they have caught up. Undefined if there are too few, or the membership is changing.
    */
   #chooseCore(): SimNode[] | undefined {
     const { oracle, nodes, nemesis } = this.#options;
@@ -93,8 +93,8 @@ export class Liveness {
   }
 
   /**
-   * Who is not of the core is gone, or cut off one way or both, or as the faults left it; but not
-   * linked to a part of the core only: a leader outside could then keep that part, by right.
+   * Crashes or partitions a member outside the core, or leaves it as it is. It must not stay
+   * connected to only part of the core: as a leader, it could legitimately keep that part.
    */
   #breakFurther(node: SimNode, core: readonly SimNode[]): void {
     const { wires } = this.#options.nemesis;
@@ -110,7 +110,7 @@ export class Liveness {
     }
   }
 
-  /** Runs until then; false, and Progress is broken, when the time is over. */
+  /** Runs until `isReached`. Returns false after a violation or a timeout. */
   #reach(who: string, isReached: () => boolean): boolean {
     const { world, nemesis, oracle } = this.#options;
     const startUs = world.nowUs;
@@ -121,7 +121,7 @@ export class Liveness {
       oracle.most(`ms until ${who} rests`, ms);
       return true;
     }
-    // More was damaged than anybody can repair: to halt is right.
+    // Halting is correct if the damage is beyond repair.
     const halts = nemesis.atlas.beyond && this.#options.nodes.some(({ damaged }) => damaged);
     if (!halts && !this.#isEntryLost())
       world.fail('Progress', `${who} is not at rest: ${this.#whyNot()}`);
@@ -129,8 +129,8 @@ export class Liveness {
   }
 
   /**
-   * The atlas lets one member's image and another's log rot. With a third that lags, an entry may
-   * then be nowhere: it is compacted where the image is lost, and all other logs end before it.
+   * The atlas may corrupt one member's checkpoint and another's log. If a third lags, an entry can
+   * be lost: the first member has compacted it, and all other logs end before it.
    */
   #isEntryLost(): boolean {
     const present = this.#present;
@@ -150,7 +150,6 @@ export class Liveness {
     for (const node of nodes) this.#writeUntilDone(node, endUs);
   }
 
-  /** A write that must get through, asked again when it fails. */
   #writeUntilDone(node: SimNode, endUs: number): void {
     const { world, oracle } = this.#options;
     world.after(200_000, undefined, 'last-write', () => {
@@ -184,7 +183,6 @@ export class Liveness {
     });
   }
 
-  /** Machines that are still there. */
   get #present(): SimNode[] {
     return this.#options.nodes.filter((node) => !node.retired);
   }
@@ -194,7 +192,7 @@ export class Liveness {
     return oracle.commands.waiting === 0 && workload.busy === 0;
   }
 
-  /** It has written, follows the one leader of the group, and has all that the history has. */
+  /** The node has done its write, follows the group's leader, and has applied the whole history. */
   #isAtRest(node: SimNode, group: readonly SimNode[]): boolean {
     const { replica } = node;
     if (!node.isUp || replica === undefined || !this.#written.has(node)) return false;
@@ -218,20 +216,20 @@ export class Liveness {
     commands.checkKept(history.lastIndex);
   }
 
-  /** What is still on its way arrives; then clients check what is owed to them. */
+  /** Lets messages in flight arrive. Clients then check that they have missed nothing. */
   #clientsSettle(): void {
     const { world, workload } = this.#options;
     world.run(world.nowUs + GRACE_US + 500_000);
     if (world.violation === undefined) workload.settled();
   }
 
-  /** LeaseEventually: nobody renews any more, so all that has a time to live ends. */
+  /** LeaseEventually: renewals have stopped, so everything with a TTL must expire. */
   #leasesEnd(): void {
     const { world, workload } = this.#options;
     workload.release();
     const left = (): string[] => this.#present.flatMap((node) => timedOf(node));
     const endUs = world.nowUs + LEASES_MS * 1000;
-    // Seldom looked at: it is a walk over all leases.
+    // Check only once a second, because `left` scans all leases.
     while (world.violation === undefined && left().length > 0 && world.nowUs < endUs) {
       world.run(world.nowUs + 1_000_000);
     }

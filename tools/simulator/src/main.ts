@@ -33,7 +33,7 @@ function digestText({ digest }: RunResult): string {
   return digest.toString(16).padStart(8, '0');
 }
 
-/** What broke, and the one line that repeats it on any machine. */
+/** The verdict and, for a failure, the command that reproduces it. */
 function describe(result: RunResult, plan: Plan): string {
   const { seed, violation, virtualMs } = result;
   const digest = digestText(result);
@@ -49,7 +49,7 @@ function describe(result: RunResult, plan: Plan): string {
   );
 }
 
-/** Writes the run to a file, as small as asked for. */
+/** Writes the replay file, after shrinking the run if requested. */
 function keep(result: RunResult, plan: Plan): void {
   if (!plan.shrink && plan.out === undefined) return;
   const tell = (line: string): void => console.log(`  ${line}`);
@@ -81,7 +81,7 @@ function runAll(plan: Plan, tally: Tally): void {
   }
 }
 
-/** What was typed wrong is told in one line; undefined then. */
+/** Prints a usage error and returns undefined if the arguments are invalid. */
 function planTyped(): { readonly plan: Plan | undefined } | undefined {
   try {
     const plan = planOf(process.argv.slice(2), Math.floor(Date.now() / 1000));

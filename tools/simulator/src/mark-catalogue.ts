@@ -2,8 +2,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Every coverage mark there is in the sources of the packages, sorted. A mark's name is a literal
- * string, so that this can be a search. Empty where the sources are not at hand.
+ * The sorted names of all coverage probes in the packages' sources, or none without sources. A
+ * probe's name must be a string literal for this search to find it.
  */
 export function markCatalogue(root: string): string[] {
   const names = new Set<string>();

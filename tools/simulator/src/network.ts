@@ -16,63 +16,60 @@ export type { Weather } from './weather.ts';
 
 type Channel = 'control' | 'bulk';
 
-/** As the mesh: how long the member with the smaller id is left to dial before the other does. */
+/** As in the mesh: the member with the larger id waits this long for the other to connect. */
 const DIAL_PATIENCE_US = 1_000_000;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
-/** A frame of a connection long gone may still turn up so much later. */
+/** The longest delay of a frame that arrives from a closed connection. */
 const GHOST_MS_MAX = 60_000;
 
-/**
- * What a process says of itself in the handshake, and whom it refuses. `isPeer`: whether it wants
- * that link itself.
- */
+/** A process's side of the handshake. `isPeer`: the other member is in its own peer list. */
 export interface Greeting {
   readonly dataDirectory: string;
   refuses(member: MemberId, dataDirectory: string, isPeer: boolean): boolean;
 }
 
-/** One direction of one link: FIFO per channel; `held` while the direction is clogged. */
+/** One direction of a connection, FIFO per channel. Frames wait in `held` while it is clogged. */
 class Lane {
   readonly lastUs: Record<Channel, number> = { control: 0, bulk: 0 };
   readonly unsent: Record<Channel, number> = { control: 0, bulk: 0 };
-  /** Until then the wire is busy with what was sent before. */
+  /** The channel is busy with earlier frames until this time. */
   readonly busyUs: Record<Channel, number> = { control: 0, bulk: 0 };
   held: { frame: Uint8Array; channel: Channel }[] = [];
 }
 
-/** One end of a link, as the process there sees it. */
+/** One end of a peer connection, as its process sees it. */
 interface End {
   readonly network: SimNetwork;
   readonly lane: Lane;
   state: 'rising' | 'up' | 'down';
 }
 
-/** A connection epoch between two processes. */
+/** One peer connection between two processes. */
 interface Link {
   readonly id: number;
   readonly ends: readonly [End, End];
   broken: boolean;
-  /** Frames still travelling when it broke are gone at once, or still arrive (late frames). */
+  /** Whether frames in flight are dropped when the connection breaks, or still arrive. */
   drops: boolean;
 }
 
 /**
- * The wires of a cluster. Every pair has one link at a time; a link is FIFO in each direction and
- * loss is always the loss of the link, as with TCP. Directions can be clogged (nothing arrives
- * until it is unclogged or the link breaks) and links can be broken.
+ * The cluster's network. Each pair of members has one connection at a time, FIFO in each direction
+ * as with TCP. A connection can break, and a direction can be clogged: nothing arrives until it is
+ * unclogged. `weather` adds delay, lost frames and frames from closed connections.
  */
 export class Wires {
   readonly world: World;
   readonly weather: Weather;
   readonly stream: Stream;
   readonly #fair: Weather;
-  /** How often a process turned another away. */
+  /** The number of refused handshakes. */
   refusals = 0;
-  /** Frames that were lost ahead of later ones, or came from a link that is gone. */
+  /** Frames that were lost ahead of later ones, or came from a closed connection. */
   strayFrames = 0;
-  /** Hear of each control frame just before a process gets it. */
+  /** Called just before each control frame is delivered. */
   readonly taps = new Set<(to: SimNetwork, from: MemberId, frame: Uint8Array) => void>();
-  /** Called with each frame that comes to a process, just before it does. */
+  /** Called just before each frame is delivered. */
   delivered: (to: MemberId, from: MemberId) => void = () => {};
   /** Called with each control frame that a process sends. */
   sending: (from: MemberId, frame: Uint8Array) => void = () => {};
@@ -88,7 +85,6 @@ export class Wires {
     this.stream = world.stream('network');
   }
 
-  /** The Network port of one process life. */
   join(member: MemberId, incarnation: Incarnation, life: Life, greeting: Greeting): SimNetwork {
     const network = new SimNetwork(this, member, incarnation, life, greeting);
     this.#networks.set(member, network);
@@ -99,12 +95,12 @@ export class Wires {
     return (this.#clogs.get(`${from}>${to}`) ?? 0) > 0;
   }
 
-  /** Nothing of `from` arrives at `to` until as many calls of `unclog`. */
+  /** Blocks frames from `from` to `to`. Calls nest: each needs its own `unclog`. */
   clog(from: MemberId, to: MemberId): void {
     const key = `${from}>${to}`;
     this.#clogs.set(key, (this.#clogs.get(key) ?? 0) + 1);
     const link = this.#links.get(pairOf(from, to));
-    // Keep-alives of either side notice after a while.
+    // Keep-alives detect the clog after a while and break the connection.
     this.world.after(this.stream.between(500_000, 8_000_000), undefined, 'notice', () => {
       if (link !== undefined && this.isClogged(from, to)) this.#break(link);
     });
@@ -126,7 +122,7 @@ export class Wires {
     this.dial(from, to);
   }
 
-  /** All faults between these members, and all bad weather, are over. */
+  /** Unclogs all directions between these members, and ends all `weather` faults. */
   calm(members: readonly MemberId[]): void {
     Object.assign(this.weather, this.#fair, { lossShare: 0, ghostShare: 0, damageShare: 0 });
     this.weather.bytesPerMs = 0;
@@ -138,7 +134,7 @@ export class Wires {
     }
   }
 
-  /** One kind of bad weather is over. */
+  /** Ends one kind of `weather` fault. */
   clearUp(kind: string): void {
     const { weather } = this;
     const fair = this.#fair;
@@ -149,20 +145,20 @@ export class Wires {
     else weather.damageShare = fair.damageShare;
   }
 
-  /** Resets the connection between two members, if there is one: any, or that number only. */
+  /** Resets the connection between two members. With `number`, only if it has that id. */
   reset(a: MemberId, b: MemberId, number?: number): void {
     const link = this.#links.get(pairOf(a, b));
     if (link !== undefined && (number ?? link.id) === link.id) this.#break(link);
   }
 
-  /** Tries to make the link of a pair after a while; given up silently when it cannot be. */
+  /** Tries once to connect the pair, after a random delay. */
   dial(a: MemberId, b: MemberId): void {
     this.world.after(this.stream.between(1_000, 250_000), undefined, 'dial', () => {
       this.#connect(a, b);
     });
   }
 
-  /** Ends the links to members that this process would refuse by what it knows now. */
+  /** Closes the connections to members that this process would now refuse. */
   review(network: SimNetwork): void {
     for (const other of this.#networks.values()) {
       if (!network.wants(other.member) || !network.refuses(other)) continue;
@@ -170,7 +166,7 @@ export class Wires {
     }
   }
 
-  /** A process is gone: the other ends find out sooner or later, new links may come before. */
+  /** A process died. Its peers notice after a delay, possibly after it has reconnected. */
   gone(network: SimNetwork): void {
     if (this.#networks.get(network.member) === network) this.#networks.delete(network.member);
     for (const link of this.#links.values()) {
@@ -221,16 +217,16 @@ export class Wires {
     });
   }
 
-  /** The frame comes again on its old connection, to whichever process then runs. */
+  /** Delivers a duplicate from the old connection later, to the process that runs then. */
   #haunt(link: Link, from: End, to: End, frame: Uint8Array, channel: Channel): void {
-    // Half of them while what they say is still news.
+    // Half of the duplicates arrive soon, while their content is still relevant.
     const isYoung = this.stream.chance(0.5);
     const delayUs = isYoung
       ? this.stream.exponential(200_000)
       : this.stream.between(1_000, GHOST_MS_MAX * 1000) * this.stream.fraction();
     this.world.after(delayUs, undefined, 'ghost', () => {
       const network = this.#networks.get(to.network.member);
-      // Within one connection nothing comes twice or late.
+      // A live connection never duplicates or reorders frames.
       if (!link.broken || network === undefined || !network.life.alive) return;
       if (to.network === network && to.state !== 'down') return;
       this.world.at(this.world.nowUs, network.life, channel, () => {
@@ -246,13 +242,13 @@ export class Wires {
     to.handler?.frame(infoOf(link, from), frame, channel);
   }
 
-  /** A bit of a snapshot's records flips on the way, under the checksum of its chunk. */
+  /** Flips a bit in a snapshot chunk's records, which the chunk's checksum must detect. */
   #damage(frame: Uint8Array): void {
     for (const message of decodeFrame(frame)) {
       if (message.kind !== 'snapshot-chunk' || message.bytes.length === 0) continue;
       const at = this.stream.below(message.bytes.length);
       const { buffer, byteOffset } = message.bytes;
-      // The message is a view of the frame.
+      // The flip below works only if the message is a view of the frame.
       if (buffer !== frame.buffer) continue;
       const byte = byteOffset - frame.byteOffset + at;
       frame[byte] = frame[byte]! ^ (1 << this.stream.below(8));
@@ -295,7 +291,7 @@ export class Wires {
       other.lane.lastUs.control = upUs;
       other.lane.lastUs.bulk = upUs;
       this.world.at(upUs, end.network.life, 'link-up', () => {
-        // A link that broke while it rose was never seen here.
+        // This end never sees a connection that closed during the handshake.
         if (end.state !== 'rising') return;
         if (former !== undefined) this.#down(former, end.network);
         end.state = 'up';
@@ -340,7 +336,7 @@ function infoOf(link: Link, other: End): LinkInfo {
   };
 }
 
-/** One process's end of the wires. */
+/** The `Network` of one process. */
 export class SimNetwork implements Network {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
@@ -368,7 +364,7 @@ export class SimNetwork implements Network {
     return this.life.alive && this.handler !== undefined && this.#peers.has(peer);
   }
 
-  /** Also everybody while nothing runs here that could judge. */
+  /** A process that is dead or has not started its network refuses every peer. */
   refuses(other: SimNetwork): boolean {
     if (!this.life.alive || this.handler === undefined) return true;
     const { member } = other;

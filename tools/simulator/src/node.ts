@@ -30,11 +30,10 @@ import { observersOf, type Settings } from './settings.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
 const CLUSTER = '00000000000000cc';
-/** An orderly stop takes no longer: a hand-over, the image's backlog, a few syncs. */
+/** Time limit for an orderly stop: leadership transfer, pending checkpoint writes and syncs. */
 const STOP_MS = 10_000;
 const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension, consulExtension];
 
-/** What the nodes of one cluster share. */
 export interface Cluster {
   readonly world: World;
   readonly wires: Wires;
@@ -43,13 +42,12 @@ export interface Cluster {
   readonly defects: Defects;
 }
 
-/** How a member comes into the cluster. */
 export interface Admission {
   readonly joins: boolean;
   readonly configuration: Configuration;
 }
 
-/** A state machine of the composition that production uses, over any image. */
+/** A state machine with the same extensions as in production. */
 export function makeStateMachine(image: ImageSink, settings: Settings): StateMachine {
   const { members, preferredLeaders = '' } = settings;
   const ids = Array.from({ length: members }, (_, at) => at + 1);
@@ -76,28 +74,28 @@ export class SimNode {
   readonly id: number;
   disk: SimDisk;
   readonly clock: NodeClock;
-  /** The present process life, or the last one. */
+  /** The current process, or the last one. */
   life: Life;
-  /** Present once it has opened, until its life ends. */
+  /** Set from when the member has opened until its process ends. */
   replica: MemberReplica | undefined;
-  /** A fault was injected that a member answers by stopping itself. */
+  /** An injected fault allows the member to stop itself. */
   mayStop = false;
-  /** It stopped itself. */
+  /** Why the member stopped itself, if it did. */
   stopped: string | undefined;
   starts = 0;
   #isCopy = false;
   crashes = 0;
-  /** It may leave: its removal was asked for. */
+  /** The member's removal was requested. */
   mayLeave = false;
-  /** It was removed and its machine is gone for good. */
+  /** The member was removed and its machine never starts again. */
   retired = false;
-  /** Its medium was damaged at rest: what was durable may be gone. */
+  /** The disk was corrupted, so durable data may be lost. */
   damaged = false;
-  /** As it was opened last. */
+  /** The most recently opened log. */
   log: LogStore | undefined;
-  /** Its disk was lost, and an empty one bears its id now. */
+  /** The disk was replaced by an empty one, under the same member id. */
   isWiped = false;
-  /** Runs on this machine in its place, until this one starts again. */
+  /** A copy that runs instead of this node, until this node starts again. */
   standIn: SimNode | undefined;
   #closing = false;
   #atEnd: (() => void)[] = [];
@@ -123,7 +121,7 @@ export class SimNode {
     return disk;
   }
 
-  /** The same member on a copy of the disk as it is now, not started, watched by others. */
+  /** The same member on a copy of the current disk, not started, with its own observer. */
   copy(observer: Observer, defects: Defects): SimNode {
     const cluster = { ...this.#cluster, observer, defects };
     const copy = new SimNode(this.id, cluster, this.clock, this.#admission);
@@ -133,7 +131,7 @@ export class SimNode {
     return copy;
   }
 
-  /** The machine burns; an empty one takes its place. */
+  /** Crashes the machine and replaces its disk with an empty one. */
   wipe(): void {
     this.crash(true);
     this.disk = this.#newDisk();
@@ -150,12 +148,12 @@ export class SimNode {
     return this.life.alive && this.#closing;
   }
 
-  /** Calls back when the present life is over. */
+  /** Calls back when the current process ends. */
   onEnd(callback: () => void): void {
     this.#atEnd.push(callback);
   }
 
-  /** The process ends at once; with `power` the machine goes too and unsynced writes are lost. */
+  /** Kills the process. With `power`, unsynced writes are lost too. */
   crash(power: boolean): void {
     if (!this.life.alive) return;
     const { world, wires, observer } = this.#cluster;
@@ -187,7 +185,7 @@ export class SimNode {
     this.#expectEnd(life);
   }
 
-  /** OrderlyStopEnds: within this time, not counting what a pause or a stuck disk takes. */
+  /** OrderlyStopEnds: a stop takes at most `STOP_MS`, not counting pauses and disk stalls. */
   #expectEnd(life: Life): void {
     const { world } = this.#cluster;
     world.after(STOP_MS * 1000, undefined, 'expect-end', () => {
@@ -203,13 +201,11 @@ export class SimNode {
     if (this.life.alive) this.#cluster.world.pause(this.life, us);
   }
 
-  /** The machine is taken away. */
   retire(): void {
     this.crash(true);
     this.retired = true;
   }
 
-  /** A new process life on the disk as it is. */
   start(): void {
     this.standIn?.crash(false);
     this.standIn = undefined;
@@ -363,7 +359,7 @@ export class SimNode {
   }
 }
 
-/** Bytes come from a stream of their own, so that drawing them moves no timeout. */
+/** Random bytes use a separate stream, so that drawing them does not change any timeout. */
 function randomOf(world: World, life: string, isCopy: boolean): Random {
   const numbers = world.stream(`member:${life}`);
   // A copy counts its starts anew, but must not draw the process id of the original.

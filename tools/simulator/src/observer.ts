@@ -4,11 +4,11 @@ import type { OpenLog } from '@lockstep/storage';
 import type { SimNode } from './node.ts';
 import type { Life } from './world.ts';
 
-/** Where the nodes let the invariants look in. Nothing of it changes what the members do. */
+/** Hooks through which the invariants observe a node. They never change a member's behaviour. */
 export interface Observer {
-  /** Wraps the log of a life, to see what is appended and what is durable. */
+  /** Wraps a process's log, to see what is appended and what is durable. */
   log(node: SimNode, life: Life, open: OpenLog): OpenLog;
-  /** Makes a state machine over a watched image and watches what it applies. */
+  /** Creates a state machine whose checkpoint writes and applied entries are observed. */
   machine(
     node: SimNode,
     life: Life,
@@ -16,8 +16,8 @@ export interface Observer {
     make: (image: ImageSink) => StateMachine,
   ): StateMachine;
   opened(node: SimNode, replica: MemberReplica): void;
-  /** Its disk was replaced by an empty one. */
+  /** The node's disk was replaced by an empty one. */
   wiped(node: SimNode): void;
-  /** The life is over. */
+  /** The node's process has ended. */
   ended(node: SimNode): void;
 }

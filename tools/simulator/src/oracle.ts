@@ -40,11 +40,10 @@ export class Oracle implements Observer {
   readonly bridgedLocks: readonly BridgedLock[];
   /** Undefined in a run without Consul clients. */
   readonly consul: { readonly keys: ConsulKeys; readonly locks: ConsulLocks } | undefined;
-  /** How often each rare place of production code was reached. */
+  /** How often each coverage probe was reached. */
   readonly marks = new Map<string, number>();
-  /** What else is worth counting. */
   readonly counts = new Map<string, number>();
-  /** Called when a node's member is open, and when its life is over. */
+  /** Called when a node's member has opened. */
   readonly openings: ((node: SimNode, replica: MemberReplica) => void)[] = [];
   readonly cores: Cores;
   readonly contacts: Contacts;
@@ -125,12 +124,12 @@ export class Oracle implements Observer {
     this.commands.ended(node);
   }
 
-  /** Production code reached a rare place, in a member or, undefined, in a client. */
+  /** Records a coverage probe. `node` is undefined if a client reached it. */
   mark(node: SimNode | undefined, name: string): void {
     this.marks.set(name, (this.marks.get(name) ?? 0) + 1);
     if (node === undefined) return;
     this.#world.trace(() => `n${node.id} mark: ${name}`);
-    // ImageWhole: as long as the medium is, image and log fit together after any crash.
+    // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
     if (name !== 'image set aside' || node.damaged || node.isWiped) return;
     this.#world.fail('ImageWhole', `member ${node.id} sets its image aside, which nothing damaged`);
   }
@@ -139,7 +138,6 @@ export class Oracle implements Observer {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
   }
 
-  /** Keeps the greatest value seen. */
   most(name: string, value: number): void {
     this.counts.set(name, Math.max(this.counts.get(name) ?? 0, value));
   }

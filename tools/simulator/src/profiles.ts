@@ -3,7 +3,7 @@ import type { Settings } from './settings.ts';
 
 /** What `--profile` measures: the simulator's own speed on two kinds of load. */
 export const PROFILES = {
-  /** Members alone: ticks, heartbeats and the renewal of their leases. */
+  /** No clients: only ticks, heartbeats and the renewal of member leases. */
   idle: (settings: Settings): Settings => ({
     ...plain(settings),
     faultsMs: 3_600_000,
@@ -22,12 +22,11 @@ export const PROFILES = {
 } as const;
 export type Profile = keyof typeof PROFILES;
 
-/** Options of a run without faults. */
 export function profileOptions(profile: Profile, seed: number): RunOptions {
   return { seed, faults: [], adjust: PROFILES[profile] };
 }
 
-/** Three members with production's own sizes on a fair network. */
+/** Three members with production's sizes on a fault-free network. */
 function plain(settings: Settings): Settings {
   return {
     ...settings,

@@ -6,10 +6,10 @@ import type { Settings } from './settings.ts';
 
 const FORMAT = 1;
 
-/** One run as a file: everything the seed drew is spelled out, so that it may be edited. */
+/** A replay file. It lists everything that the seed drew, so that it can be edited. */
 export interface Replay {
   readonly format: typeof FORMAT;
-  /** What it once showed, for people. */
+  /** The run's original result, for human readers. */
   readonly note: string;
   readonly seed: number;
   readonly settings: Settings;
@@ -21,7 +21,6 @@ export function replayOf(result: RunResult, note: string): Replay {
   return { format: FORMAT, note, seed, settings, faults };
 }
 
-/** Options of `runSeed` that repeat it. */
 export function optionsOf({ seed, settings, faults }: Replay): RunOptions {
   return { seed, settings, faults };
 }

@@ -18,15 +18,15 @@ export interface RunOptions {
   readonly seed: number;
   readonly trace?: (line: string) => void;
   readonly defects?: Defects;
-  /** Only these faults happen; left out: the seed chooses. */
+  /** Allows only these faults. By default the seed chooses. */
   readonly kinds?: readonly FaultKind[];
   /** Changes what the seed draws, for tests. */
   readonly adjust?: (settings: Settings) => Settings;
   /** Applies the whole log once more at the end. */
   readonly replaysLog?: boolean;
-  /** Instead of what the seed draws: a replay. */
+  /** Replaces the settings that the seed draws. */
   readonly settings?: Settings;
-  /** Instead of the script that the seed draws: a replay. */
+  /** Replaces the fault script that the seed draws. */
   readonly faults?: readonly Fault[];
 }
 
@@ -34,13 +34,12 @@ export interface RunResult {
   readonly seed: number;
   readonly verdict: 'passed' | 'failed';
   readonly violation: Violation | undefined;
-  /** Of the whole trace: the same for the same seed, settings and script, on any machine. */
+  /** Hash of the trace. Equal seed, settings and script give the same hash on any machine. */
   readonly digest: number;
   readonly events: number;
   readonly virtualMs: number;
-  /** What happened how often. */
   readonly counts: ReadonlyMap<string, number>;
-  /** Coverage marks of production code, and how often each was reached. */
+  /** How often each coverage probe was reached. */
   readonly marks: ReadonlyMap<string, number>;
   /** Faults that struck, by kind. */
   readonly struck: ReadonlyMap<string, number>;
@@ -48,7 +47,7 @@ export interface RunResult {
   readonly faults: readonly Fault[];
 }
 
-/** One seed, from a fresh cluster over its faults to the healed end. */
+/** Runs one seed: starts a cluster, injects faults, heals it and checks liveness. */
 export function runSeed(options: RunOptions): RunResult {
   const run = new Run(options);
   const before = listenToMarks((name) => run.mark(name));
@@ -120,7 +119,6 @@ class Run {
     };
   }
 
-  /** Production code reached a rare place. */
   mark(name: string): void {
     const node = this.#nodeOf(this.#world.running);
     this.#oracle.mark(node, name);

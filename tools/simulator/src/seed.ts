@@ -1,6 +1,6 @@
 import type { Random } from '@lockstep/model';
 
-/** FNV-1a over the UTF-16 units of a text; also the running digest of a run. */
+/** FNV-1a over UTF-16 code units. */
 export function mixText(hash: number, text: string): number {
   let mixed = hash;
   for (let i = 0; i < text.length; i++) mixed = Math.imul(mixed ^ text.charCodeAt(i), 0x01000193);
@@ -13,8 +13,8 @@ export function mixNumber(hash: number, value: number): number {
 }
 
 /**
- * One stream of random numbers (xoshiro128**). Each use has a stream of its own by label, so that
- * taking a fault away does not shift what the others draw.
+ * A xoshiro128** generator. Each consumer has its own labelled stream, so that removing a fault
+ * does not change the numbers that the others draw.
  */
 export class Stream implements Random {
   #a: number;
@@ -70,7 +70,7 @@ export class Stream implements Random {
     return this.fraction() < probability;
   }
 
-  /** Exponentially distributed, cut at twenty times the mean. */
+  /** Exponentially distributed, capped at twenty times the mean. */
   exponential(mean: number): number {
     return Math.min(20 * mean, -mean * Math.log(1 - this.fraction()));
   }
@@ -79,7 +79,6 @@ export class Stream implements Random {
     return choices[this.below(choices.length)]!;
   }
 
-  /** The same in another order. */
   shuffled<T>(items: readonly T[]): T[] {
     const result = [...items];
     for (let i = result.length - 1; i > 0; i--) {

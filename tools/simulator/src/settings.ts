@@ -6,11 +6,10 @@ import type { World } from './world.ts';
 
 const MIB = 1024 * 1024;
 
-/** How far damage to disks may go: see `Atlas`. */
+/** Whether disk damage stays within what the cluster can repair. See `Atlas`. */
 export type Damage = 'within' | 'beyond';
 
-/** Everything that a seed fixes before the run begins, faults aside. Plain data:
- * it goes to a replay file. */
+/** Everything except faults that a seed draws before the run. Replay files store it as JSON. */
 export interface Settings {
   readonly members: number;
   /** Virtual time with faults; the liveness phase follows. */
@@ -29,34 +28,34 @@ export interface Settings {
   readonly timerGranularityMs: number;
   readonly damage: Damage;
   readonly clientsPerNode: number;
-  /** Clients of each kind that come through the doors. */
+  /** The number of clients of each kind that connect through the adapters. */
   readonly doorClients: number;
-  /** Clients that run nothing but scripts, each with a listener at the first member. */
+  /** Clients that only run scripts, each with a subscriber at the first member. */
   readonly scriptClients: number;
-  /** Most requests that a client of a door sends at once. */
+  /** The most requests that an adapter's client pipelines. */
   readonly pipeline: number;
   /** Mean pause of a client between two requests. */
   readonly thinkMs: number;
-  /** The cluster option of that name; left out: nobody is preferred. */
+  /** The cluster option of that name. By default no member is preferred. */
   readonly preferredLeaders?: string;
-  /** Clients that abandon lock requests and repeat them at another member; left out: none. */
+  /** Clients that abandon lock requests and repeat them at another member. Default: none. */
   readonly repeatingClients?: number;
-  /** Size of a log file of the image store, see `MemoryImageDisk`; left out: LevelDB's. */
+  /** Size of the checkpoint store's log file, see `MemoryImageDisk`. Default: LevelDB's. */
   readonly imageLogBytes?: number;
   /**
-   * Makes the cluster a ZooKeeper ensemble with so many observers besides `members`: it begins
-   * without peer addresses, and members join as `reconfig` adds them. Left out: it is none.
+   * If set, the cluster is a ZooKeeper ensemble with this many observers besides `members`. It
+   * starts without peer addresses, and members join as if added by `reconfig`.
    */
   readonly observers?: number;
-  /** Clients of each protocol that contend for bridged locks; left out: none. */
+  /** Clients of each protocol that contend for bridged locks. Default: none. */
   readonly bridgedClients?: number;
   /** Bridged locks have two Redis keys, slow pollers and unknown recipes, and are often removed. */
   readonly hasVariedBridges?: boolean;
-  /** Members say that they are idle even while clients watch, so that much is deferred. */
+  /** Members report that they are idle even while clients watch, which causes more deferral. */
   readonly isAlwaysIdle?: boolean;
-  /** Share of all commands that are submitted as unhurried; left out: as the adapters decide. */
+  /** Share of all commands that are submitted as unhurried. By default the adapters decide. */
   readonly unhurriedShare?: number;
-  /** Consul clients of each kind; left out: none. */
+  /** Consul clients of each kind. Default: none. */
   readonly consulClients?: number;
   /** The first entry sets the feature level, and adapters wait until their member has joined. */
   readonly setsFirstLevel?: boolean;
@@ -66,7 +65,7 @@ export interface Settings {
 export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
   Array.from({ length: observers }, (_, at) => members + at + 1);
 
-/** Draws settings, small on purpose: segments roll, logs compact, snapshots are needed. */
+/** Sizes are deliberately small, so that segments roll, logs compact and snapshots are needed. */
 export function drawSettings(world: World): Settings {
   const stream = world.stream('settings');
   const members = stream.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5]);
@@ -74,7 +73,7 @@ export function drawSettings(world: World): Settings {
   const rate = () =>
     skewed ? CLOCK_RATE_MIN + stream.fraction() * (CLOCK_RATE_MAX - CLOCK_RATE_MIN) : 1;
   const tuning = drawTuning(stream);
-  // With one small append under way at a time a cluster carries only a few clients.
+  // With one small append in flight at a time, a cluster can serve only a few clients.
   const narrow = tuning.inflightBytesMax! < MIB || tuning.inflightAppendsMax === 1;
   return {
     members,
@@ -113,7 +112,7 @@ export function drawSettings(world: World): Settings {
   };
 }
 
-/** Smaller seeds send and write everything at once, and so keep their history. */
+/** Lower seeds defer nothing, so that their runs do not change. */
 const DEFERRING_FROM = 1_000_000;
 
 function drawDeferral(
@@ -129,13 +128,13 @@ function drawDeferral(
   };
 }
 
-/** Smaller seeds have no bridged locks, and so keep their history. */
+/** Lower seeds have no bridged locks, so that their runs do not change. */
 const BRIDGED_FROM = 1_000_000;
-/** Likewise. The bridge's mutants name seeds between the two. */
+/** Lower seeds have no Consul clients. The bridge's mutants depend on those runs. */
 const CONSUL_FROM = 2_000_000;
-/** Likewise. Consul's mutants name seeds between the two. */
+/** Lower seeds have no varied bridges. Consul's mutants depend on those runs. */
 const VARIED_BRIDGES_FROM = 3_000_000;
-/** Smaller seeds start at feature level 1, and so keep their history. */
+/** Lower seeds start at feature level 1, so that their runs do not change. */
 const FIRST_LEVEL_FROM = 4_000_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
@@ -153,10 +152,9 @@ export function withConsul(settings: Settings): Settings {
   return { ...settings, consulClients: settings.consulClients || 2 };
 }
 
-/** Tests and known defects name smaller seeds: those keep their history. */
+/** Lower seeds have no preferred leaders. Tests and known defects depend on those runs. */
 const PREFERRING_FROM = 1_000_000;
 
-/** Mostly nobody, else one or two. */
 function drawPreferred(world: World, members: number): string {
   const stream = world.stream('preferred leaders');
   if (!stream.chance(0.25)) return '';
@@ -164,7 +162,7 @@ function drawPreferred(world: World, members: number): string {
   return first === second ? `n${first}` : `n${first},n${second}`;
 }
 
-/** The member's own sizes; "buggify": each now and then as small as it can be. */
+/** Draws the member's limits. Some are occasionally set to their minimum ("buggify"). */
 function drawTuning(stream: Stream): Settings['tuning'] {
   const small = stream.chance(0.7);
   const tiny = <T>(least: T, usual: T): T => (stream.chance(0.15) ? least : usual);
@@ -180,7 +178,7 @@ function drawTuning(stream: Stream): Settings['tuning'] {
     renewalIntervalMs: stream.pick([0, 50]),
     forwardBytesMax: stream.pick([500, 16 * MIB]),
     hashCheckEntries: stream.pick([5, 50, 100_000]),
-    // Not drawn: another draw would make another history of every seed.
+    // Constant, because an extra draw would change the run of every seed.
     scrubBytesPerSecond: 1024 * 1024,
     scrubIntervalMs: 2000,
     appendEntriesMax: tiny(1, 1024),

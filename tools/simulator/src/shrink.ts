@@ -3,11 +3,10 @@ import { type RunOptions, type RunResult, runSeed } from './run.ts';
 import type { Settings } from './settings.ts';
 
 export interface ShrinkOptions {
-  /** Told of each smaller run that still fails. */
+  /** Called for each smaller run that still fails. */
   readonly tell?: (line: string) => void;
-  /** Runs at most. */
   readonly runsMax?: number;
-  /** Repeats a run; a test puts another in its place. */
+  /** Replaces `runSeed` in tests. */
   readonly run?: (options: RunOptions) => RunResult;
 }
 
@@ -41,7 +40,7 @@ class Shrinker {
     return this.#best;
   }
 
-  /** True, and kept, when this run still breaks the same invariant. */
+  /** If this run breaks the same invariant, keeps it as the best and returns true. */
   #stillFails(settings: Settings, faults: readonly Fault[], what: () => string): boolean {
     if (this.#runsLeft <= 0) return false;
     this.#runsLeft -= 1;

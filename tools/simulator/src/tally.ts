@@ -1,6 +1,6 @@
 import type { RunResult } from './run.ts';
 
-/** Sums over all runs of a session, and how they are told. */
+/** Sums the results of all runs and formats them. */
 export class Tally {
   seeds = 0;
   readonly failures: number[] = [];
@@ -23,7 +23,6 @@ export class Tally {
     for (const [name, count] of result.struck) raise(this.#struck, name, count);
   }
 
-  /** One line while it goes on. */
   progress(seed: number): string {
     const failed = this.failures.length;
     const hours = (this.#virtualMs / 3_600_000).toFixed(2);
@@ -54,7 +53,7 @@ export class Tally {
     ];
   }
 
-  /** Counts, faults and marks one by one, and the marks that were never reached. */
+  /** Lists counts, faults and coverage probes, including the probes that were never reached. */
   details(catalogue: readonly string[]): string[] {
     const lines: string[] = [];
     const list = (title: string, counts: ReadonlyMap<string, number>): void => {

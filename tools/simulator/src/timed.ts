@@ -7,13 +7,13 @@ const KINDS = [...Object.values(LeaseKind), CONSUL_SESSION_LEASE].filter(
   (kind) => kind !== LeaseKind.Member,
 );
 
-/** What a member still holds that must end by itself. */
+/** The member's leases and Redis keys that have a deadline. */
 export function timedOf({ replica }: SimNode): string[] {
   const found: string[] = [];
   if (replica === undefined) return found;
   for (const kind of KINDS) {
     for (const { id, deadline } of replica.state.leases(kind)) {
-      // A member's subscriptions hang on a lease that lasts as long as its incarnation.
+      // The lease of a member's subscriptions has no deadline: it ends with the incarnation.
       if (deadline === 0) continue;
       found.push(`lease ${kind}:${id} till ${deadline}`);
     }

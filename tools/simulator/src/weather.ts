@@ -1,15 +1,15 @@
-/** How frames travel; drawn from the seed, changed by the nemesis. Plain data. */
+/** Network conditions. The seed draws them, and faults change them. */
 export interface Weather {
-  /** Mean of the exponential delay on top of the least one. */
+  /** Mean of the exponential delay that is added to the minimum latency. */
   meanUs: number;
-  /** Share of frames that take the tail instead. */
+  /** Share of frames whose mean delay is `tailUs` instead. */
   tailShare: number;
   tailUs: number;
   /** Share of frames that never arrive. */
   lossShare: number;
-  /** Share of frames that turn up once more, when their connection is long gone. */
+  /** Share of frames that are delivered again after their connection has closed. */
   ghostShare: number;
-  /** Bandwidth of one direction of a link; 0: without limit. */
+  /** Bandwidth of one direction of a connection. 0 means unlimited. */
   bytesPerMs: number;
   /** Share of snapshot chunks that arrive with a flipped bit. */
   damageShare: number;

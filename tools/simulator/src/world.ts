@@ -1,21 +1,20 @@
 import { mixNumber, mixText, Stream } from './seed.ts';
 
-/** One life of a node's process. Events of a life that is over are dropped. */
+/** One run of a node's process. Its events are dropped once it has ended. */
 export interface Life {
   readonly node: number;
   alive: boolean;
-  /** Until then the process stands still; its events come in a burst when it goes on. */
+  /** The process is paused until this time. Its events then run in a burst. */
   pausedUntilUs: number;
-  /** Events that came due meanwhile. */
+  /** Events that became due during the pause. */
   readonly held: Scheduled[];
 }
 
-/** A new life that has just begun. */
 export function beginLife(node: number): Life {
   return { node, alive: true, pausedUntilUs: 0, held: [] };
 }
 
-/** An event that may still be cancelled; a pause of its owner moves it. */
+/** A scheduled event. Clearing `run` cancels it, and a pause of its owner delays it. */
 export interface Scheduled {
   atUs: number;
   readonly order: number;
@@ -31,8 +30,8 @@ export interface Violation {
 }
 
 /**
- * Virtual time (µs) and the events on it, a binary heap ordered by time and then by the order in
- * which they were scheduled. Nothing else moves anything, so one seed is one history.
+ * Virtual time (µs) and its event queue, a binary heap ordered by time and then by scheduling
+ * order. All activity goes through this queue, so a seed always produces the same run.
  */
 export class World {
   readonly seed: number;
@@ -42,11 +41,10 @@ export class World {
   digest = 0x811c9dc5;
   /** The first broken invariant; the run ends with it. */
   violation: Violation | undefined;
-  /** Called after each event. */
   afterEvent: (owner: Life | undefined) => void = () => {};
-  /** Called with each line of the trace; left out: no trace is made. */
+  /** Receives each trace line. Without it, trace lines are not even formatted. */
   readonly tracer: ((line: string) => void) | undefined;
-  /** Whose code runs now; undefined between processes, in clients and in the nemesis. */
+  /** The process whose event is running. Undefined for clients and faults. */
   running: Life | undefined;
   readonly #heap: Scheduled[] = [];
   #order = 0;
@@ -74,7 +72,6 @@ export class World {
     this.tracer?.(`${(this.nowUs / 1000).toFixed(3).padStart(11)} ${line()}`);
   }
 
-  /** Folds something that happened into the digest. */
   note(text: string): void {
     this.digest = mixText(this.digest, text);
   }
@@ -90,7 +87,7 @@ export class World {
     return this.at(this.nowUs + delayUs, owner, kind, run);
   }
 
-  /** The process stands still for so long, or until `resume`. */
+  /** Pauses the process for `us`, or until `resume`. */
   pause(life: Life, us: number): void {
     life.pausedUntilUs = Math.max(life.pausedUntilUs, this.nowUs + us);
     this.after(us, undefined, 'resume', () => {
@@ -98,7 +95,7 @@ export class World {
     });
   }
 
-  /** The process goes on: all that came due meanwhile comes now, in its order. */
+  /** Ends the pause. The events that became due run now, in their original order. */
   resume(life: Life): void {
     life.pausedUntilUs = 0;
     for (const event of life.held.splice(0)) {
@@ -130,7 +127,7 @@ export class World {
     }
   }
 
-  /** Lets virtual time run to `endUs`, or until something is broken or `done` says so. */
+  /** Runs events until `endUs`, a violation, or `done` returns true. */
   run(endUs: number, done: () => boolean = () => false): void {
     while (this.violation === undefined && !done()) {
       if (!this.step(endUs)) {

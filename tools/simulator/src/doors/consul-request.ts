@@ -6,7 +6,7 @@ import { Pipe } from './pipe.ts';
 export interface ConsulAnswer {
   readonly status: number;
   readonly text: string;
-  /** X-Consul-Index and X-Lockstep-Token; 0 when left out. */
+  /** X-Consul-Index and X-Lockstep-Token, or 0 if absent. */
   readonly index: number;
   readonly token: number;
 }
@@ -19,7 +19,7 @@ export interface ConsulPlace {
   readonly api: ConsulApi;
 }
 
-/** One request to the Consul port of one process life, without HTTP. */
+/** One request to a member's Consul API, without HTTP. */
 export class ConsulRequest implements ConsulCall {
   readonly method: string;
   readonly path: string;

@@ -12,14 +12,14 @@ import type { Stream } from '../seed.ts';
 import type { Life, World } from '../world.ts';
 import { Pipe } from './pipe.ts';
 
-/** The etcd door of one process life, below gRPC. */
+/** The etcd adapter of one process, without gRPC. */
 export interface EtcdServer {
   readonly door: EtcdDoorCore;
   readonly monitor: LeaderMonitor;
   readonly routes: ReadonlyMap<string, Route>;
 }
 
-/** Ends of calls whose connection went: whether they took effect nobody knows. */
+/** The error of a call whose connection was lost. The call's outcome is unknown. */
 const CONNECTION_LOST: RpcError = { code: 14, message: 'connection lost' };
 
 /** A stream as its client sees it. */
@@ -31,7 +31,7 @@ export interface ClientStream<Q> {
 
 export interface StreamListener<S> {
   response(response: S): void;
-  /** Once; nothing comes after it. */
+  /** Called once, after the last response. */
   ended(error: RpcError | undefined): void;
 }
 
@@ -43,8 +43,8 @@ interface Place {
 }
 
 /**
- * A client's connection to an etcd door: messages as bytes in both directions, in order, into the
- * handlers that gRPC drives. A call has its answer or its error; with the connection it ends.
+ * A client's connection to the etcd adapter. It carries encoded messages, in order, to and from the
+ * handlers that gRPC calls in production. Its calls end when it ends.
  */
 export class EtcdConnection {
   readonly #place: Place;
@@ -68,7 +68,7 @@ export class EtcdConnection {
     return this.#over;
   }
 
-  /** Calls a unary RPC; `done` exactly once. Returns how the client gives it up. */
+  /** Calls `done` once, unless the caller cancels first with the returned function. */
   unary<Q, S>(
     rpc: Rpc<Q, S>,
     fields: Partial<Q>,
@@ -95,7 +95,6 @@ export class EtcdConnection {
     return () => call.cancelFromClient();
   }
 
-  /** Opens a bidirectional stream. */
   stream<Q, S>(rpc: Rpc<Q, S>, hasLeader: boolean, on: StreamListener<S>): ClientStream<Q> {
     const call = this.#open(rpc, on.ended) as ConnectionCall<Q, S>;
     call.onResponse = (bytes) => on.response(rpc.response.decode(bytes));
@@ -134,7 +133,7 @@ export class EtcdConnection {
     return call;
   }
 
-  /** The client goes away. Its calls end, here at once and at the member when it notices. */
+  /** Closes from the client's side. Calls end here at once, and later at the member. */
   close(): void {
     if (this.#over) return;
     const calls = [...this.#calls];
@@ -162,7 +161,7 @@ export class EtcdConnection {
     this.#break();
   }
 
-  /** The member's process is gone: what the rest of its turn would say is never said. */
+  /** The member's process died. Replies from the rest of its current iteration are dropped. */
   lost(): void {
     for (const call of this.#calls) call.silence();
     this.#break();
@@ -197,7 +196,7 @@ interface CallPlace {
   readonly ended: (error: RpcError | undefined) => void;
 }
 
-/** One call of either kind, both halves. */
+/** Both ends of one unary or streaming call. */
 class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   onResponse: (bytes: Uint8Array) => void = () => {};
   cancelled = false;
@@ -274,12 +273,11 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
     if (!this.#serverOver && this.#held === undefined) this.#onHalfClose();
   }
 
-  /** A unary call is refused. */
   answer(error: RpcError): void {
     this.end(error);
   }
 
-  /** A unary call is answered. */
+  /** Completes a unary call successfully. */
   reply(deliver: () => void): void {
     if (this.cancelled) return;
     if (this.#serverOver) throw new Error(`${this.#rpc.path} is answered twice`);
@@ -311,7 +309,7 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
     this.#place.ended(error);
   }
 
-  /** The client gives up: it is told nothing more. */
+  /** After cancelling, the client receives nothing more. */
   cancelFromClient(): void {
     if (this.#clientOver) return;
     this.#clientOver = true;

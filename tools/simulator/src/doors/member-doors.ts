@@ -26,10 +26,10 @@ interface Ports {
   readonly scheduler: Scheduler;
 }
 
-/** Unit of ZooKeeper's session timeouts: the least is two of them. */
+/** The unit of ZooKeeper's session timeouts. The minimum timeout is two ticks. */
 const TICK_MS = 500;
 
-/** The doors of one process life, as production composes them, on connections of ours. */
+/** The adapters of one process, composed as in production, on simulated connections. */
 export class MemberDoors {
   readonly node: SimNode;
   readonly #world: World;
@@ -115,7 +115,7 @@ export class MemberDoors {
     return new ConsulRequest({ ...place, meanUs: this.#meanUs }, line, body, answered);
   }
 
-  /** The network breaks every connection of clients; the member goes on. */
+  /** Breaks all client connections. The member keeps running. */
   reset(): void {
     for (const one of this.#open) {
       if (!one.isOver) one.reset();

@@ -1,7 +1,7 @@
 import type { Stream } from '../seed.ts';
 import type { Life, World } from '../world.ts';
 
-/** Least time on the way. */
+/** Minimum latency. */
 const TRAVEL_US = 30;
 
 /** One direction of a client's connection: what is sent arrives in order, or never. */
@@ -14,7 +14,7 @@ export class Pipe {
   #open = true;
   #held: (() => void)[] | undefined;
 
-  /** `owner` receives: what arrives after its end is lost, during its pause late. */
+  /** `owner` is the receiver. Data is lost if it has died, and delayed while it is paused. */
   constructor(world: World, stream: Stream, owner: Life | undefined, meanUs: number) {
     this.#world = world;
     this.#stream = stream;
@@ -32,12 +32,12 @@ export class Pipe {
     });
   }
 
-  /** What is sent from now on arrives `us` after all that is under way, or later. */
+  /** Later sends arrive at least `us` after everything that is already in flight. */
   delay(us: number): void {
     this.#lastUs = Math.max(this.#lastUs, this.#world.nowUs) + Math.round(us);
   }
 
-  /** The receiver takes nothing any more until `resume`. */
+  /** Suspends delivery until `resume`. */
   hold(): void {
     this.#held ??= [];
   }
@@ -47,7 +47,7 @@ export class Pipe {
     this.#held = undefined;
     if (held === undefined) return;
     for (const [at, deliver] of held.entries()) {
-      // What is delivered may hold the pipe again.
+      // A delivery may call `hold` again.
       if (this.#held !== undefined) {
         (this.#held as (() => void)[]).push(...held.slice(at));
         return;
@@ -56,7 +56,7 @@ export class Pipe {
     }
   }
 
-  /** Loses whatever has not arrived. */
+  /** Drops everything that has not been delivered. */
   cut(): void {
     this.#open = false;
     this.#held = undefined;

@@ -2,30 +2,29 @@ import type { Stream } from '../seed.ts';
 import type { Life, World } from '../world.ts';
 import { Pipe } from './pipe.ts';
 
-/** A door's session at the member's end of a socket. */
+/** An adapter's session at the member's end of a socket. */
 export interface ServerEnd {
   receive(chunk: Buffer): void;
   drained(): void;
   close(): void;
 }
 
-/** A client at the other end. */
 export interface ClientEnd {
   bytes(chunk: Buffer): void;
-  /** The connection is over, once; nothing arrives after it. */
+  /** Called once, after the last bytes. */
   closed(): void;
 }
 
-/** What the operating system takes from a writer whose client does not read. */
+/** The size of the kernel's send buffer. */
 const KERNEL_BYTES = 16_384;
-/** Unsent bytes from which on Node tells when they are gone. */
+/** Node emits 'drain' only after this many bytes were unsent. */
 const HIGH_WATER_BYTES = 16_384;
-/** The longest until a client notices that a machine is gone. */
+/** The longest time that a client needs to notice a dead machine. */
 const NOTICE_US = 400_000;
 
 /**
- * A TCP connection of a client to a door of one process life: bytes both ways, in order, split
- * anywhere. It has both wires that doors ask for, and the client's half.
+ * A TCP connection between a client and an adapter. Bytes arrive in order, and a request may be
+ * split anywhere. It serves as the socket of both the Redis and the ZooKeeper adapter.
  */
 export class SimSocket {
   readonly address = '127.0.0.1:40000';
@@ -56,7 +55,7 @@ export class SimSocket {
 
   write(bytes: Uint8Array): void {
     if (this.#serverOver) return;
-    // The writer may use its buffers again.
+    // Copy, because the writer may reuse its buffer.
     const chunk = Buffer.from(bytes);
     this.#inFlight += chunk.length;
     if (this.unsentBytes() >= HIGH_WATER_BYTES) this.#wasFull = true;
@@ -84,7 +83,7 @@ export class SimSocket {
     });
   }
 
-  /** Closes at once; what is under way may be lost. */
+  /** Closes at once. Bytes in flight may be lost. */
   destroy(): void {
     if (this.#serverOver) return;
     this.#serverOver = true;
@@ -122,7 +121,7 @@ export class SimSocket {
     this.#toServer.delay(us);
   }
 
-  /** The client goes away; it is not told of it. */
+  /** Closes from the client's side, without calling its `closed`. */
   close(): void {
     if (this.#clientOver) return;
     this.#clientOver = true;
@@ -154,7 +153,7 @@ export class SimSocket {
     this.#over(this.#stream.below(NOTICE_US));
   }
 
-  /** The member's process is gone. */
+  /** The member's process died. */
   lost(): void {
     this.#serverOver = true;
     this.#toServer.cut();

@@ -3,14 +3,13 @@ import type { SimNode } from '../node.ts';
 import type { Damage } from '../settings.ts';
 import type { World } from '../world.ts';
 
-/** What damage at rest or in a running member's files may strike. */
+/** The storage that can be corrupted: the log or the checkpoint. */
 export type Medium = 'log' | 'image';
 
 /**
- * Where damage may strike, so that of each thing a good quorum copy remains: for
- * the logs and for the images a minority of the founders each, chosen before the run, not always
- * the same. In a run `beyond` that rule everybody may be struck; then members may halt for good,
- * but still must not tell anything wrong.
+ * Limits corruption so that a majority keeps a good copy of everything. Before the run, it picks
+ * one minority of the initial members for log damage and one for checkpoint damage. With `beyond`,
+ * any member may be damaged. Members may then halt permanently, but must never give a wrong answer.
  */
 export class Atlas {
   readonly beyond: boolean;

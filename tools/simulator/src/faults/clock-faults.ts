@@ -1,7 +1,7 @@
 import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from '../clock.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 
-/** Clocks that drift, jump and stand still. False: the fault is of another kind. */
+/** Clock drift, jumps and suspension. Returns false for other kinds of fault. */
 export function strikeClock(_field: Battlefield, { fault, node }: Strike): boolean {
   const { kind, forMs, amount } = fault;
   switch (kind) {

@@ -4,7 +4,7 @@ import type { Battlefield, Strike } from './nemesis.ts';
 import { isolate } from './network-faults.ts';
 import { olderCopy } from './older-copy.ts';
 
-/** Disks that are slow, full, lying or rotten. False: the fault is of another kind. */
+/** Slow, full, failing or corrupt disks. Returns false for other kinds of fault. */
 export function strikeDisk(field: Battlefield, strike: Strike): boolean {
   const { fault, node } = strike;
   const { kind, forMs, amount } = fault;
@@ -48,7 +48,7 @@ export function strikeDisk(field: Battlefield, strike: Strike): boolean {
   }
 }
 
-/** The next call of that kind fails: a member answers by stopping itself. */
+/** Fails the next disk call of that kind, which makes the member stop itself. */
 function failing(field: Battlefield, { fault, node }: Strike): void {
   const { kind, forMs, amount } = fault;
   if (!node.life.alive) return;
@@ -57,7 +57,7 @@ function failing(field: Battlefield, { fault, node }: Strike): void {
   field.later(forMs + 500, () => field.down(node, amount < 0.5, forMs));
 }
 
-/** Damage that would take the last good copy of something is not done. */
+/** Flips a bit, but only on a member that the atlas allows to be damaged. */
 function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolean): void {
   const medium: Medium = stream.chance(0.5) ? 'log' : 'image';
   const victim = field.atlas.mayDamage(node, medium)
@@ -68,13 +68,13 @@ function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolea
   if (victim.disk.rot(medium)) {
     field.world.trace(() => `n${victim.id}: its ${medium} rots`);
     victim.damaged = true;
-    // Found while it runs, it stops the member; found at a start, it must be repaired.
+    // A running member stops when it finds damage. A starting member must repair it.
     if (victim.life.alive) victim.mayStop = true;
   }
   if (atRest) {
     field.later(fault.forMs, () => {
       field.revive(victim);
-      // Who has damage behind it must not help to elect another leader just then.
+      // Force an election now: a member with a damaged log must not help to win it.
       const leader = fault.amount < 0.5 ? leaderOf(field.nodes) : undefined;
       if (leader !== undefined) isolate(field, leader, 10_000 * fault.amount);
     });
@@ -82,8 +82,8 @@ function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolea
 }
 
 /**
- * What is committed last stands on a bare majority. One of these loses it to damage as the leader
- * is cut off, and those come back that never had it: they must not elect one of themselves.
+ * Commits the newest entries on a bare majority, then corrupts one copy and isolates the leader.
+ * The members that never had those entries reconnect, and must not elect one of themselves.
  */
 function lastCopies(field: Battlefield, { fault }: Strike): void {
   const { nodes, atlas, membership, wires } = field;
@@ -96,11 +96,11 @@ function lastCopies(field: Battlefield, { fault }: Strike): void {
   for (const each of late) isolate(field, each, lateMs + 20);
   field.later(lateMs, () => {
     isolate(field, leader, 5000);
-    // What was on its way to them is lost.
+    // Drop the frames in flight to the lagging members.
     for (const each of late) wires.reset(leader.id, each.id);
   });
   field.later(lateMs + 10, () => {
-    // Another may have lost its disk meanwhile: both would be too much.
+    // Another member may have lost its disk meanwhile. Both faults together could lose data.
     if (membership.hasShrunk) return;
     victim.crash(true);
     victim.damaged ||= victim.disk.rotEnd();
@@ -108,9 +108,9 @@ function lastCopies(field: Battlefield, { fault }: Strike): void {
   });
 }
 
-/** Reads of the running member's log give bytes of another place, or of another time. */
+/** Makes a running member's log reads return stale bytes, or bytes from another offset. */
 function misread(field: Battlefield, { fault, node }: Strike, isStale: boolean): void {
-  // One that is still opening may find its log gone by it: that is bit rot's subject.
+  // Skip a member that is still opening: it could lose its log, which bit rot already tests.
   if (node.replica === undefined || field.nodes.length < 3) return;
   node.mayStop = true;
   node.disk.misread(isStale, field.world.nowUs + fault.forMs * 1000);

@@ -59,12 +59,12 @@ export function weightOf(kind: FaultKind): number {
   return KINDS[kind];
 }
 
-/** Whom a fault strikes: the member with that number, or whoever leads then, if anybody does. */
+/** The target of a fault: the numbered member, or the current leader if there is one. */
 export type Aim = 'member' | 'leader';
 
-/** One fault of the script: when, what, to whom, for how long. Plain data: it goes to a file. */
+/** One fault of the script. It is plain data, because replay files store it. */
 export interface Fault {
-  /** Names its random numbers, so that taking another fault away changes nothing here. */
+  /** Names the fault's random stream, so that removing another fault does not affect this one. */
   readonly id: number;
   readonly atMs: number;
   readonly kind: FaultKind;
@@ -72,8 +72,10 @@ export interface Fault {
   readonly node: number;
   readonly other: number;
   readonly forMs: number;
-  /** A number for what else the kind needs, uniform in [0, 1). */
+  /** A parameter whose meaning depends on the kind, uniform in [0, 1). */
   readonly amount: number;
-  /** From `atMs` on it waits for this coverage mark and strikes the member that reached it. */
+  /**
+   * From `atMs` on, the fault waits for this coverage probe and hits the member that reaches it.
+   */
   readonly mark?: string;
 }

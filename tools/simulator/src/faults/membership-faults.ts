@@ -6,7 +6,7 @@ import { deafen, isolate, silence } from './network-faults.ts';
 /** Time for an election or two. */
 const AWAY_MS = 3000;
 
-/** Changes of membership and of leadership. False: the fault is of another kind. */
+/** Changes of membership and leadership. Returns false for other kinds of fault. */
 export function strikeMembership(field: Battlefield, { fault, node, stream }: Strike): boolean {
   const { kind, forMs, other } = fault;
   const { membership } = field;
@@ -16,13 +16,13 @@ export function strikeMembership(field: Battlefield, { fault, node, stream }: St
   switch (kind) {
     case 'transfer':
       handOver(fault.amount < 0.3 || stream.chance(0.5) ? other : undefined);
-      // Nobody hears the one that was told to lead: it has a later term than the leader that stays.
+      // Mute the transfer's target, so that it ends up in a later term than the leader.
       if (fault.amount < 0.3) {
         field.later(stream.exponential(1), () => silence(field, other, forMs));
       }
       return true;
     case 'unheard candidate':
-      // It enters a later term than that of the leader that stays, and nobody hears of it.
+      // The target enters a later term than the leader's, and no other member hears of it.
       field.atMark('election at the wish of the leader', ({ id }) => silence(field, id, forMs));
       leaderOf(field.nodes)?.replica?.transferLeadership(undefined, () => {});
       return true;
@@ -45,7 +45,7 @@ export function strikeMembership(field: Battlefield, { fault, node, stream }: St
       membership.demote(node, forMs);
       return true;
     case 'churn':
-      // Several wishes at once: the leader gets to them as it can.
+      // Several concurrent requests, which the leader has to serialize.
       membership.grow(forMs / 2);
       membership.shrink(node, forMs);
       membership.grow(forMs);
@@ -55,16 +55,16 @@ export function strikeMembership(field: Battlefield, { fault, node, stream }: St
   }
 }
 
-/** A machine that is gone is replaced in one step: then every other voter counts. */
+/** Replaces an unreachable member in one step, so that the other voters must form the quorum. */
 function replace(field: Battlefield, node: SimNode, forMs: number, isGone: boolean): void {
   if (isGone) isolate(field, node, 2 * forMs);
   field.membership.replace(node, forMs, isGone);
 }
 
 /**
- * One machine takes the place of another in one step. As soon as both halves must agree the one
- * that leaves is cut off and the leader hears nobody, and goes when the others know it too: these
- * must not elect by one half.
+ * Replaces a member in one step. When the joint configuration takes effect, the leaving member is
+ * isolated and the leader stops receiving. The leader crashes once the others know the
+ * configuration. They must not elect a leader with a majority of only one half.
  */
 function exchange(field: Battlefield, node: SimNode, forMs: number): void {
   field.atMark('joint configuration in force', (first) => {

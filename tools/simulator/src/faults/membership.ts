@@ -10,10 +10,10 @@ import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { World } from '../world.ts';
 
-/** As many members as a run may come to have, those that left included. */
+/** The most members that a run may have, including removed ones. */
 const MEMBERS_MAX = 9;
 
-/** What an operator does: adds a machine as learner, promotes it, removes a member for good. */
+/** Acts as the operator: adds learners, promotes them and removes members. */
 export class Membership {
   readonly #world: World;
   readonly #oracle: Oracle;
@@ -22,9 +22,9 @@ export class Membership {
   readonly #isEnsemble: boolean;
   #count: number;
   #settling = false;
-  /** Wishes without a certain outcome. */
+  /** Requests that are pending or have an unknown outcome. */
   #open = 0;
-  /** Members that were asked to become learners: that may take effect at any time. */
+  /** Members whose demotion was requested. It may take effect at any time. */
   readonly #demoted = new Set<number>();
   hasShrunk = false;
 
@@ -44,8 +44,10 @@ export class Membership {
     oracle.configurations.changed = () => this.#changed();
   }
 
-  /** True while the configuration may still change by itself: a wish is under way, its outcome is
-   * unknown, or the configuration has not followed the records yet. */
+  /**
+   * True while the configuration may still change: a request is pending or has an unknown outcome,
+   * or the configuration does not match the member records yet.
+   */
   get isChanging(): boolean {
     const { current } = this.#oracle.configurations;
     if (this.#open > 0 || current.votersOutgoing.length > 0) return true;
@@ -59,7 +61,7 @@ export class Membership {
     return wanted.join() !== [...current.voters.map(String), ...learners].sort().join();
   }
 
-  /** `then`: what else is asked for with the promotion. */
+  /** Adds a learner and promotes it after `forMs`. `then` runs with the promotion. */
   grow(forMs: number, then: () => void = () => {}): void {
     if (this.#count >= MEMBERS_MAX) return;
     this.#count += 1;
@@ -70,7 +72,7 @@ export class Membership {
     const command = encodeAddMember({ ...added, ...server });
     if (server !== undefined) this.#hintAddresses();
     this.#ask(undefined, command, (id) => {
-      // Too late for this run: a learner that never comes does not matter.
+      // The run is ending, and a learner that never starts does no harm.
       if (this.#settling) return;
       this.#world.trace(() => `n${id} is added`);
       this.#admit(id);
@@ -88,8 +90,8 @@ export class Membership {
   }
 
   /**
-   * Another machine takes the place of this one: first the one comes, then the other goes; or both
-   * in one step, and neither half of the joint configuration has a majority of the other.
+   * Adds a new member, then removes the victim. With `atOnce`, the promotion and the removal are
+   * requested together, so that they can share a joint configuration.
    */
   replace(victim: SimNode, forMs: number, atOnce: boolean): void {
     if (!this.#mayLoseVoter(victim, 2) || this.#count >= MEMBERS_MAX) return;
@@ -103,7 +105,7 @@ export class Membership {
     }
   }
 
-  /** A voter becomes a learner, and a voter again. */
+  /** Demotes a voter to learner, and promotes it again after `forMs`. */
   demote(victim: SimNode, forMs: number): void {
     if (!this.#mayLoseVoter(victim, 3)) return;
     this.hasShrunk = true;
@@ -113,13 +115,13 @@ export class Membership {
   }
 
   /**
-   * The disk of a member is lost and an empty one put in its place, under the old id. It must be
-   * refused wherever it knocks; the operator then replaces the member.
+   * Restarts a member on an empty disk under its old id. Every peer must refuse it. The operator
+   * then replaces the member.
    */
   wipe(victim: SimNode, forMs: number): void {
     if (!this.#mayLoseVoter(victim, 3 + this.#demoted.size)) return;
     if (this.#nodes.some(({ isWiped }) => isWiped)) return;
-    // Before everybody knows the first directory, the second cannot be told from it.
+    // A member can recognize the new directory as wrong only if it has recorded the old one.
     const known = this.#nodes.every((node) => {
       const records = node.replica?.state.members() ?? [];
       return records.some(({ id, dataDirectory }) => id === victim.id && dataDirectory !== '');
@@ -132,7 +134,7 @@ export class Membership {
     this.grow(forMs);
   }
 
-  /** From now on machines that are no members any more go at once. */
+  /** From now on, removed members are shut down at once. */
   settle(): void {
     this.#settling = true;
     this.#changed();
@@ -199,7 +201,7 @@ export class Membership {
     if (!this.#settling) return;
     for (const node of this.#nodes) {
       if (node.retired || !node.mayLeave || this.#oracle.configurations.has(node.id)) continue;
-      // Not from inside an apply: the machine may be the one that tells.
+      // Deferred, because this node may be in the middle of applying the change.
       this.#world.after(1, undefined, 'operator', () => node.retire());
     }
   }
@@ -210,7 +212,7 @@ export class Membership {
     });
   }
 
-  /** Through any member that runs, but not through the one that leaves. */
+  /** Submits through any running member that is not leaving. */
   #ask(except: SimNode | undefined, command: Uint8Array, done: (member: number) => void): void {
     const node = this.#anyMember(except);
     if (node?.replica === undefined) return;

@@ -13,24 +13,24 @@ import { strikeMembership } from './membership-faults.ts';
 import { strikeNetwork } from './network-faults.ts';
 import { strikeProcess } from './process-faults.ts';
 
-/** What the faults of all kinds work with. */
+/** The cluster and the helpers that faults act on. */
 export interface Battlefield {
   readonly world: World;
   readonly wires: Wires;
   readonly nodes: readonly SimNode[];
   readonly membership: Membership;
   readonly atlas: Atlas;
-  /** Runs it then, unless all faults are over. */
+  /** Calls `run` after `ms`, unless the fault phase has ended. */
   later(ms: number, run: () => void): void;
-  /** Runs it at once when the next member reaches that coverage mark, unless faults are over. */
+  /** Calls `run` when a member next reaches that coverage probe during the fault phase. */
   atMark(mark: string, run: (node: SimNode) => void): void;
-  /** The process ends now and a new one starts after that time. */
+  /** Crashes the node now and restarts it after `forMs`. */
   down(node: SimNode, power: boolean, forMs: number): void;
-  /** Starts what is down; what stopped itself is killed first. */
+  /** Starts the node if it is down. A member that stopped itself is killed first. */
   revive(node: SimNode): void;
 }
 
-/** A fault about to strike: its script, its victim and its own random numbers. */
+/** A fault with its victim and its own random stream. */
 export interface Strike {
   readonly fault: Fault;
   readonly node: SimNode;
@@ -45,7 +45,7 @@ export interface NemesisOptions {
   readonly settings: Settings;
 }
 
-/** Carries the script out. */
+/** Executes the fault script. */
 export class Nemesis implements Battlefield {
   readonly world: World;
   readonly wires: Wires;
@@ -53,7 +53,7 @@ export class Nemesis implements Battlefield {
   readonly membership: Membership;
   readonly atlas: Atlas;
   readonly #founders: number;
-  /** Faults that wait for a mark. */
+  /** Faults that wait for a coverage probe. */
   #waiting: Fault[] = [];
   readonly #atMark = new Map<string, (node: SimNode) => void>();
   #over = false;
@@ -78,7 +78,7 @@ export class Nemesis implements Battlefield {
     }
   }
 
-  /** Production code of a node reached a rare place: what waited for it strikes there and then. */
+  /** A node reached a coverage probe. Triggers the faults that wait for it. */
   reached(node: SimNode, mark: string): void {
     if (this.#over) return;
     const run = this.#atMark.get(mark);
@@ -87,15 +87,15 @@ export class Nemesis implements Battlefield {
     const at = this.#waiting.findIndex((fault) => fault.mark === mark);
     if (at < 0) return;
     const [fault] = this.#waiting.splice(at, 1);
-    // Half of them a moment later: by then some of the others know what the mark stands for.
+    // Delay half of the faults, so that some other members have learned of the event.
     const delayMs = 100 * Math.max(0, 2 * fault!.amount - 1) ** 3;
-    // Not from inside production code, except for an end that production code does not survive.
+    // Only a crash may happen inside production code. Other faults are deferred.
     const ends = fault!.kind === 'power loss' || fault!.kind === 'kill';
     if (ends && delayMs === 0) this.#strike(fault!, node);
     else this.later(delayMs, () => this.#strike(fault!, node));
   }
 
-  /** Ends all faults that still come or last, except what lasts outside of the core. */
+  /** Cancels all future faults, and heals the members of `core` and the network between them. */
   heal(core: ReadonlySet<SimNode>): void {
     this.#over = true;
     this.membership.settle();
@@ -107,9 +107,9 @@ export class Nemesis implements Battlefield {
     this.world.resume(node.life);
     node.clock.resume();
     node.disk.heal();
-    // An error that is still armed would strike later; with the process it is forgotten.
+    // Restart the process to discard a disk error that is still armed.
     if (node.mayStop) node.crash(false);
-    // An orderly stop must come to its end by itself.
+    // An orderly stop must finish without help.
     if (node.isClosing) node.onEnd(() => node.start());
     else this.revive(node);
   }

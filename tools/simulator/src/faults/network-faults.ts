@@ -3,7 +3,7 @@ import type { SimNode } from '../node.ts';
 import { leaderOf } from './leader.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 
-/** Partitions of all shapes, resets and bad weather. False: the fault is of another kind. */
+/** Partitions, resets and a degraded network. Returns false for other kinds of fault. */
 export function strikeNetwork(field: Battlefield, { fault, node, stream }: Strike): boolean {
   const { kind, forMs, amount, other } = fault;
   const { wires } = field;
@@ -105,7 +105,6 @@ interface Pair {
 
 const oneWay = (from: MemberId, to: MemberId): Pair => ({ from, to });
 
-/** Nothing from or to that member arrives. */
 export function isolate(field: Battlefield, node: SimNode, forMs: number): void {
   const others = field.nodes.filter((each) => each !== node);
   cutFor(
@@ -115,7 +114,7 @@ export function isolate(field: Battlefield, node: SimNode, forMs: number): void 
   );
 }
 
-/** Nothing arrives at that member. */
+/** Blocks all traffic to the member. */
 export function deafen(field: Battlefield, node: SimNode, forMs: number): void {
   const others = field.nodes.filter((each) => each !== node);
   cutFor(
@@ -125,7 +124,7 @@ export function deafen(field: Battlefield, node: SimNode, forMs: number): void {
   );
 }
 
-/** What that member says is lost, until its links break and are made anew. */
+/** Blocks all traffic from the member, then resets its peer connections to drop that traffic. */
 export function silence(field: Battlefield, member: MemberId, forMs: number): void {
   const others = field.nodes.filter(({ id }) => id !== member);
   field.later(forMs, () => {
@@ -145,7 +144,7 @@ function cutFor(field: Battlefield, pairs: readonly Pair[], forMs: number): void
   });
 }
 
-/** Both directions between those of one side and all others. */
+/** All directions between the two sides of a partition. */
 function between(
   nodes: readonly SimNode[],
   isLeft: (node: SimNode, at: number) => boolean,
@@ -155,7 +154,7 @@ function between(
   return left.flatMap(({ id: a }) => right.flatMap(({ id: b }) => [oneWay(a, b), oneWay(b, a)]));
 }
 
-/** Each hears its two neighbours on a circle only. */
+/** The directions to cut so that each member of a ring reaches only its two neighbours. */
 function beyondNeighbours(circle: readonly SimNode[]): Pair[] {
   const pairs: Pair[] = [];
   for (const [i, { id: a }] of circle.entries()) {

@@ -1,7 +1,7 @@
 import { CopyWatch } from '../invariants/older-copies.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 
-/** Time for which the copy runs, at most. */
+/** The longest time for which the copy runs. */
 const COPY_RUNS_MS = 1200;
 
 /**

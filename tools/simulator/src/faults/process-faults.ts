@@ -1,7 +1,7 @@
 import type { SimNode } from '../node.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 
-/** Ends, starts and stalls of processes and machines. False: the fault is of another kind. */
+/** Crashes, restarts and pauses. Returns false for other kinds of fault. */
 export function strikeProcess(field: Battlefield, { fault, node, stream }: Strike): boolean {
   const { kind, forMs, amount } = fault;
   switch (kind) {
@@ -38,7 +38,7 @@ export function strikeProcess(field: Battlefield, { fault, node, stream }: Strik
   }
 }
 
-/** The power fails a few disk calls from now; when nothing is called, soon. */
+/** Cuts the power after `calls` disk calls, or after two seconds at the latest. */
 function armed(field: Battlefield, node: SimNode, calls: number, forMs: number): void {
   if (!node.life.alive) return;
   const { life } = node;
@@ -50,7 +50,7 @@ function armed(field: Battlefield, node: SimNode, calls: number, forMs: number):
   node.onEnd(() => field.later(forMs, () => field.revive(node)));
 }
 
-/** The power fails, and again while the member recovers, so many times. */
+/** Cuts the power, and then `times` more times during recovery. */
 function recovering(
   field: Battlefield,
   node: SimNode,

@@ -3,7 +3,7 @@ import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import { FAULT_KINDS, type Fault, type FaultKind, weightOf } from './fault.ts';
 
-/** Places in production code at which a fault is worth more than at any other moment. */
+/** Coverage probes at which a fault is most likely to expose a bug. */
 export const TRIGGERS = [
   'became leader',
   'lost leadership',
@@ -21,7 +21,7 @@ export const TRIGGERS = [
   'joint configuration proposed',
 ] as const;
 
-/** Kinds that strike at a mark: those whose effect depends on the very moment. */
+/** Kinds that may wait for a coverage probe, because their effect depends on exact timing. */
 const AT_MARKS: readonly FaultKind[] = [
   'power loss',
   'power loss at a disk call',
@@ -40,8 +40,8 @@ const AT_MARKS: readonly FaultKind[] = [
 const SCENARIOS: readonly FaultKind[] = ['older copy', 'leader in a minority'];
 
 /**
- * The script is drawn before the run: each kind is left out with probability one half (swarm),
- * unless the kinds are given.
+ * Draws the script before the run. Unless the kinds are given, each kind is omitted with
+ * probability one half (swarm testing).
  */
 export function drawFaults(
   world: World,
@@ -77,7 +77,7 @@ export function drawFaults(
   return faults;
 }
 
-/** Each comes up to three times. Few clusters have a minority of two, so every seed tries that. */
+/** Up to three of each. Few clusters have a minority of two, so every seed tries that scenario. */
 function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
   const stream = world.stream('scenarios');
   const kinds = SCENARIOS.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
@@ -96,8 +96,8 @@ function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: n
 }
 
 /**
- * Who is left behind in a term of its own is freed by any later election: the last fault leaves one
- * behind, and what heals must take it back.
+ * Any later election frees a member that is stuck in a higher term. So the last fault strands one,
+ * and the healed cluster must take it back.
  */
 function lastOf({ faultsMs }: Settings, id: number): Fault {
   const who = { kind: 'unheard candidate', aim: 'leader', node: 1, other: 1 } as const;

@@ -10,13 +10,13 @@ import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
 /**
- * SessionOrder, on the canonical history: once a session is attached to a newer connection nothing
- * that came over an older one applies, whichever member still held it.
+ * SessionOrder: once a session is attached to a newer connection, no command from an older
+ * connection applies, on whichever member it was pending.
  */
 export class Attachments {
   readonly #world: World;
   readonly #newest = new Map<LeaseHandle, number>();
-  /** Connections of the present entry's commands, by command. */
+  /** The connection of each command in the current entry. */
   readonly #connections = new Map<string, CommandSession>();
 
   constructor(world: World, history: History) {
@@ -35,7 +35,7 @@ export class Attachments {
         if (first === 0 || command.length === 0) continue;
         const { session, procedure } = decodeCommand(command);
         if (session === undefined) continue;
-        // One that attaches names the connection before, and makes the next.
+        // An attach command names the previous connection and creates the next.
         const epoch = session.epoch + (procedure === attachSession.id ? 1 : 0);
         const key = `${origin}/${incarnation}/${first + at}`;
         this.#connections.set(key, { lease: session.lease, epoch });

@@ -4,8 +4,8 @@ import type { SimNode } from '../node.ts';
 import type { World } from '../world.ts';
 
 /**
- * ElectionQuorum: whoever leads a term has a quorum's votes for that term on disk, its own too,
- * since a vote that is not durable could be given again (Raft §5.2).
+ * ElectionQuorum: a leader has durable votes from a quorum, its own vote included. A vote that is
+ * not durable could be cast again (Raft §5.2).
  */
 export class Ballots {
   readonly #world: World;
@@ -16,7 +16,6 @@ export class Ballots {
     this.#world = world;
   }
 
-  /** A member's hard state is durable. */
   durable(voter: MemberId, { term, vote }: HardState): void {
     if (vote === 0) return;
     const votes = this.#votes.get(term);
@@ -24,7 +23,7 @@ export class Ballots {
     else votes.set(voter, vote);
   }
 
-  /** The node has begun to lead; the configuration that it knows is the one that elected it. */
+  /** Call when the node becomes leader. Its current configuration is the one that elected it. */
   leads(node: SimNode, term: Term): void {
     const configuration = node.replica?.raft.status().configuration;
     if (configuration === undefined) return;

@@ -1,12 +1,12 @@
 import type { World } from '../world.ts';
 import type { BridgedPlaces } from './bridged-places.ts';
 
-/** A poller that was refused so lately is still a user of the lock. */
+/** A poller that was refused within this time still counts as a user of the lock. */
 const POLLING_MS = 3000;
 
 /**
- * OneHolder as the clients believe it. A client that has seen that it holds does not look again, so
- * a new bridge cannot take the lock from it, and a removed one must not give it a second holder.
+ * OneHolder from the clients' view. A client does not check again once it holds the lock. So adding
+ * a bridge cannot take the lock from it, and removing one must not create a second holder.
  */
 export class BridgedBeliefs {
   readonly #world: World;
@@ -26,7 +26,7 @@ export class BridgedBeliefs {
     this.#refusedAt.set(owner, time);
   }
 
-  /** `waiters` wait without a record. A lock that nobody held or queued for has no users. */
+  /** `waiters` have no record. A lock that nobody held or queued for has no users. */
   removed(places: BridgedPlaces, waiters: readonly string[], wasUsed: boolean, time: number): void {
     const pollers = [...this.#refusedAt].filter(([, at]) => time - at < POLLING_MS);
     const users = [...places.claimants(), ...waiters, ...pollers.map(([owner]) => owner)];

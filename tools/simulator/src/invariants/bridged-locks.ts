@@ -55,7 +55,6 @@ export class BridgedLock {
     return this.#queue.map(({ label }) => label);
   }
 
-  /** `bridge-turn-ms` has been set. */
   turnsLast(ms: number): void {
     this.#turns.turnMs = ms;
   }
@@ -71,7 +70,7 @@ export class BridgedLock {
     this.#fail('OneHolder', `${id} holds under ${token}; the history has ${granted ?? 'no grant'}`);
   }
 
-  /** PollersGetTurns: an attempt that was refused leaves a turn in the queue. */
+  /** PollersGetTurns: a refused attempt leaves a turn in the queue. */
   refused(owner: string, sentUs: number): void {
     if (!this.isBoundSince(sentUs) || this.#turns.hadOneSince(sentUs)) return;
     this.#fail('PollersGetTurns', `${owner} was refused, and no turn was queued`);
@@ -158,7 +157,7 @@ export function checkBridgedWaiters(world: World, who: string, machine: StateMac
       const ticket = Number(key.split('/bridge-')[1] ?? createRevision);
       return shown.push({ ticket, label: toByteString(valueBytes(value)) }) > 0;
     });
-    // The head never waits.
+    // The head of the queue is not a waiter.
     const waiting = shown.sort((a, b) => a.ticket - b.ticket).slice(1);
     const mirrors = waiting.filter(({ label }) => label.startsWith('redis ') && label !== TURN);
     const waiters = machine.waiterCount(REDIS, name) + machine.waiterCount(REDIS, secondKey(name));

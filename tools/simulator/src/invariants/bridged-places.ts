@@ -7,20 +7,20 @@ import { REDIS } from './registers.ts';
 
 export const BRIDGED_PREFIX = 'bridged:';
 
-/** The bridged locks of the workload, each with the name of its binding. */
+/** The workload's bridged locks, each with the name of its bridge. */
 export const BRIDGED_LOCKS = [
   { name: `${BRIDGED_PREFIX}a`, binding: `${BRIDGED_PREFIX}a` },
   { name: `${BRIDGED_PREFIX}w1`, binding: `${BRIDGED_PREFIX}w*` },
 ] as const;
 
-/** The second Redis key of a lock, or the second Redis place of a binding. */
+/** The second Redis key of a lock, or the second Redis place of a bridge. */
 export const secondKey = (name: string): string =>
   name.replace(BRIDGED_PREFIX, `${BRIDGED_PREFIX}second-`);
 
-/** In the names of the records of clients that ignore the queue. */
+/** Appears in the record names of clients that ignore the queue. */
 export const STRANGER = 'stranger';
 
-/** What the mirrors of a turn contain. */
+/** The value of a turn's mirrors. */
 export const TURN = 'redis turn';
 
 export const isEtcdMirror = (key: string): boolean => key.includes('/bridge-');
@@ -59,7 +59,7 @@ function nodeText({ value }: LiveRecord): string {
   return (node.kind === 'node' && node.data) || '';
 }
 
-/** Undefined if the key is free, and empty if the lock is closed. */
+/** Undefined if the key is free, and empty during a lock-delay. */
 function redisOwner(record: LiveRecord | undefined): string | undefined {
   const value = record?.value as RedisValue | undefined;
   return value?.kind === 'string' ? value.text : value?.elements?.[0]?.name;
@@ -101,7 +101,7 @@ export class BridgedPlaces {
     return true;
   }
 
-  /** Whether any of the Redis keys is. */
+  /** True if any of the Redis keys is free. */
   get isRedisFree(): boolean {
     return this.#redis.size < this.#redisKeys.length;
   }
@@ -117,12 +117,11 @@ export class BridgedPlaces {
     });
   }
 
-  /** The clients that hold as soon as they have a record. */
+  /** The clients that ignore the queue: they hold the lock as soon as they have a record. */
   strangers(): string[] {
     return [...this.#strangers.keys()];
   }
 
-  /** All clients that have a record. */
   claimants(): string[] {
     return [
       ...[...this.#keys.keys()].filter((key) => !isEtcdMirror(key)),
@@ -163,7 +162,7 @@ export class BridgedPlaces {
     return [...keys, ...children, ...inRedis];
   }
 
-  /** How the places disagree about the contenders, if they do. */
+  /** Describes how the places disagree about the contenders. Undefined if they agree. */
   mismatch(): string | undefined {
     const queue = this.queue();
     const labels = queue.map(({ label }) => label).join();
@@ -173,7 +172,7 @@ export class BridgedPlaces {
     if (shown !== labels) return `etcd shows [${labels}], ZooKeeper shows [${shown}]`;
     const nodes = children.filter(([child]) => !isZooKeeperMirror(child));
     const own = nodes.map(([child, { createRevision }]) => `${numberOf(child)}@${createRevision}`);
-    // The mirrors of a lost holder stay while the lock is closed.
+    // The mirrors of a lost holder stay during the lock-delay.
     const mirrored = queue.flatMap(({ label, ticket }, at) =>
       label.startsWith('zookeeper ') && (at > 0 || !this.isClosed)
         ? `${numberOf(mirrors[at]![0])}@${ticket}`
@@ -185,7 +184,7 @@ export class BridgedPlaces {
     return `the queue is [${labels}], Redis shows [${inRedis}]`;
   }
 
-  /** A Redis head has one key, and its turn leaves one or all free. The others are mirrors. */
+  /** A Redis head owns one key; a turn leaves at least one free. All other records are mirrors. */
   #showsInRedis(head: Queued | undefined): boolean {
     const records = [...this.#redis.values()];
     if (head === undefined) return records.length === 0;

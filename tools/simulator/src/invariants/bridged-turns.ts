@@ -15,7 +15,7 @@ interface Poller {
 const argvOf = (args: unknown): readonly string[] =>
   (args as { argv?: readonly string[] } | undefined)?.argv ?? [];
 
-/** The owner in an attempt of the workload that does not queue. */
+/** The owner, if `args` is an attempt to take one of `keys` without queueing. */
 export function pollerIn(args: unknown, keys: readonly string[]): string | undefined {
   const argv = argvOf(args);
   const isKey = (at: number): boolean => keys.includes(argv[at]!);
@@ -39,9 +39,9 @@ export class BridgedTurns {
   #turns: Token[] = [];
   #head: { readonly ticket: Token; readonly since: number } | undefined;
   #endedAtUs = -1;
-  /** While nobody holds the lock: the time at which its first turn has run out. */
+  /** While the lock is free: the time at which the first turn expires. */
   #dueAt: number | undefined;
-  /** No turn that begins now lasts longer. */
+  /** Upper bound on the length of a turn that begins now. */
   turnMs = TURN_MS_OPTION.default;
 
   constructor(world: World, name: string) {
@@ -58,7 +58,7 @@ export class BridgedTurns {
     return this.#turns.length > 0 || this.#endedAtUs >= atUs;
   }
 
-  /** A forced release ends the turn at the head, and its claimant loses its place. */
+  /** A forced release ends the turn at the head, and its poller loses its position. */
   forced(): void {
     if (this.#head === undefined) return;
     this.#endedAtUs = this.#world.nowUs;
@@ -89,7 +89,7 @@ export class BridgedTurns {
     }
   }
 
-  /** A turn that is not taken keeps the key free for its whole time. Only then may others end. */
+  /** An unused turn keeps the key free for its full time. No later turn may end before that. */
   follow(queue: readonly Queued[], isKeyFree: boolean, time: number): void {
     const [before, head] = [this.#turns, this.#head];
     const waiting = queue.filter(({ label }, at) => label === TURN && (at > 0 || isKeyFree));

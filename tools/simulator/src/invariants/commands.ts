@@ -19,17 +19,17 @@ interface Submission {
   settled: boolean;
 }
 
-/** Last number that took effect, per incarnation of a member. */
+/** The last sequence number applied for a member's incarnation. */
 interface OriginProgress {
   incarnation: Incarnation;
   sequence: Sequence;
 }
 
 /**
- * What clients may rely on: each command at most once and in its origin's order; what was
- * acknowledged is in the history, and behind everything acknowledged before it was submitted
- * (linearizability of writes); what was refused for certain never applies; a barrier sees all
- * that was acknowledged before; every waiter is called once.
+ * Checks the guarantees for commands. Each applies at most once, in its origin's order. An
+ * acknowledged command is in the history, after everything acknowledged before its submission. A
+ * definitely refused command never applies. A read index covers everything acknowledged before it.
+ * Every waiter is called once.
  */
 export class Commands {
   readonly #world: World;
@@ -37,13 +37,12 @@ export class Commands {
   readonly #stream: Stream;
   readonly #history: History;
   readonly #progress = new Map<MemberId, OriginProgress>();
-  /** Commands whose clients were told that they certainly do not apply. */
+  /** Commands that were reported as definitely not applied. */
   readonly #refused = new Set<string>();
   readonly #open = new Set<Submission>();
   readonly #openBarriers = new Map<() => boolean, SimNode>();
   #ackedOrdinal = -1;
   #ackedIndex: Index = 0;
-  /** Members whose removal was asked for. */
   readonly removed = new Set<MemberId>();
   acknowledged = 0;
   refused = 0;
@@ -58,7 +57,7 @@ export class Commands {
     history.listeners.push({ result: (key, outcome, at) => this.#applied(key, outcome, at) });
   }
 
-  /** Waiters of living processes that were not called yet. */
+  /** Waiters of running processes that have not been called yet. */
   get waiting(): number {
     return this.#open.size + this.#openBarriers.size;
   }
@@ -79,7 +78,7 @@ export class Commands {
     this.#barrier(node, replica, { reached, failed });
   }
 
-  /** The replica as the doors of a member get it: all that they ask for is checked. */
+  /** Wraps the replica for a member's adapters, so that their commands and reads are checked. */
   watched(node: SimNode, replica: MemberReplica): Replica {
     return new WatchedReplica(replica, {
       reportsJoining: this.#settings.setsFirstLevel === true,
@@ -153,7 +152,7 @@ export class Commands {
     });
   }
 
-  /** The clients of a life are gone with it. */
+  /** Drops the waiters of a process that has ended. */
   ended(node: SimNode): void {
     for (const submission of this.#open) {
       if (submission.node === node) this.#open.delete(submission);
@@ -163,7 +162,7 @@ export class Commands {
     }
   }
 
-  /** Every acknowledged command stands in the history that a member with `applied` has. */
+  /** NoAckedLoss: a member at index `applied` has every acknowledged command. */
   checkKept(applied: Index): void {
     if (applied < this.#ackedIndex) {
       const what = `${this.#ackedIndex} was acknowledged, the cluster is at ${applied}`;
@@ -204,7 +203,7 @@ export class Commands {
       return;
     }
     this.refused += 1;
-    // Under the id of a lost disk the numbers begin anew; nothing of it may ever apply.
+    // A wiped member reuses sequence numbers, so its keys can match its predecessor's commands.
     if (key === '' || node.isWiped) return;
     this.#refused.add(key);
     if (this.#history.resultOf(key) !== undefined) {
@@ -225,7 +224,7 @@ export class Commands {
       incarnation === last.incarnation
         ? sequence === last.sequence + 1
         : incarnation > last.incarnation && sequence === 1;
-    // The hello of a member that was removed is answered, again and again, and changes nothing.
+    // A removed member's hello can be answered repeatedly, and changes nothing.
     const isHello = sequence === 1 && incarnation === last.incarnation;
     if (!follows && !(isHello && this.removed.has(member))) {
       const what = `${key} applies behind ${last.incarnation}/${last.sequence}`;

@@ -3,14 +3,13 @@ import type { Configuration } from '@lockstep/raft';
 import { readConfiguration } from '@lockstep/replica';
 import type { History } from './history.ts';
 
-/** The configurations of the canonical history, as they came into force. */
+/** The configurations of the canonical history, in the order in which they took effect. */
 export class Configurations {
   current: Configuration;
-  /** What was in force before: a member that has not applied the change still counts by it. */
+  /** A member that has not applied the latest change still uses this configuration. */
   previous: Configuration;
   changes = 0;
   readonly #all: { readonly index: Index; readonly configuration: Configuration }[] = [];
-  /** Called after each change. */
   changed: () => void = () => {};
 
   constructor(
@@ -39,12 +38,12 @@ export class Configurations {
     });
   }
 
-  /** The configuration in force once this index is applied, and the index that set it. */
+  /** The configuration in effect once `applied` is applied, and the index that set it. */
   at(applied: Index): { readonly index: Index; readonly configuration: Configuration } {
     return this.#all.findLast(({ index }) => index <= applied)!;
   }
 
-  /** Those in force while a member went on to apply from one index to another. */
+  /** The configurations in effect while a member applied from `from` to `to`. */
   within(from: Index, to: Index): Configuration[] {
     const since = this.#all.filter(({ index }) => index > from && index <= to);
     return [this.at(from), ...since].map(({ configuration }) => configuration);
@@ -55,13 +54,13 @@ export class Configurations {
     return [voters, votersOutgoing, learners].some((ids) => ids.includes(member));
   }
 
-  /** True when these members are a majority of the voters, as they are or as they were. */
+  /** True if `members` are a quorum of the current or the previous configuration. */
   isQuorum(members: ReadonlySet<MemberId>): boolean {
     return [this.current, this.previous].some((each) => isQuorumOf(each, members));
   }
 }
 
-/** A majority of the voters: of each half, while the configuration is a joint one. */
+/** A joint configuration needs a majority of each half. */
 export function isQuorumOf(
   { voters, votersOutgoing }: Configuration,
   members: ReadonlySet<MemberId>,

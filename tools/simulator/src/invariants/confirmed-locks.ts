@@ -5,10 +5,10 @@ import type { World } from '../world.ts';
 import type { History } from './history.ts';
 import { REDIS } from './registers.ts';
 
-/** Names of the locks that clients take with abandoned and repeated requests. */
+/** Prefix of the locks that clients take with abandoned and repeated requests. */
 export const REPEATED_PREFIX = 'repeated:';
 
-/** Tolerance for what is rounded to milliseconds on the way. */
+/** Tolerance for rounding to milliseconds. */
 const ROUNDING_US = 2000;
 
 /** A lock, or a share of one, as its holder knows it. */
@@ -20,16 +20,16 @@ export interface Holding {
 
 interface Confirmation {
   untilUs: number;
-  /** Of a SESSION lock: the id of the connection that it may end with. */
+  /** For a SESSION lock: the id of the connection whose end may release it. */
   readonly connection: number | undefined;
 }
 
 const keyOf = ({ name, owner, token }: Holding): string => `${name} of ${owner} under ${token}`;
 
 /**
- * ConfirmedStands: a lock stays with its holder for as long as the last reply promised, whatever
- * abandoned requests are applied afterwards. Only the holder's later requests shorten that, or the
- * end of the very connection that a SESSION lock was confirmed on.
+ * ConfirmedStands: a lock stays with its holder for as long as the last reply promised, even if
+ * abandoned requests apply afterwards. Only two things may shorten that time: a later request of
+ * the holder, and the end of the connection on which a SESSION lock was confirmed.
  */
 export class ConfirmedLocks {
   readonly #world: World;
@@ -65,7 +65,7 @@ export class ConfirmedLocks {
     this.#check(keyOf(holding));
   }
 
-  /** The holder asks for another time, which may be shorter; 0 when it lets go. */
+  /** The holder requests a new TTL, which may be shorter. 0 is a release. */
   asked(holding: Holding, ttlMs: number): void {
     const known = this.#confirmed.get(keyOf(holding));
     if (known === undefined) return;
@@ -87,7 +87,7 @@ export class ConfirmedLocks {
     const [known, lost] = [this.#confirmed.get(key), this.#lost.get(key)];
     if (known === undefined || lost === undefined || lost.atUs >= known.untilUs) return;
     const ended = known.connection === undefined ? undefined : this.#ended.get(known.connection);
-    // An unnamed connection can be any that ended together with the lock.
+    // If the connection's id is unknown, accept any connection that ended with the lock.
     if (Number.isNaN(known.connection) && [...this.#ended.values()].includes(lost.ordinal)) return;
     if (ended !== undefined && ended <= lost.ordinal) return;
     const earlyMs = ((known.untilUs - lost.atUs) / 1000).toFixed(1);

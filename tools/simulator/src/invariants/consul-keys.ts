@@ -28,11 +28,11 @@ export const entriesOf = ({ status, text }: ConsulAnswer): ShownEntry[] =>
 const lineOf = ({ Key, Value, Session = '', ModifyIndex }: ShownEntry): string =>
   `${Key}=${Buffer.from(Value ?? '', 'base64')} ${Session} @${ModifyIndex}`;
 
-/** Consul's keys on the canonical history, against which the replies of its port are held. */
+/** Checks the replies of Consul's KV API against the canonical history. */
 export class ConsulKeys {
   readonly #world: World;
   readonly #versions = new Map<string, Version[]>();
-  /** The revision of each value, which no two requests share. */
+  /** The revision that wrote each value. Every request writes a unique value. */
   readonly #written = new Map<string, Revision>();
   readonly #refused = new Set<string>();
   readonly #indexes = new Map<Scope, Revision>();
@@ -50,7 +50,7 @@ export class ConsulKeys {
     });
   }
 
-  /** Call it when a read is sent, and its result with the answer. Returns the entries. */
+  /** Call when a read is sent. The returned function checks the answer and returns its entries. */
   read(scope: Scope, isStale: boolean): (answer: ConsulAnswer) => ShownEntry[] {
     const known = isStale ? 0 : this.#known;
     const formerIndex = isStale ? 0 : (this.#indexes.get(scope) ?? 0);
@@ -70,7 +70,6 @@ export class ConsulKeys {
     };
   }
 
-  /** A write of this value was answered. */
   wrote(value: string, isDone: boolean): void {
     const revision = this.#written.get(value);
     if (isDone && revision === undefined) this.#world.fail('NoAckedLoss', `${value} is not there`);
@@ -87,7 +86,7 @@ export class ConsulKeys {
     this.#world.fail('WatchReliable', `${scope} changed at ${missed.revision}; ${index} waits`);
   }
 
-  /** Of each key in the scope, in key order. */
+  /** The version at `index` of each key in the scope, in key order. */
   #versionsAt(scope: Scope, index: Revision): Version[] {
     const isInScope = (key: string) =>
       scope.endsWith('/') ? key.startsWith(scope) : key === scope;

@@ -12,7 +12,7 @@ import { BRIDGED_PREFIX } from './bridged-places.ts';
 import type { History } from './history.ts';
 import { REDIS } from './registers.ts';
 
-/** A lock of its own, bridged at a Redis key of this name and at the first two of the keys. */
+/** A separate bridged lock. Its places are the Redis key of this name and `BRIDGED_KEYS`. */
 export const CONSUL_BRIDGED = `${BRIDGED_PREFIX}consul`;
 export const BRIDGED_KEYS = [`${CONSUL_BRIDGED}/.lock`, `${CONSUL_BRIDGED}/leader`] as const;
 export const CONSUL_LOCK_KEYS = [...BRIDGED_KEYS, 'job/.lock', 'leader'] as const;
@@ -28,14 +28,14 @@ export class ConsulLocks {
   isBound = false;
   readonly #world: World;
   readonly #sessions = new Map<string, Session>();
-  /** The session that each key shows, a mirror's too; and the owner of the Redis key. */
+  /** The session on each Consul key, including mirrors, and the owner of the Redis key. */
   readonly #shown = new Map<string, string>();
   /** The token of each key's latest grant, and of the bridged lock's. */
   readonly #tokens = new Map<string, Token>();
   readonly #grants = new Map<string, string>();
   /** The cluster time at which each key's lock-delay ends. */
   readonly #opensAt = new Map<string, number>();
-  /** Key and session of the clients that rely on holding. */
+  /** Key and session of each client that believes it holds a lock. */
   readonly #relying = new Set<string>();
 
   constructor(world: World, history: History) {
@@ -43,7 +43,7 @@ export class ConsulLocks {
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
   }
 
-  /** What stands at the places of the bridged lock. */
+  /** The owners and mirrors at the bridged lock's places. */
   get contenders(): string[] {
     return [...BRIDGED_KEYS, CONSUL_BRIDGED].flatMap((key) => this.#shown.get(key) || []);
   }

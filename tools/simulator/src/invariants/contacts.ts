@@ -6,52 +6,49 @@ import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import { isQuorumOf } from './configurations.ts';
 
-/** A process that stands still misses ticks: a longer gap between its events counts as this. */
+/** A paused process misses ticks, so a longer gap between its events is capped at this. */
 const AWAKE_GAP_US = 100_000;
-/** As the member's tuning has it: what a period of its own check is counted in. */
+/** The member's tick, in which the leader measures its quorum check period. */
 const TICK_MS = 50;
-/** For changes of a clock's rate and for the turn of the member in which the tick falls. */
+/** Allows for changes of clock rate, and for the iteration in which the tick runs. */
 const SLACK_MS = 30;
 
-/** One leadership, in awake time (µs) since it began. */
+/** One term of leadership. `awakeUs` is the time for which the leader has run in that term. */
 interface Reign {
   readonly replica: MemberReplica;
   readonly term: Term;
   lastUs: number;
   awakeUs: number;
-  /** When a frame of that member came last. */
+  /** When the last frame from each member arrived. */
   readonly heard: Map<MemberId, number>;
-  /** Since when no majority was heard within a period; undefined: one was. */
+  /** When the leader was first found without a majority. Undefined while it has one. */
   silentFrom: number | undefined;
-  /** When the configuration is looked at next: its status costs something. */
+  /** Time of the next check. Checks are spaced out because `status()` is expensive. */
   dueUs: number;
 }
 
 /**
- * CheckQuorum: whoever has heard no majority of the voters for two of its election timeouts
- * does not lead any more (thesis §6.2). Any frame counts as hearing, so this asks for less than
- * the leader asks of itself.
+ * CheckQuorum: a leader that has not heard from a majority for two election timeouts steps down
+ * (thesis §6.2). Any frame counts as contact, so this is weaker than the leader's own check.
  */
 export class Contacts {
   readonly #world: World;
-  /** A period of the leader's own check takes no longer, whatever its clock. */
+  /** Upper bound on the leader's quorum check period, at any clock rate. */
   readonly #periodUs: number;
   readonly #reigns = new Map<MemberId, Reign>();
 
   constructor(world: World, { electionMs, timerGranularityMs }: Settings) {
     this.#world = world;
-    // Each tick is late by the granularity of the timers at most, on the slowest clock allowed.
+    // Assume the slowest clock, with each tick late by the timer granularity.
     const tickMs = (TICK_MS + timerGranularityMs + SLACK_MS) / CLOCK_RATE_MIN;
     this.#periodUs = ((electionMs * tickMs) / TICK_MS) * 1000;
   }
 
-  /** A frame of that member came to a process. */
   heard(by: MemberId, from: MemberId): void {
     const reign = this.#reigns.get(by);
     reign?.heard.set(from, reign.awakeUs);
   }
 
-  /** An event of this member is over. */
   touched(node: SimNode, replica: MemberReplica): void {
     const { role, term } = replica.raft;
     if (role !== 'leader') {
@@ -65,7 +62,7 @@ export class Contacts {
       this.#reigns.set(node.id, { replica, term, heard: new Map(), ...fresh });
       return;
     }
-    // A process that was started during its machine's sleep runs, but gets no ticks.
+    // A process started while its machine sleeps runs, but gets no ticks.
     if (!node.clock.isAsleep) reign.awakeUs += Math.min(nowUs - reign.lastUs, AWAKE_GAP_US);
     reign.lastUs = nowUs;
     if (reign.awakeUs < reign.dueUs) return;
@@ -85,7 +82,7 @@ export class Contacts {
     }
     reign.silentFrom ??= awakeUs;
     if (awakeUs - reign.silentFrom <= periodUs) return;
-    // Its loop has ended and its connections are closed; only its files are still being closed.
+    // A stopped member has closed its connections and is only closing its files.
     if (reign.replica.status().health === 'stopped') return;
     const ms = Math.round((awakeUs - reign.silentFrom + periodUs) / 1000);
     const what = `though it has heard no majority for ${ms} ms`;

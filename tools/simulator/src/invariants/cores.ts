@@ -8,10 +8,10 @@ import type { Configurations } from './configurations.ts';
 import type { Contacts } from './contacts.ts';
 import type { Logs } from './logs.ts';
 
-/** What is looked at only now and then costs a status of the member. */
+/** Bounds are checked once per this many events, because `status()` is expensive. */
 const BOUNDS_EVERY = 64;
 
-/** A core as it stood after the last event that touched it. */
+/** A Raft core's state after the last event of its member. */
 interface Seen {
   readonly replica: MemberReplica;
   term: Term;
@@ -46,7 +46,7 @@ export class Cores {
     this.#seen.delete(node.id);
   }
 
-  /** An event of this member is over. */
+  /** Call after each event of this member. */
   touched(node: SimNode): void {
     const { replica } = node;
     if (replica === undefined || node.stopped !== undefined) return;
@@ -116,7 +116,6 @@ export class Cores {
     this.#fail('ConfigIsFunction', `member ${node.id} has ${what}`);
   }
 
-  /** What a member holds for its clients and peers stays within its limits. */
   #checkBounds(node: SimNode, replica: MemberReplica): void {
     const { pendingCommands, lastIndex, peers } = replica.status();
     if (pendingCommands > LIMITS.memberCommandsPendingMax) {
@@ -134,12 +133,12 @@ export class Cores {
 }
 
 /**
- * An image may be ahead of what damage left of the log. The core stands still until the log is
- * repaired, and only then hears of that state; so it is compared then.
+ * A checkpoint may be ahead of a damaged log. The Raft core learns of that checkpoint only after
+ * the log is repaired, so the comparison waits until then.
  */
 function isRepairing({ replica, applied }: Seen): boolean {
   const { health } = replica.status();
-  // Closed before the repair was over: no applied index was ever taken from it.
+  // The member may have closed during the repair, before any applied index was recorded.
   return health.startsWith('log is being repaired') || (health === 'stopped' && applied === 0);
 }
 

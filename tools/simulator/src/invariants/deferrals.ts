@@ -9,20 +9,23 @@ import type { World } from '../world.ts';
 import { isQuorumOf } from './configurations.ts';
 import type { History } from './history.ts';
 
-/** With a smaller cache a leader may have to read what it wants to send from its disk. */
+/** With a smaller cache, a leader may have to read entries from disk before sending them. */
 const CACHE_BYTES_MIN = 1024 * 1024;
-/** What is decided at the end of a turn, or by a timer after a pause, shows some turns later. */
+/**
+ * A decision at the end of an iteration, or by a timer after a pause, may take this many iterations
+ * to become visible.
+ */
 const TURNS_MAX = 3;
 /** After so many deferrals in a row, a follower that answers none is known to be stalled. */
 const STALLED_DEFERRALS = 5;
 
-/** One follower, as its leader has served it. Times are on the leader's clock. */
+/** What the leader has sent to one follower. Times are on the leader's clock. */
 class Follower {
   /** Newest commit index sent to it, and newest index that one of its clients waits for. */
   told: Index = 0;
   awaited: Index = 0;
   awaitedTurns = 0;
-  /** Since when it has been sent nothing although something was due. */
+  /** Set while the leader holds back something that is due to this follower. */
   held: { readonly sinceMs: number; lateTurns: number } | undefined;
   stall = { match: -1, deferrals: 0, countedMs: 0 };
 }
@@ -37,10 +40,10 @@ interface Reign {
 }
 
 /**
- * What a leader may hold back from a follower that could take it, checked after each of its turns.
- * QuorumAtOnce: new entries go to a quorum at once, and stalled followers do not count.
- * AwaitedAtOnce: a follower hears at once of a commit that one of its clients waits for.
- * DeferralEnds: everything else follows within `deferralMs`.
+ * Limits what a leader may hold back from a ready follower. Checked after each iteration.
+ * QuorumAtOnce: new entries go to a quorum at once, not counting stalled followers. AwaitedAtOnce:
+ * a follower learns at once of a commit that one of its clients waits for. DeferralEnds: everything
+ * else follows within `deferralMs`.
  */
 export class Deferrals {
   readonly #world: World;
@@ -51,7 +54,7 @@ export class Deferrals {
   constructor(world: World, history: History, settings: Settings) {
     const { deferralMs = 0 } = settings.tuning;
     this.#world = world;
-    // A timer that is set keeps its moment when the clock's rate changes.
+    // A pending timer is not rescheduled when the clock's rate changes.
     const rates = CLOCK_RATE_MAX / CLOCK_RATE_MIN;
     this.#boundMs = (deferralMs + settings.timerGranularityMs) * rates + 1;
     this.#isOn = deferralMs > 0 && settings.logCacheBytes >= CACHE_BYTES_MIN;
@@ -75,7 +78,7 @@ export class Deferrals {
     replica.subscribe({
       transaction: () => {},
       skipped: () => {},
-      // The member asks its first sink at the end of every turn.
+      // The member reads its first sink's `idle` at the end of every iteration.
       get idle() {
         turnEnded();
         return true;
@@ -170,7 +173,7 @@ export class Deferrals {
   }
 }
 
-/** Nothing is in flight to it, so no window is full. */
+/** Nothing is in flight to the peer, so its window cannot be full. */
 const isReady = ({ state, match, next }: PeerStatus): boolean =>
   state === 'replicate' && match === next - 1;
 

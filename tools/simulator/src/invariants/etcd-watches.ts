@@ -5,7 +5,7 @@ import type { History } from './history.ts';
 import { GRACE_US } from './messages.ts';
 import type { Registers, Version } from './registers.ts';
 
-/** A change as watchers must be told of it. */
+/** A change that watchers must receive. */
 interface KeyEvent {
   readonly key: string;
   readonly revision: Revision;
@@ -14,16 +14,16 @@ interface KeyEvent {
   readonly atUs: number;
 }
 
-/** What a watcher asked for, and how far its client has come, over all its streams. */
+/** A watcher's request and its progress, across all its streams. */
 export interface WatchCursor {
   readonly who: string;
   readonly from: string;
-  /** Undefined: the one key. */
+  /** Undefined when watching a single key. */
   readonly to: string | undefined;
   readonly wantsPrevious: boolean;
-  /** Place among all events of the first one that the client has not got. */
+  /** Index in `#events` of the first event that the client has not received. */
   at: number;
-  /** Where the client would go on: everything below it has been told. */
+  /** The revision at which the client would resume. It has received all earlier ones. */
   next: Revision;
 }
 
@@ -32,14 +32,14 @@ export interface ToldEvent {
   readonly key: string;
   readonly revision: Revision;
   readonly text: string | undefined;
-  /** Absent when nothing was before, or it is compacted. */
+  /** Undefined if the key did not exist, or its previous value is compacted. */
   readonly previous: string | undefined;
 }
 
 /**
- * The etcd door's watches: exactly the events of the range from the start on, in order and once,
- * a revision never split, over any number of streams; a progress mark never runs ahead; the former
- * value is the one that was there (WatchOrdered, WatchUnique, WatchReliable, WatchAtomic,
+ * An etcd watch delivers exactly the events of its range from its start revision, in order and
+ * once, across any number of streams. It never splits a revision, never reports progress early, and
+ * gives the correct previous value (WatchOrdered, WatchUnique, WatchReliable, WatchAtomic,
  * WatchResumable, WatchBookmarkable, WatchPrevKV).
  */
 export class EtcdWatches {
@@ -75,7 +75,7 @@ export class EtcdWatches {
     return { who, ...range, wantsPrevious, at: this.#placeOf(start), next: start };
   }
 
-  /** Told that what it wants is compacted: the client goes on from there. */
+  /** The watch was cancelled by compaction. The client resumes at `revision`. */
   compacted(cursor: WatchCursor, revision: Revision): void {
     if (revision <= cursor.next) {
       this.#fail('WatchResumable', cursor, `is cancelled as compacted at ${revision}`);
@@ -111,7 +111,7 @@ export class EtcdWatches {
     cursor.next = last.revision + 1;
   }
 
-  /** Told that it has everything up to a revision. */
+  /** Checks a progress notification. */
   progress(cursor: WatchCursor, revision: Revision): void {
     const due = this.#due(cursor);
     if (due !== undefined && due.revision <= revision) {
@@ -121,7 +121,7 @@ export class EtcdWatches {
     cursor.next = Math.max(cursor.next, revision + 1);
   }
 
-  /** The cluster is at rest: whoever still watches has everything. */
+  /** Call when the cluster is at rest: the watcher must have received everything. */
   settled(cursor: WatchCursor): void {
     const due = this.#due(cursor);
     if (due === undefined || this.#world.nowUs - due.atUs < GRACE_US) return;
@@ -137,7 +137,7 @@ export class EtcdWatches {
     this.#fail('WatchPrevKV', cursor, `is told of ${what}`);
   }
 
-  /** The next event that concerns a watcher; its place is moved there. */
+  /** Advances the cursor to the next event in its range, and returns that event. */
   #due(cursor: WatchCursor): KeyEvent | undefined {
     const { from, to } = cursor;
     for (; cursor.at < this.#events.length; cursor.at++) {

@@ -10,12 +10,12 @@ interface Grant {
   ttlMs: number;
 }
 
-/** Tolerance for what is rounded to milliseconds on the way. */
+/** Tolerance for rounding to milliseconds. */
 const ROUNDING_MS = 2;
 
 /**
- * LeaseNeverEarly for records with a time to live: a lock that its holder was told of stands, if
- * he does not release it, until his time is over by the slowest clock allowed.
+ * LeaseNeverEarly for records with a TTL: unless it is released, an acknowledged lock lasts for its
+ * TTL, even on the fastest allowed clock.
  */
 export class Expiries {
   readonly #world: World;
@@ -37,7 +37,7 @@ export class Expiries {
     });
   }
 
-  /** Acknowledged to the holder: it lives `ttlMs` from some moment after `sentUs`. */
+  /** The grant was acknowledged. Its TTL began at some time after `sentUs`. */
   granted(name: string, token: Token, ttlMs: number, sentUs: number): void {
     const key = `${name} ${token}`;
     const known = this.#grants.get(key);
@@ -46,7 +46,7 @@ export class Expiries {
     if (goneUs !== undefined) this.#check(key, goneUs);
   }
 
-  /** The holder gives it up: it may end at any time from now on. */
+  /** The holder is releasing the lock, so it may end at any time. */
   released(name: string, token: Token): void {
     this.#grants.delete(`${name} ${token}`);
   }

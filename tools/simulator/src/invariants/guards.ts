@@ -9,20 +9,19 @@ import { REDIS } from './registers.ts';
 import { withTreeData } from './tree-data.ts';
 
 /**
- * How the workload names what locks protect: keys that must be written only while the lock stands
- * under the writer's token, and keys that only remember the highest token.
+ * Names of the workload's guarded keys. `HELD` keys may be written only while the writer's token
+ * holds the lock. `HIGH` keys only enforce a high-water mark.
  */
 const HELD = /^(d\/guarded|guarded\/)/;
 const HIGH = /^(high\/|if\/)/;
 
 /**
- * GuardedWrite, on the canonical history: a write under a token is never applied after one with a
- * higher token; and one that is bound to the lock itself is applied only while exactly that token
- * holds it. Values of guarded keys are `token@lock key#…`.
+ * GuardedWrite: a write never applies after one with a higher token. A write that is bound to a
+ * lock applies only while its token holds that lock. Guarded values look like `token@lock key#…`.
  */
 export class Guards {
   readonly #world: World;
-  /** Tokens of all keys that could be locks, while they stand. */
+  /** The token of every existing key that could be a lock. */
   readonly #holders = new Map<string, Token>();
   readonly #highest = new Map<string, Token>();
   writes = 0;
@@ -53,7 +52,7 @@ export class Guards {
 
   #guarded(keyspace: AnyKeyspace, key: string, text: string, isHeld: boolean): void {
     const at = text.indexOf('@');
-    // The resource as it was made, before anybody wrote it under a lock.
+    // The resource's initial value has no token.
     if (at < 0) return;
     this.writes += 1;
     const token = Number(text.slice(0, at));

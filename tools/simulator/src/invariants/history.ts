@@ -8,7 +8,7 @@ import type {
 import { mixNumber, mixText } from '../seed.ts';
 import type { World } from '../world.ts';
 
-/** What the first member to apply an index made of it; all others must make the same of it. */
+/** The result of an entry on the first member that applied it. All others must match it. */
 interface CanonicalEntry {
   readonly term: Term;
   readonly time: number;
@@ -17,7 +17,7 @@ interface CanonicalEntry {
   readonly firstResult: number;
   transactions: number;
   results: number;
-  /** State hash behind it; undefined until somebody has finished it. */
+  /** The state hash after the entry. Undefined until a member has finished applying it. */
   hash: string | undefined;
 }
 
@@ -26,14 +26,14 @@ export interface CanonicalResult {
   readonly ordinal: number;
 }
 
-/** Told of each thing when it becomes part of the canonical history, once. */
+/** Called once for each item, when it becomes part of the canonical history. */
 export interface HistoryListener {
   entry?(index: Index, term: Term, entry: LogEntry): void;
   transaction?(transaction: AppliedTransaction, index: Index): void;
   result?(key: string, outcome: CommandOutcome, at: CanonicalResult): void;
 }
 
-/** Place of one machine in the history. */
+/** One state machine's position in the history. */
 export interface HistoryCursor {
   index: Index;
   transactions: number;
@@ -57,7 +57,7 @@ export class History {
     this.#world = world;
   }
 
-  /** Highest index that anybody has begun to apply: everything up to it is committed. */
+  /** The highest index that any member has begun to apply. Everything up to it is committed. */
   get lastIndex(): Index {
     return this.#last;
   }
@@ -74,12 +74,12 @@ export class History {
     return this.#entries[index]?.hash;
   }
 
-  /** Where a command's outcome stands, if it was ever applied. */
+  /** The position of a command's outcome, if the command was applied. */
   resultOf(key: string): CanonicalResult | undefined {
     return this.#byKey.get(key);
   }
 
-  /** Ordinal of the first transaction behind an index. */
+  /** Ordinal of the first transaction after `index`. */
   transactionsThrough(index: Index): number {
     return this.#entries[index + 1]?.firstTransaction ?? this.#transactions.length;
   }
@@ -180,7 +180,7 @@ export class History {
   }
 }
 
-/** Everything of a transaction that members must agree on, as a number. */
+/** Hashes everything in a transaction that members must agree on. */
 export function digestOf(transaction: AppliedTransaction): number {
   const { revision, time, wall, origin, sequence, events } = transaction;
   let digest = mixText(0x811c9dc5, `${revision} ${time} ${wall} ${origin} ${sequence}`);
@@ -226,5 +226,5 @@ function textOf(value: unknown): string {
   return JSON.stringify(value, (_key, each) => (typeof each === 'bigint' ? `${each}n` : each));
 }
 
-/** Commands that are void for these reasons ran at their place, and were undone. */
+/** Commands that are void for these reasons did run, and were rolled back. */
 export const UNDONE: readonly string[] = ['budget', 'no-space', 'bridged'];

@@ -4,9 +4,8 @@ import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
 /**
- * IncarnationAlive, on the canonical history: once a process is gone, because its member has said
- * hello again or has lost its lease, none of its commands applies, and nobody who waited there is
- * served.
+ * IncarnationAlive: an incarnation ends when its member sends a new hello or loses its lease. After
+ * that, none of its commands applies and none of its waiters is served.
  */
 export class Incarnations {
   readonly #world: World;
@@ -36,7 +35,7 @@ export class Incarnations {
   #result(key: string, outcome: CommandOutcome): void {
     if (outcome.kind !== 'done') return;
     const [member, incarnation, sequence] = key.split('/').map(Number) as [number, number, number];
-    // The hello of a member that was removed is answered again and again.
+    // Skip the hello: that of a removed member can be answered repeatedly.
     if (sequence > 1) this.#check(member, incarnation, `command ${key} applies`);
   }
 

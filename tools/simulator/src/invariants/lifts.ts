@@ -7,9 +7,9 @@ const LIFTED: readonly LeaseKind[] = [LeaseKind.Etcd, LeaseKind.ZooKeeper];
 const KINDS = [...LIFTED, LeaseKind.RedisConnection, LeaseKind.Member];
 
 /**
- * LeaseNotReset: the first entry of a term moves a deadline to two election timeouts from then at
- * most, and only after an election without orderly transfer; else leases would live for ever
- * where leaders change often.
+ * LeaseNotReset: the first entry of a term extends a deadline to at most two election timeouts from
+ * then, and not at all after a leadership transfer. Otherwise frequent leader changes would keep
+ * leases alive forever.
  */
 export class LeaseLifts {
   readonly #world: World;

@@ -4,12 +4,12 @@ import type { StateMachine } from '@lockstep/state-machine';
 import type { World } from '../world.ts';
 import { LOCK_PREFIX } from './tokens.ts';
 
-/** As many locks as the workloads use. */
+/** The names of the workload's locks. */
 const NAMES = [0, 1, 2].map((at) => toByteString(Buffer.from(`${LOCK_PREFIX}${at}`)));
 
 /**
- * LockNotIdle: whatever frees a lock hands it to the head of its queue in the same transaction, so
- * that behind no entry a lock is free while somebody waits for it.
+ * LockNotIdle: a transaction that frees a lock also grants it to the head of its queue. So after
+ * each entry, no free lock has waiters.
  */
 export function checkLockQueues(world: World, who: string, machine: StateMachine): void {
   const keyspace = redisKeyspaces[0]!;

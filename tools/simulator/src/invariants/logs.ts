@@ -9,7 +9,7 @@ import { Ballots } from './ballots.ts';
 import { type Configurations, isQuorumOf } from './configurations.ts';
 import type { History } from './history.ts';
 
-/** A log as the invariants remember it; positions beyond `last` mean nothing. */
+/** The invariants' model of a log. `terms` beyond `last` are stale. */
 class LogCopy {
   base: Index = 0;
   last: Index = 0;
@@ -44,15 +44,14 @@ class LogCopy {
 }
 
 interface NodeLog {
-  /** What raft has handed over, written or not. */
+  /** Everything that Raft has passed to the log store, durable or not. */
   written: LogCopy;
-  /** What was acknowledged as durable. */
   durable: LogCopy;
   pending: AppendTask[];
   isRotten: boolean;
-  /** What it had acknowledged when damage took some of it. */
+  /** The durable log as it was before corruption destroyed part of it. */
   lost: LogCopy | undefined;
-  /** Term in which it leads. */
+  /** The term in which the member leads, if it does. */
   leading: Term | undefined;
   /** Configuration entries of `written`, oldest first. */
   changes: Index[];
@@ -71,12 +70,12 @@ export class Logs {
   readonly #logs = new Map<MemberId, NodeLog>();
   /** Digest of the log up to (index, term); equal for equal pairs on all members. */
   readonly #chains = new Map<string, number>();
-  /** When (index, term) was first seen, and so certainly proposed. */
+  /** When (index, term) was first seen. It was proposed no later than that. */
   readonly #seenUs = new Map<string, number>();
   readonly #leaders = new Map<Term, MemberId>();
   readonly #ballots: Ballots;
   readonly #rateMax: number;
-  /** Least of stamp/rate − proposal time over the canonical entries so far. */
+  /** The minimum of entry time / rate − proposal time over the canonical entries so far. */
   #timeFloorMs = Number.POSITIVE_INFINITY;
 
   constructor(world: World, history: History, configurations: Configurations, rateMax: number) {
@@ -91,7 +90,7 @@ export class Logs {
     });
   }
 
-  /** Highest terms seen leading, for the trace. */
+  /** The number of terms that had a leader. */
   get elections(): number {
     return this.#leaders.size;
   }
@@ -107,7 +106,6 @@ export class Logs {
       });
   }
 
-  /** The node has begun to lead. */
   leads(node: SimNode, term: Term): void {
     const former = this.#leaders.get(term);
     if (former !== undefined && former !== node.id) {
@@ -130,9 +128,9 @@ export class Logs {
   }
 
   /**
-   * CommitOwnTerm: a leader counts replicas of its own term's entries only (Raft §5.4.2).
-   * DurableQuorum: they are durable on a quorum of a configuration that was in force while it went
-   * on to apply from the first to the second of `applied`.
+   * CommitOwnTerm: a leader counts replicas only for entries of its own term (Raft §5.4.2).
+   * DurableQuorum: the entry is durable on a quorum of some configuration that was in effect
+   * between the two indexes of `applied`.
    */
   commits(node: SimNode, index: Index, applied: readonly [Index, Index]): void {
     const { written, leading } = this.#of(node.id);
@@ -149,7 +147,7 @@ export class Logs {
     this.#fail('DurableQuorum', `leader ${node.id} commits ${what}`);
   }
 
-  /** What rotted was durable once; such a member does not vote until it has caught up. */
+  /** A corrupted log still counts, because its member does not vote until it has caught up. */
   #holders(index: Index, term: Term): Set<MemberId> {
     const holders = new Set<MemberId>();
     for (const [id, { durable, isRotten }] of this.#logs) {
@@ -159,8 +157,8 @@ export class Logs {
   }
 
   /**
-   * DamagedAbstains: a member that damage took committed entries from, which it had acknowledged,
-   * gives nobody its full vote until it has them again.
+   * DamagedAbstains: a member that lost acknowledged, committed entries to corruption casts no
+   * unconditional vote until it has them again.
    */
   sends(from: MemberId, frame: Uint8Array): void {
     const log = this.#logs.get(from);
@@ -182,18 +180,17 @@ export class Logs {
     return false;
   }
 
-  /** The node leads no more. */
   follows(node: SimNode): void {
     this.#of(node.id).leading = undefined;
   }
 
-  /** Its disk is gone. What it held counts as held: others may have gone by its word. */
+  /** A wiped member still counts as holding its entries: commits may have relied on its acks. */
   wiped(node: SimNode): void {
     this.#of(node.id).lost = undefined;
     this.#restart(node, new LogCopy(), true, []);
   }
 
-  /** The node applies an entry: only what its own disk holds. */
+  /** A member may apply only entries that are durable on its own disk. */
   applies(node: SimNode, index: Index, term: Term): void {
     const { durable } = this.#of(node.id);
     if (durable.holds(index, term)) return;
@@ -259,7 +256,7 @@ export class Logs {
       const what = `from ${first.index}, it ended at ${written.last}`;
       this.#fail('LeaderAppendOnly', `leader ${node.id} writes its log anew ${what}`);
     }
-    // Raft §5.3: an old message that repeats what is there must not cut off what is behind it.
+    // Raft §5.3: a stale message that repeats existing entries must not truncate later ones.
     const isKnown = first !== undefined && first.index <= written.last;
     if (snapshot === undefined && isKnown && written.terms[first.index] === first.term) {
       const what = `${first.index} of term ${first.term} again, its log ended at ${written.last}`;
@@ -319,7 +316,7 @@ export class Logs {
       this.#fail('DurableLog', `member ${node.id} restarts with another log: ${first}`);
       return;
     }
-    // A tear is none: what a power loss leaves half written was promised to nobody.
+    // A torn write is not damage, because it was never acknowledged.
     if (state.health === 'damaged' && !node.damaged && node.disk.misreads === 0) {
       this.#fail('DurableLog', `member ${node.id} calls its log damaged, which nothing damaged`);
     }
@@ -338,7 +335,9 @@ export class Logs {
     this.#restart(node, found, known.isRotten, known.changes);
   }
 
-  /** Bit rot took what was durable: the log goes on from what is left, if it says so itself. */
+  /**
+   * Corruption destroyed durable entries. The log must report that, and continues with the rest.
+   */
   #rotted(node: SimNode, log: LogStore, state: LogState): void {
     if (state.health !== 'damaged') {
       this.#fail('DurableLog', `member ${node.id} has a rotten log and calls it ${state.health}`);

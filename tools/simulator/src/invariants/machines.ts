@@ -15,7 +15,7 @@ import { ReloadedTwin, recorder } from './reload.ts';
 import type { Streams } from './streams.ts';
 
 const TWIN_SHARE = 0.01;
-/** A twin costs a load of the image: so many records per entry, on average, at most. */
+/** Limits the cost of reload checks to this many loaded records per entry, on average. */
 const TWIN_RECORDS = 5;
 
 export interface MachineWatchOptions {
@@ -27,7 +27,7 @@ export interface MachineWatchOptions {
   readonly stream: Stream;
 }
 
-/** Follows one state machine: what it applies goes to the history, its image to twins. */
+/** Feeds what a state machine applies to the history, and sometimes checks a reloaded copy. */
 export class MachineWatch {
   readonly image = new Map<ByteString, Uint8Array>();
   readonly #options: MachineWatchOptions;
@@ -41,7 +41,7 @@ export class MachineWatch {
     this.#life = life;
   }
 
-  /** The image as the machine sees it, noted on its way. */
+  /** Keeps a copy of the checkpoint as the machine writes it. */
   sink(image: ImageSink): ImageSink {
     return {
       set: (prefix, key, value) => {
@@ -63,7 +63,7 @@ export class MachineWatch {
     const cursor: HistoryCursor = { index: machine.appliedIndex, transactions: 0, results: 0 };
     let applying: LogEntry | undefined;
     let said: string[] = [];
-    // What a fresh machine put into its image makes way for what is loaded.
+    // Loading replaces the records that a fresh machine wrote to its checkpoint.
     let loading = false;
     machine.load = (key, value) => {
       if (!loading) this.image.clear();

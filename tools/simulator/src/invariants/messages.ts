@@ -2,28 +2,27 @@ import { REDIS_DOOR, type RedisDoorEvent } from '@lockstep/adapter-redis';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
-/** What was said less long ago may still be on its way to a client that reads slowly. */
+/** A message younger than this may still be in flight to a slow reader. */
 export const GRACE_US = 3_500_000;
 
-/** One subscription of one connection to one channel. */
 export interface Subscription {
   readonly who: string;
   readonly channel: string;
-  /** Messages that there were when the client learned that it is subscribed. */
+  /** The channel's message count when the subscription was confirmed. */
   confirmedAt: number | undefined;
-  /** Places in the history at which the newest message received may stand; equal texts repeat. */
+  /** Possible positions of the last received message. Equal texts make it ambiguous. */
   places: readonly number[] | undefined;
 }
 
 /**
- * The Redis door's part of WatchOrdered, WatchUnique and WatchReliable: what a subscriber gets is
- * an unbroken stretch of the channel's messages in the order of the log, which begins no later
- * than with the first message after its subscription was confirmed; it ends with the connection.
+ * WatchOrdered, WatchUnique and WatchReliable for Redis. A subscriber receives a gapless run of the
+ * channel's messages in log order, until its connection ends. The run starts no later than the
+ * first message after the subscription was confirmed.
  */
 export class Messages {
   readonly #world: World;
   readonly #channels = new Map<string, string[]>();
-  /** When the newest message of a channel was said. */
+  /** When each channel's newest message was published. */
   readonly #saidUs = new Map<string, number>();
   received = 0;
 
@@ -69,7 +68,7 @@ export class Messages {
     this.#fail(subscription, `gets ${text}, due was ${expected ?? 'nothing'}`);
   }
 
-  /** The cluster is at rest: whoever is still connected has everything. */
+  /** Call when the cluster is at rest: a connected subscriber must have received everything. */
   settled({ who, channel, confirmedAt, places }: Subscription): void {
     const said = this.#on(channel).length;
     if (confirmedAt === undefined || confirmedAt === said) return;

@@ -8,15 +8,14 @@ import type { SimNode } from '../node.ts';
 import type { Observer } from '../observer.ts';
 import type { Life, World } from '../world.ts';
 
-/** A member handles a frame in its next turn. */
+/** Time for a member to handle a frame, which it does in its next iteration. */
 const STOP_US = 100_000;
 
 /**
- * OlderCopyStops: a member on an older copy of its directory stops at the first frame of a peer
- * that knows better, and gives that peer no vote or acknowledgement.
- *
- * No protocol can protect a peer that does not know better. So nothing that the copy sends is
- * delivered, and all other invariants hold as if the member were down.
+ * OlderCopyStops: a member on an older copy of its directory stops at the first frame from a peer
+ * that has seen newer state of it. It gives that peer no vote or acknowledgement. No protocol can
+ * protect the other peers, so the copy's frames are never delivered. All other invariants then hold
+ * as if the member were down.
  */
 export class CopyWatch implements Observer {
   readonly #world: World;
@@ -25,7 +24,7 @@ export class CopyWatch implements Observer {
   readonly #member: MemberId;
   /** Newest position of the member that reached each process since the copy was made. */
   readonly #positions = new Map<Life, Position>();
-  /** Processes that know better, and what they know. */
+  /** Processes that have seen state which the copy lacks, with a description of that state. */
   readonly #witnesses = new Map<Life, string>();
   #copy: SimNode | undefined;
   #isLogDamaged = false;
@@ -115,7 +114,7 @@ export class CopyWatch implements Observer {
     }
   }
 
-  /** Undefined when that peer does not know better, or its first frame may not have come first. */
+  /** Undefined if the peer has seen no newer state, or if stray frames may have hidden it. */
   #evidenceOf(peer: MemberId): string | undefined {
     if (this.#wires.strayFrames !== this.#strayFrames) return undefined;
     const node = this.#nodes.find(({ id }) => id === peer);

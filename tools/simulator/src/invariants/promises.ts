@@ -10,7 +10,7 @@ import { Registers } from './registers.ts';
 import { Sessions } from './sessions.ts';
 import { TreeViews } from './tree-views.ts';
 
-/** What the doors promise to their clients, held against the canonical history. */
+/** Checks the adapters' guarantees to their clients against the canonical history. */
 export class Promises {
   readonly registers: Registers;
   readonly realTime: RealTime;

@@ -3,7 +3,7 @@ import type { AnyKeyspace } from '@lockstep/state-machine';
 import type { World } from '../world.ts';
 import type { Registers, Version } from './registers.ts';
 
-/** What one client knows: the newest transaction that its replies have shown it, in their order. */
+/** One client, and the newest transaction that its replies have shown. */
 export interface Witness {
   readonly name: string;
   seen: number;
@@ -18,16 +18,16 @@ interface Bound {
   readonly count: number;
 }
 
-/** A request on its way. */
+/** A request in flight. */
 export interface Invocation {
   /** Newest transaction that any client had been shown when it was sent. */
   readonly floor: number;
 }
 
 /**
- * Linearizability as clients of all doors see it, with the canonical history as the witness: what
- * is acknowledged is in it, at one place, behind everything that anybody was shown before the
- * request was sent; a read shows what stood there between its sending and its reply.
+ * Checks linearizability across all protocols against the canonical history. An acknowledged write
+ * is in the history, after everything that any client had seen when it was sent. A read returns a
+ * value that was current between its request and its reply.
  */
 export class RealTime {
   readonly #world: World;
@@ -46,7 +46,7 @@ export class RealTime {
     return { floor: this.#floor };
   }
 
-  /** A write of a value that nobody else writes was acknowledged. Returns its place. */
+  /** Checks an acknowledged write of a unique value, and returns its version. */
   wrote(
     witness: Witness,
     keyspace: AnyKeyspace,
@@ -76,7 +76,7 @@ export class RealTime {
     return found;
   }
 
-  /** A linearizable read returned `text`; undefined: absent. */
+  /** Checks a linearizable read. `text` is undefined for an absent key. */
   read(
     witness: Witness,
     keyspace: AnyKeyspace,
@@ -91,7 +91,7 @@ export class RealTime {
     let found: number | undefined;
     for (let at = versions.length - 1; at >= 0 && end > least; at--) {
       const version = versions[at]!;
-      // What one transaction puts and replaces nobody sees. Absence may repeat: the oldest counts.
+      // Skip values replaced within one transaction. Absence can repeat: take the oldest match.
       if (version.text === text && end > version.ordinal) found = version.ordinal;
       end = version.ordinal;
     }
@@ -107,15 +107,12 @@ export class RealTime {
     this.#fail('LinearizableRead', `${witness.name}: ${what}`);
   }
 
-  /**
-   * The session that sent this write attached again since: if it has not taken effect by now it
-   * must never do so.
-   */
+  /** The write's session has reattached. If the write has not applied yet, it never may. */
   notAfter(witness: Witness, keyspace: AnyKeyspace, key: ByteString, text: string): void {
     this.#bounds.push({ witness, keyspace, key, text, count: this.#registers.count });
   }
 
-  /** The cluster is at rest: did anything apply that was too late? */
+  /** Call when the cluster is at rest. Checks that no write applied after its `notAfter`. */
   settled(): void {
     for (const { witness, keyspace, key, text, count } of this.#bounds) {
       const found = this.#registers.of(keyspace, key).find((version) => version.text === text);

@@ -6,7 +6,7 @@ import type { AnyKeyspace, ChangeEvent } from '@lockstep/state-machine';
 import type { History } from './history.ts';
 import { withTreeData } from './tree-data.ts';
 
-/** What a key held from one transaction of the canonical history to the next that changed it. */
+/** A key's value from one transaction until the next that changes the key. */
 export interface Version {
   /** Ordinal of the transaction. */
   readonly ordinal: number;
@@ -17,7 +17,7 @@ export interface Version {
   readonly text: string | undefined;
 }
 
-/** Database 0, which the clients of the Redis door use. */
+/** Database 0, which the Redis clients use. */
 export const REDIS: AnyKeyspace = redisKeyspaces[0]!;
 const TEXTS = new Map<AnyKeyspace, (value: unknown) => string>([
   [ETCD, (value) => toByteString(valueBytes(value as EtcdValue))],
@@ -30,7 +30,7 @@ function treeText(value: TreeValue): string {
   return value.bytes === null ? '' : toByteString(value.bytes);
 }
 
-/** All versions of the keys that clients of the doors see: what their reads are held against. */
+/** All versions of the keys that clients see, for checking their reads. */
 export class Registers {
   readonly tree: AnyKeyspace = ZOOKEEPER_KEYSPACE;
   readonly #tables = new Map<AnyKeyspace, Map<ByteString, Version[]>>();
@@ -54,17 +54,16 @@ export class Registers {
     });
   }
 
-  /** Transactions so far. */
   get count(): number {
     return this.#history.transactionCount;
   }
 
-  /** Highest revision through a transaction; of the fresh store for ordinal -1. */
+  /** The highest revision up to a transaction. Ordinal -1 is the empty store. */
   revisionThrough(ordinal: number): Revision {
     return this.#revisions[ordinal] ?? 1;
   }
 
-  /** Ordinal of the last transaction of which a reader at that revision knows for certain. */
+  /** Ordinal of the last transaction that a read at `revision` is certain to reflect. */
   ordinalOf(revision: Revision): number {
     let [low, high] = [0, this.#revisions.length];
     while (low < high) {
@@ -83,7 +82,7 @@ export class Registers {
     return [...(this.#tables.get(keyspace)?.keys() ?? [])].sort();
   }
 
-  /** What a key held at a revision; undefined when it was never there by then. */
+  /** Undefined if the key had never existed by that revision. */
   at(keyspace: AnyKeyspace, key: ByteString, revision: Revision): Version | undefined {
     const versions = this.of(keyspace, key);
     let [low, high] = [0, versions.length];
@@ -101,7 +100,7 @@ export class Registers {
     const text = record === undefined ? undefined : TEXTS.get(keyspace)!(record.value);
     const versions = table.get(key) ?? [];
     table.set(key, versions);
-    // A new deadline is no new value.
+    // A change of the deadline alone is not a new version.
     if (keyspace === REDIS && versions.at(-1)?.text === text) return;
     const ordinal = this.#revisions.length - 1;
     const createRevision = record?.createRevision ?? 0;

@@ -5,12 +5,11 @@ import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import { digestOf } from './history.ts';
 
-/** Entries that a reloaded machine must treat as the original does. */
 const ENTRIES_COMPARED = 15;
 
 /**
- * ReloadEquality: a machine loaded from what the original has put into its image has the same
- * state hash, and gives the same transactions, outcomes and hashes for what follows.
+ * ReloadEquality: a machine loaded from the original's checkpoint has the same state hash, and
+ * produces the same transactions, outcomes and hashes for the following entries.
  */
 export class ReloadedTwin {
   readonly #world: World;
@@ -41,19 +40,18 @@ export class ReloadedTwin {
     this.#compareHash(original);
   }
 
-  /** False when it has compared enough. */
   get active(): boolean {
     return this.#left > 0;
   }
 
-  /** The original has applied an entry and said this. */
+  /** Applies the entry and compares the output with the original's, `said`. */
   follow(original: StateMachine, entry: LogEntry, said: readonly string[]): void {
     this.#left -= 1;
     this.#said = [];
     const twin = this.#twin;
     twin.begin(original.appliedIndex, original.appliedTerm, entry, recorder(this.#said));
     while (twin.next()) {
-      // One transaction after another, as the original did.
+      // Each call applies one transaction.
     }
     if (this.#said.join('\n') !== said.join('\n')) {
       const at = this.#said.findIndex((line, i) => line !== said[i]);

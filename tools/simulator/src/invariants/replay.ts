@@ -28,7 +28,7 @@ export class ReplayedLog {
     for (const { index, term, entry } of this.#entries) {
       machine.begin(index, term, entry, SILENT);
       while (machine.next()) {
-        // One transaction after another.
+        // Each call applies one transaction.
       }
       const [mine, theirs] = [machine.stateHash(), this.#history.hashAt(index)];
       if (mine === theirs) continue;

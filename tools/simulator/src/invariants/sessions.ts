@@ -5,15 +5,14 @@ import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
 /**
- * SessionAtomic, on the canonical history: an ephemeral node is created by a session that lives,
- * and ends with it: in the transaction that ends a session all its nodes go, at one revision, and
- * none is left. What hangs on an etcd lease goes with it in the same way.
+ * SessionAtomic: only a live session creates ephemeral nodes. The transaction that ends a session
+ * deletes all its nodes at one revision. The same holds for the keys of an etcd lease.
  */
 export class Sessions {
   readonly #world: World;
   /** Ephemeral nodes by the id of their session. */
   readonly #nodes = new Map<bigint, Set<string>>();
-  /** Keys by the handle of the lease they hang on. */
+  /** Keys by the handle of their lease. */
   readonly #leased = new Map<number, Set<string>>();
   readonly #ended = new Map<string, Revision>();
   ends = 0;
@@ -23,7 +22,6 @@ export class Sessions {
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
   }
 
-  /** True once the history holds the end of that lease or session. */
   hasEnded(kind: LeaseKind, id: bigint): boolean {
     return this.#ended.has(`${kind}:${id}`);
   }

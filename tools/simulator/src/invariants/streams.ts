@@ -4,7 +4,7 @@ import type { SimNode } from '../node.ts';
 import type { World } from '../world.ts';
 import { digestOf, type History } from './history.ts';
 
-/** What a member's machine said last, and what its subscribers must have seen. */
+/** The last transaction that a member's machine reported, and its subscribers' position. */
 export interface StreamCursor {
   /** Ordinal of the next transaction that subscribers must see. */
   next: number;
@@ -13,9 +13,9 @@ export interface StreamCursor {
 }
 
 /**
- * WatchOrdered, WatchUnique and WatchReliable: the subscribers of a member see every transaction
- * of the history, in order, once, from the index at which it opened; only after `skipped` may
- * there be a gap, which ends at the state that was installed.
+ * WatchOrdered, WatchUnique and WatchReliable: a member's subscribers see every transaction from
+ * the index at which it opened, once and in order. A gap is allowed only after `skipped`, and ends
+ * at the installed snapshot.
  */
 export class Streams {
   readonly #world: World;
@@ -52,7 +52,7 @@ export class Streams {
     this.#cursors.delete(node);
   }
 
-  /** The machine reports this transaction; the subscribers hear of it at once. */
+  /** Call just before the transaction is passed to the subscribers. */
   said(node: SimNode, transaction: AppliedTransaction, ordinal: number): void {
     const cursor = this.#cursors.get(node);
     if (cursor === undefined) return;
@@ -60,7 +60,7 @@ export class Streams {
     cursor.lastOrdinal = ordinal;
   }
 
-  /** The transaction was reported: by now the subscribers must have seen it. */
+  /** Call just after the transaction was passed to the subscribers. */
   checkSeen(node: SimNode, ordinal: number): void {
     const cursor = this.#cursors.get(node);
     if (cursor === undefined || cursor.next > ordinal) return;

@@ -5,13 +5,12 @@ import type { World } from '../world.ts';
 import { BRIDGED_PREFIX } from './bridged-places.ts';
 import type { History } from './history.ts';
 
-/** Names under which the workload takes locks; nothing else writes such keys. */
+/** Prefix of the workload's locks. Nothing else writes such keys. */
 export const LOCK_PREFIX = 'lock:';
 
 /**
- * RevisionMonotone, FencingMonotone, OneHolder and LeaseNeverEarly, on the canonical history:
- * tokens are revisions and only grow; a lock changes its owner only by being freed first; a lease
- * ends by expiry no earlier than its holder may count on.
+ * RevisionMonotone, FencingMonotone, OneHolder and LeaseNeverEarly. Tokens are revisions and only
+ * increase. A lock is freed before its owner changes. A lease never expires earlier than promised.
  */
 export class Tokens {
   readonly #world: World;
@@ -30,7 +29,7 @@ export class Tokens {
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
   }
 
-  /** A client was told that it holds a lock under a token. */
+  /** Checks a grant that a client received against the history. */
   told(name: string, owner: string, token: Token): void {
     const granted = this.#grants.get(`${name} ${token}`);
     if (granted !== owner) {
@@ -78,7 +77,7 @@ export class Tokens {
     }
   }
 
-  /** A request that takes over its owner's place in a queue takes over its id too. */
+  /** A request that takes over its owner's queue position also takes over the waiter's id. */
   #waiter({ id: place, origin, incarnation, request }: Waiter): void {
     const id = `${place} of ${origin}/${incarnation}/${request}`;
     if (this.#waitersDone.has(id)) this.#world.fail('WaiterOnce', `waiter ${id} ends twice`);
@@ -86,16 +85,16 @@ export class Tokens {
   }
 
   #change({ keyspace, key, revision, record, previous }: ChangeEvent, last: Revision): void {
-    // Scripts: their changes carry the present revision, and fence nothing.
+    // Changes to stored scripts carry the current revision and have no fencing token.
     if (keyspace.unnumbered === true) return;
     if (revision > last) {
       this.#world.fail('RevisionMonotone', `a change of revision ${revision} within ${last}`);
     }
     if (record === undefined) return;
-    // Its token is the revision at which it joined the queue: see `BridgedLock`, `ConsulLocks`.
+    // A bridged token is the revision of joining the queue: see `BridgedLock`, `ConsulLocks`.
     if (key.startsWith(BRIDGED_PREFIX) && /^redis\/|^consul\/.*holds$/.test(keyspace.name)) return;
     const { token } = record;
-    // The mirror of a lost holder takes its place in the queue, and so its token.
+    // The mirror of a lost holder takes over the holder's queue position and token.
     if (key.startsWith(BRIDGED_PREFIX) && key.endsWith(`/bridge-${token}`)) return;
     const name = `${keyspace.id} ${key}`;
     const isGrant = previous === undefined || previous.token !== token;

@@ -3,8 +3,8 @@ import { fromByteString } from '@lockstep/model';
 import { type ChangeEvent, withValue } from '@lockstep/state-machine';
 
 /**
- * A change and, where a node's stat record keeps its data, the change of that data as if it had a
- * record of its own, as long data has: its key is the path behind a `d`.
+ * Short data is stored in the node's stat record, and long data in a record keyed `d` + path. This
+ * adds a change of such a data record for short data, so that callers can treat both alike.
  */
 export function withTreeData(event: ChangeEvent): readonly ChangeEvent[] {
   if (event.keyspace !== ZOOKEEPER_KEYSPACE) return [event];
@@ -18,7 +18,7 @@ export function withTreeData(event: ChangeEvent): readonly ChangeEvent[] {
     return [event, { ...event, key }];
   }
   if (now.kind !== 'node' || now.data === undefined) return [event];
-  // The coming and going of children is no news of the data.
+  // Adding or removing a child does not change the data.
   if (before?.kind === 'node' && before.data === now.data && before.mzxid === now.mzxid) {
     return [event];
   }

@@ -25,11 +25,11 @@ interface TreeEvent {
 interface Watch {
   readonly kind: WatchKind;
   readonly path: string;
-  /** Of the events that concern it: how many lie behind it. */
+  /** Index of the next event that this watch must receive. */
   next: number;
 }
 
-/** What happened to each node, and what each connection's watches must therefore have told. */
+/** The events of each node, from which `TreeView` derives what a watch must deliver. */
 export class TreeViews {
   readonly world: World;
   readonly registers: Registers;
@@ -96,16 +96,15 @@ function parentOf(path: string): string {
 }
 
 /**
- * One session as its client sees it, over all its connections: replies in the order asked, zxids
- * that never go back, reads that are the tree at the zxid they name; and its watches: each change
- * is told once, in order, and before any reply that could show it (WatchOrdered, WatchUnique,
- * WatchReliable).
+ * Checks one session across its connections. Replies come in request order, zxids never decrease,
+ * and each read matches the tree at its zxid. A watch reports each change once, in order, and
+ * before any reply that could show it (WatchOrdered, WatchUnique, WatchReliable).
  */
 export class TreeView {
   readonly #views: TreeViews;
   readonly #name: string;
   #watches: Watch[] = [];
-  /** Catch-up events since setWatches was sent. */
+  /** True from sending setWatches until its reply, while catch-up events arrive. */
   #restoring = false;
   zxid: Revision = 0;
   #eventZxid: Revision = 0;
@@ -119,7 +118,7 @@ export class TreeView {
     return this.#watches;
   }
 
-  /** Any reply that names a state. */
+  /** Call for every reply that carries a zxid. */
   reply(zxid: Revision): void {
     if (zxid < this.zxid) this.#fail('SessionOrder', `sees ${zxid} after ${this.zxid}`);
     this.zxid = Math.max(this.zxid, zxid);
@@ -132,7 +131,7 @@ export class TreeView {
     }
   }
 
-  /** A watch was registered by the reply that named the present zxid. */
+  /** Registers a watch as of the last reply's zxid. */
   watch(kind: WatchKind, path: string): void {
     const table = kind === 'exist' ? 'data' : kind;
     const known = this.#watches.some(
@@ -142,10 +141,10 @@ export class TreeView {
     this.#watches.push({ kind, path, next: this.#after(kind, path, this.zxid) });
   }
 
-  /** An event; zxid -1 for one that stands for changes long past. */
+  /** A catch-up event after setWatches has zxid -1. */
   event(type: number, path: string, zxid: Revision): void {
     this.#views.events += 1;
-    // It follows the members on record, not a transaction on the tree.
+    // This node's events follow the member records, not transactions on the tree.
     if (path === '/zookeeper/config') return;
     if (zxid === -1) this.#caughtUp(type, path);
     else this.#live(type, path, zxid);
@@ -197,7 +196,7 @@ export class TreeView {
     if (!used) this.#fail('WatchUnique', `is told of ${type} of ${path}, which did not happen`);
   }
 
-  /** setWatches was answered: what did not fire is registered again, as of the present zxid. */
+  /** setWatches was answered. Watches that did not fire continue from the current zxid. */
   restored(): void {
     this.#restoring = false;
     for (const watch of this.#watches) {
@@ -213,12 +212,12 @@ export class TreeView {
     }
   }
 
-  /** All watches are gone, with the session. */
+  /** The session has ended, and its watches with it. */
   lost(): void {
     this.#watches = [];
   }
 
-  /** The cluster is at rest: nothing is due. */
+  /** Call when the cluster is at rest: no event may be overdue. */
   settled(): void {
     for (const watch of this.#watches) {
       const due = this.#next(watch);
@@ -228,7 +227,7 @@ export class TreeView {
     }
   }
 
-  /** A read of a node's data at the present zxid; undefined: there was none. */
+  /** Checks a read at the current zxid. `data` is undefined for a missing node. */
   read(path: string, data: string | undefined): void {
     const there = this.#views.registers.at(ZOOKEEPER_KEYSPACE, `d${path}`, this.zxid)?.text;
     if (there === data) return;
@@ -263,7 +262,7 @@ export class TreeView {
   }
 }
 
-/** Whether a watch's due event is the one that came; children are told of without their names. */
+/** Whether the received event is the due one. A child watch reports only the parent's path. */
 function isAs(watch: Watch, due: TreeEvent, type: number, path: string, zxid: Revision): boolean {
   if (due.zxid !== zxid) return false;
   if (watch.kind === 'child' && due.path !== watch.path) {

@@ -7,8 +7,8 @@ import type { World } from '../world.ts';
 import type { Registers } from './registers.ts';
 
 /**
- * HistoryReads: what a member says of former revisions of the etcd keyspace, and the values it
- * fetches for them from batches and image, are those of the canonical history.
+ * HistoryReads: a member's reads of old etcd revisions match the canonical history, including the
+ * values that it fetches from pending batches and the checkpoint.
  */
 export class Versions {
   readonly #world: World;
@@ -45,7 +45,7 @@ export class Versions {
         }
       } else if (error.code === 'COMPACTED') {
         this.compacted += 1;
-        // The state is that of the moment: an installed snapshot has another.
+        // Read `replica.state` again: installing a snapshot replaces it.
         if (replica.state.compactedRevision(ETCD) <= revision) {
           this.#fail(node, `calls revision ${revision} compacted, which it is not`);
         }

@@ -10,16 +10,16 @@ import type {
 } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 
-/** Where what doors ask of their member is looked at on its way. */
+/** Intercepts the adapters' calls to their replica. */
 export interface Watch {
-  /** The member says that it is idle whatever its clients do, which may only delay them. */
+  /** The member always reports that it is idle. That may delay clients, but nothing worse. */
   readonly isAlwaysIdle: boolean;
   readonly reportsJoining: boolean;
   submit(command: Uint8Array, waiter: CommandWaiter, unhurried: boolean): Sequence;
   barrier(waiter: BarrierWaiter): void;
 }
 
-/** The replica as the doors of a member get it. */
+/** The replica that a member's adapters use in the simulator. */
 export class WatchedReplica implements Replica {
   readonly #replica: MemberReplica;
   readonly #watch: Watch;

@@ -14,11 +14,11 @@ import { TURN_MS_MIN } from '../invariants/bridged-turns.ts';
 import { REDIS } from '../invariants/registers.ts';
 import { DoorClient, type DoorContext } from './door-client.ts';
 
-/** For so long the same kinds of client come to a lock. */
+/** The mix of clients at a lock changes at this interval. */
 const SEASON_US = 2_500_000;
 /**
- * Slow pollers must meet a lock that nobody else takes, a removal one that few use, and a new
- * bridge one that only ZooKeeper's libraries use.
+ * Each mix serves a case: slow pollers alone on a lock, the removal of a bridge with few users, and
+ * a new bridge on a lock that only ZooKeeper clients use.
  */
 const SEASONS: readonly (readonly Visitor[])[] = [
   ['zookeeper'],
@@ -30,7 +30,7 @@ const SEASONS: readonly (readonly Visitor[])[] = [
 
 type Visitor = 'zookeeper' | 'redis' | 'slow' | 'other';
 
-/** A lock to contend for. Clients mostly avoid an unbound one, or it could never be bound. */
+/** Clients mostly avoid a lock without a bridge, or it could never be bridged. */
 export function pickBridgedLock(
   { oracle, stream, settings, world }: DoorContext,
   visitor: Visitor = 'other',
@@ -42,7 +42,7 @@ export function pickBridgedLock(
   return lock.isBound || season?.length === 1 || stream.chance(0.15) ? lock : undefined;
 }
 
-/** Binds the bridged locks, and now and then unbinds one, whoever contends for it. */
+/** Creates the bridges, and occasionally tries to remove one even while it is in use. */
 export class BridgeOperator extends DoorClient {
   #hasSetTurn = false;
 
@@ -67,7 +67,7 @@ export class BridgeOperator extends DoorClient {
     }
     const isVaried = settings.hasVariedBridges === true;
     for (const { binding, isBound } of oracle.bridgedLocks) {
-      // A removed bridge stays away for a while, so that its former users meet without it.
+      // Wait before recreating a bridge, so that its former users contend without it.
       if (!isBound && (!isVaried || stream.chance(0.4)))
         submit('bind', bindCommand(binding, isVaried));
       if (isBound && stream.chance(isVaried ? 0.12 : 0.04)) submit('unbind', encodeUnbind(binding));

@@ -17,8 +17,8 @@ const NO_RANGE = Buffer.alloc(0);
 const PLAIN = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
 
 /**
- * Contends for a bridged lock as etcd's Mutex does, or through the Lock service: a key on a lease
- * holds when no key under the prefix is older. It never renews, so a long wait ends by expiry.
+ * Contends for a bridged lock like etcd's Mutex, or through the Lock service: the oldest key under
+ * the prefix holds the lock. The client never renews its lease, so a long wait ends by expiry.
  */
 export class BridgedEtcdClient extends EtcdDoorClient {
   #contender: Contender | undefined;
@@ -91,7 +91,7 @@ export class BridgedEtcdClient extends EtcdDoorClient {
     });
   }
 
-  /** Changes or deletes a mirror, if it still exists. */
+  /** Tries to change or delete a mirror, which must fail. */
   #tamper(connection: EtcdConnection, mirror: string): void {
     const { stream, world, name } = this.context;
     const key = bytes(mirror);

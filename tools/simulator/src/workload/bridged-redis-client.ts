@@ -25,7 +25,7 @@ interface Contender {
   readonly recipe: (typeof RECIPES)[number];
   /** Undefined if each attempt has a new owner. */
   readonly owner: string | undefined;
-  /** How it releases the lock; set once it holds. */
+  /** The command that releases the lock. Set while the client holds it. */
   release: readonly string[] | undefined;
 }
 
@@ -46,7 +46,7 @@ export class BridgedRedisClient extends RedisDoorClient {
     const { stream } = this.context;
     const visitor = this.#isSlow ? 'slow' : 'redis';
     const lock = this.#contender?.lock ?? pickBridgedLock(this.context, visitor);
-    // A young cluster does not know all of these commands yet.
+    // A new cluster may not have reached the feature level for these commands.
     const level = connection.doors.node.replica?.state.featureLevel ?? 0;
     if (lock === undefined || level < BRIDGE_LEVEL) {
       this.done();

@@ -1,4 +1,4 @@
-// Clients whose recipes do not look at a bridge's queue. Once their record exists, they hold.
+// Mean pause of these clients. They ignore a bridge's queue, and hold once their record exists.
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { ErrorCode, OpCode } from '@lockstep/adapter-zookeeper';
 import type { EtcdConnection } from '../doors/etcd-connection.ts';

@@ -9,9 +9,9 @@ import { ZooKeeperSession } from './zookeeper-session.ts';
 
 interface Contender {
   readonly lock: BridgedLock;
-  /** Its node's name without the number, by which it finds the node after a lost reply. */
+  /** The node's name without its number. The client finds its node by it after a lost reply. */
   readonly prefix: string;
-  /** Set once it holds the lock or gives up. */
+  /** The node to delete. Set once the client holds the lock or gives up. */
   leaving: string | undefined;
   /** The node whose deletion it waits for. */
   watched: string | undefined;

@@ -17,7 +17,7 @@ export interface ClientContext {
   readonly waits: WaitTable;
 }
 
-/** What a queued client is told: the result of its waiter, or undefined. */
+/** Receives the waiter's result, or undefined if there is none. */
 export type WaitDone = (result: unknown) => void;
 
 /** Clients queued inside the state machine, by the command that queued them. */
@@ -38,7 +38,7 @@ export class WaitTable {
     wait?.done(result);
   }
 
-  /** The doors of a member lost their place in the stream, or are gone: their waits end. */
+  /** Ends a member's waits, because it skipped events or its process ended. */
   drop(node: number, tell: boolean): void {
     for (const [key, wait] of [...this.#waits]) {
       if (wait.node !== node) continue;
@@ -49,8 +49,8 @@ export class WaitTable {
 }
 
 /**
- * One closed-loop client of one member: thinks, asks, waits for the answer. When the member goes
- * away it asks again once the member is back.
+ * A closed-loop client of one member: it pauses, sends a request and waits for the answer. If the
+ * member goes down, the client continues after its restart.
  */
 export abstract class Client {
   readonly context: ClientContext;
@@ -67,7 +67,6 @@ export abstract class Client {
     this.#think();
   }
 
-  /** Asks nothing any more. */
   stop(): void {
     this.#stopped = true;
   }
@@ -76,9 +75,9 @@ export abstract class Client {
     return this.#busy;
   }
 
-  /** One request; calls `this.done()` exactly once unless the life ends before. */
+  /** Makes one request. Must call `this.done()` exactly once, unless the process ends first. */
   protected abstract act(replica: MemberReplica): void;
-  /** The process at the other end is gone, with everything that hung on the connection. */
+  /** Called when the member's process has ended. */
   protected disconnected(): void {}
 
   protected done(): void {

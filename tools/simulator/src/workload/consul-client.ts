@@ -3,7 +3,7 @@ import type { ShownEntry } from '../invariants/consul-keys.ts';
 import { DoorClient } from './door-client.ts';
 
 const PATIENCE_MS = 3000;
-/** What any request may meet while the cluster is in trouble. */
+/** Errors that any request may get during faults. */
 const TROUBLE = /leader|timed out|starting|stopping|too many requests|feature level|not applied/;
 
 /** A client of the Consul port. It sends each request to any member. */

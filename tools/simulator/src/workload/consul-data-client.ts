@@ -24,7 +24,7 @@ export class ConsulDataClient extends ConsulClient {
     }
   }
 
-  /** The write before the condition must go if the condition fails. */
+  /** If the condition fails, the write before it must be rolled back. */
   #transact(Key: string, Index: number, value: string): void {
     const Value = btoa(value);
     const other = this.context.stream.pick(KEYS.filter((key) => key !== Key));

@@ -7,11 +7,11 @@ interface Session {
   readonly ttlMs: number;
   readonly key: string;
   holds: boolean;
-  /** It does not release the lock before. */
+  /** The client does not release the lock before this time. */
   keepsUntilUs?: number;
 }
 
-/** Locks as Go's Lock does, or by trying. It gives requests up, repeats them, and vanishes. */
+/** Locks like Go's `Lock`, or by polling. It also abandons and repeats requests, and vanishes. */
 export class ConsulLockClient extends ConsulClient {
   #session: Session | undefined;
 
@@ -45,7 +45,7 @@ export class ConsulLockClient extends ConsulClient {
     });
   }
 
-  /** Clients count on twice the TTL. */
+  /** A Consul session lasts for twice its TTL. */
   #renewed({ id, ttlMs }: Session, sentUs: number): void {
     const { tokens, consul } = this.context.oracle;
     tokens.renewed(CONSUL_SESSION_LEASE, consul!.locks.leaseIdOf(id), 2 * ttlMs, sentUs);
@@ -99,7 +99,7 @@ export class ConsulLockClient extends ConsulClient {
     });
   }
 
-  /** Some releases go to several members. It then takes the lock again, while copies are late. */
+  /** Sometimes sends a release to several members, and reacquires while the copies are delayed. */
   #release(session: Session): void {
     const { doorways, oracle, stream, world } = this.context;
     const line = `PUT kv/${session.key}?release=${session.id}`;

@@ -3,7 +3,7 @@ import { readLine } from './consul-client.ts';
 import { CONSUL_SCOPES } from './consul-data-client.ts';
 import { DoorClient } from './door-client.ts';
 
-/** A change that is older must have reached a client of a cluster at rest. */
+/** In a cluster at rest, an older change must have reached the client. */
 const DELIVERY_US = 2_000_000;
 
 interface OpenQuery {
@@ -19,7 +19,7 @@ export class ConsulWatcher extends DoorClient {
   #open: OpenQuery | undefined;
   #isOver = false;
 
-  /** Moves on from a member that is gone, and now and then from one that is not. */
+  /** Sends a new query if the member is gone, and sometimes even if it is not. */
   protected act(): void {
     if (this.#open?.doors.isOpen !== true || this.context.stream.chance(0.1)) this.#ask();
     this.done(300);

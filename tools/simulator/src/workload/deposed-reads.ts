@@ -5,8 +5,8 @@ import type { World } from '../world.ts';
 const EVERY_US = 50_000;
 
 /**
- * Reads at leaders that another one has replaced, and at their followers. The clients of these
- * members are soon stuck in their writes, so that nobody would ask just when they must not answer.
+ * Reads at deposed leaders and their followers, which must not answer. The ordinary clients of
+ * these members are soon blocked in writes, so they would rarely read at that moment.
  */
 export class DeposedReads {
   readonly #world: World;

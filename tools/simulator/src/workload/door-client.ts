@@ -8,7 +8,7 @@ import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 
-/** The doors of all members that are open. */
+/** The adapters of all open members. */
 export class Doorways {
   readonly #world: World;
   readonly #settings: Settings;
@@ -33,14 +33,14 @@ export class Doorways {
     });
   }
 
-  /** Some member's doors, or those of the first that is open with `first`. */
+  /** The adapters of a random open member. With `first`, only those of member 1. */
   pick(stream: Stream, first: boolean): MemberDoors | undefined {
     const open = [...this.#doors.values()].filter((doors) => doors.isOpen);
     if (first) return open.find(({ node }) => node.id === 1);
     return open[stream.below(Math.max(1, open.length))];
   }
 
-  /** The network breaks the clients' connections to one member. */
+  /** Breaks all client connections of one random member. */
   reset(stream: Stream): void {
     this.pick(stream, false)?.reset();
   }
@@ -57,8 +57,8 @@ export interface DoorContext {
 }
 
 /**
- * A client of the doors: thinks, does one thing that takes any number of requests, thinks again.
- * It is bound to no member; when its connection goes it takes another.
+ * A client of the adapters. It alternates between a pause and an action of any number of requests.
+ * It is not tied to a member, and may reconnect to any.
  */
 export abstract class DoorClient {
   protected readonly context: DoorContext;
@@ -78,15 +78,15 @@ export abstract class DoorClient {
     this.#think(this.context.settings.thinkMs);
   }
 
-  /** Begins nothing any more; what is begun comes to its end. */
+  /** Starts no new action. The current one finishes. */
   stop(): void {
     this.stopped = true;
   }
 
-  /** The cluster is at rest: are all promises to this client kept? */
+  /** Called when the cluster is at rest, to check that the client has missed nothing. */
   settled(): void {}
 
-  /** Lets go of what it keeps alive. */
+  /** Stops keeping leases and sessions alive. */
   release(): void {}
 
   /** Calls `done` exactly once, at once or later. */
@@ -120,9 +120,8 @@ export abstract class DoorClient {
   }
 }
 
-/** A client with one connection at a time, at whatever member. */
+/** A client with one connection at a time, to any member. */
 export abstract class ConnectedDoorClient<C> extends DoorClient {
-  /** What the replies of the present connection have shown, in their order. */
   protected witness: Witness;
   protected connection: C | undefined;
 
@@ -139,8 +138,8 @@ export abstract class ConnectedDoorClient<C> extends DoorClient {
 
   /** One round on an open connection; calls `done` once. */
   protected abstract use(connection: C): void;
-  /** The present connection, or a new one; undefined when no member takes it. */
+  /** The current connection, or a new one. Undefined if no member is open. */
   protected abstract connected(): C | undefined;
-  /** The connection ended by itself, with all its calls. */
+  /** Called when the member or the network has ended the connection. */
   protected disconnected(): void {}
 }

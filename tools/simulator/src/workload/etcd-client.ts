@@ -23,7 +23,7 @@ interface HeldLease {
   readonly ttlMs: number;
 }
 
-/** Puts, deletes, transactions, leases, compactions and linearizable reads of the etcd door. */
+/** Submits etcd commands and reads directly to the replica, without an adapter. */
 export class EtcdClient extends Client {
   #lease: HeldLease | undefined;
 

@@ -8,7 +8,7 @@ const FUTURE = 'required revision is a future revision';
 
 /** Puts, deletes, transactions and ranges of all consistency levels, and compactions. */
 export class EtcdDataClient extends EtcdDoorClient {
-  /** A revision that was there for certain. */
+  /** The highest revision that the client has seen. */
   #revision = 1;
 
   protected use(connection: EtcdConnection): void {
@@ -34,7 +34,7 @@ export class EtcdDataClient extends EtcdDoorClient {
     this.#revision = Math.max(this.#revision, revision);
   }
 
-  /** The value of an acknowledged put stands at the revision that its header names. */
+  /** Checks that an acknowledged put was applied at the revision in its header. */
   #wrote(key: string, text: string, revision: number, invoked: { floor: number }): number {
     const { realTime } = this.context.oracle.promises;
     const version = realTime.wrote(this.witness, ETCD, key, text, invoked);
@@ -71,7 +71,7 @@ export class EtcdDataClient extends EtcdDoorClient {
     });
   }
 
-  /** One key: linearizable, or local and then exact at the revision it names. */
+  /** Reads one key. Even a serializable read must be exact at the revision in its header. */
   #get(connection: EtcdConnection): void {
     const { promises } = this.context.oracle;
     const serializable = this.context.stream.chance(0.4);
@@ -110,7 +110,7 @@ export class EtcdDataClient extends EtcdDoorClient {
     });
   }
 
-  /** As of a revision of the past, or one that is not there yet. */
+  /** Reads at a past revision, or sometimes a future one. */
   #former(connection: EtcdConnection): void {
     const { stream, oracle } = this.context;
     const revision = Math.max(1, this.#revision - stream.below(80) + stream.below(5));
@@ -143,7 +143,7 @@ export class EtcdDataClient extends EtcdDoorClient {
     if (have !== want.join()) this.#wrong(`list at ${revision}: ${have}; it was ${want.join()}`);
   }
 
-  /** What a successful comparison replaces is what was read before. */
+  /** A successful compare-and-put must replace the version that was read. */
   #compareAndPut(connection: EtcdConnection): void {
     const { promises } = this.context.oracle;
     const [key, text] = [this.#key(), this.unique()];

@@ -3,11 +3,9 @@ import type { EtcdConnection } from '../doors/etcd-connection.ts';
 import type { MemberDoors } from '../doors/member-doors.ts';
 import { ConnectedDoorClient } from './door-client.ts';
 
-/** Bytes of a text. */
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 export const textOf = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
-/** A client of the etcd door. */
 export abstract class EtcdDoorClient extends ConnectedDoorClient<EtcdConnection> {
   protected doors: MemberDoors | undefined;
 
@@ -30,7 +28,7 @@ export abstract class EtcdDoorClient extends ConnectedDoorClient<EtcdConnection>
     connection?.close();
   }
 
-  /** Answers that a cluster in trouble, or another client, is the reason for. */
+  /** Fails the run on any error that neither faults nor one of `texts` explain. */
   protected expect(what: string, error: RpcError | undefined, ...texts: string[]): void {
     if (error === undefined || error.code === UNAVAILABLE) return;
     if (texts.some((text) => error.message.includes(text))) return;

@@ -12,7 +12,7 @@ interface Held {
   readonly token: number;
 }
 
-/** A stream of keep-alives, and when those that are not answered were sent. */
+/** A keep-alive stream, with the send times of its unanswered requests. */
 interface Keeper {
   readonly stream: ClientStream<KeepAlive>;
   readonly sentUs: number[];
@@ -27,8 +27,8 @@ const LOCKS = 2;
 const GONE = 'requested lease not found';
 
 /**
- * Holds a lease, kept alive by a clock of its own, takes locks under it and writes what they
- * protect if the lock's key still has the create revision it was taken at; sleeps over it at times.
+ * Renews a lease on a timer, takes locks under it, and guards its writes by the lock key's create
+ * revision. It sometimes pauses for longer than the lease lasts.
  */
 export class EtcdLockClient extends EtcdDoorClient {
   #lease: Lease | undefined;
@@ -84,7 +84,7 @@ export class EtcdLockClient extends EtcdDoorClient {
     });
   }
 
-  /** Answers come in the order asked; none means nothing. */
+  /** Responses come in request order. */
   #openKeeper(connection: EtcdConnection): Keeper {
     const sentUs: number[] = [];
     const { oracle, world, name } = this.context;
@@ -133,7 +133,7 @@ export class EtcdLockClient extends EtcdDoorClient {
     });
   }
 
-  /** The token is the create revision of the key that holds. */
+  /** The token is the create revision of the holder's key. */
   #look(connection: EtcdConnection, lock: string, key: string): void {
     connection.unary(etcdApi.KV.range, { key: bytes(key) }, (error, response) => {
       this.expect('range', error);
@@ -187,7 +187,7 @@ export class EtcdLockClient extends EtcdDoorClient {
     });
   }
 
-  /** Stands still, perhaps until the lease is gone and the lock another's. */
+  /** Pauses, possibly until the lease has expired and another client holds the lock. */
   #pause(): void {
     const { stream, world } = this.context;
     const ms = (this.#lease?.ttlMs ?? 1000) * 2 * stream.fraction();

@@ -6,25 +6,25 @@ import { bytes, EtcdDoorClient, textOf } from './etcd-door-client.ts';
 type Response = ReturnType<typeof etcdApi.WATCH.watch.response.decode>;
 type Request = ReturnType<typeof etcdApi.WATCH.watch.request.decode>;
 
-/** One watcher, and how far its client has come over all its streams. */
+/** One watch and its progress, across all its streams. */
 interface Watcher {
   readonly from: string;
   readonly to: string | undefined;
   readonly prevKv: boolean;
   readonly progressNotify: boolean;
   cursor: WatchCursor | undefined;
-  /** Its id on the present stream; undefined until that has confirmed it. */
+  /** The id on the current stream. Undefined until the watch is confirmed there. */
   id: bigint | undefined;
 }
 
 /**
- * Watches keys and ranges from now on and from the past; on a new stream it goes on behind the
- * last revision it has seen. Now and then it reads slowly, cancels, or asks how far it has come.
+ * Watches keys and ranges from the current or a past revision, and resumes on a new stream after
+ * the last revision seen. It sometimes reads slowly, cancels, or requests progress.
  */
 export class EtcdWatcher extends EtcdDoorClient {
   #stream: ClientStream<Request> | undefined;
   #watchers: Watcher[] = [];
-  /** Asked for on the present stream and not confirmed: answers come in this order. */
+  /** Unconfirmed watches of the current stream. Confirmations come in this order. */
   #asked: Watcher[] = [];
 
   protected use(connection: EtcdConnection): void {
@@ -61,7 +61,7 @@ export class EtcdWatcher extends EtcdDoorClient {
     this.#stream = undefined;
     this.#asked = [];
     for (const watcher of this.#watchers) watcher.id = undefined;
-    // Who was never confirmed begins again from now on.
+    // A watch that was never confirmed and has no start revision cannot be resumed.
     this.#watchers = this.#watchers.filter(({ cursor }) => cursor !== undefined);
   }
 
@@ -155,7 +155,7 @@ export class EtcdWatcher extends EtcdDoorClient {
     }
   }
 
-  /** By the member, which no longer has what comes next: it goes on from what there is. */
+  /** The member cancelled the watch because of compaction. Resume at `compactRevision`. */
   #cancelled(watcher: Watcher, compactRevision: number): void {
     const { cursor } = watcher;
     this.count('etcd watchers compacted');

@@ -7,7 +7,7 @@ import { Client } from './client.ts';
 const LOCKS = 3;
 const KEYS = 6;
 
-/** Deletes a lock only when it is still this owner's: what every lock library sends. */
+/** The usual release script of lock libraries: deletes the key only for its owner. */
 const RELEASE_SCRIPT =
   "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const COUNT_SCRIPT =
@@ -16,11 +16,11 @@ const COUNT_SCRIPT =
 interface HeldLock {
   readonly name: string;
   readonly owner: string;
-  /** 0 when taken by SET NX, which does not tell it. */
+  /** 0 for SET NX, which returns no token. */
   readonly token: number;
 }
 
-/** Locks of both kinds, counters, expiring keys, guards, scripts and MULTI of the Redis door. */
+/** Submits Redis commands directly to the replica: locks, counters, guards, scripts and MULTI. */
 export class RedisClient extends Client {
   readonly #writer = new BinaryWriter(256);
   #held: HeldLock | undefined;

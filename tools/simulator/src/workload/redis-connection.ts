@@ -1,7 +1,6 @@
 import type { MemberDoors } from '../doors/member-doors.ts';
 import type { ClientEnd, SimSocket } from '../doors/socket.ts';
 
-/** An error reply. */
 export class RespError {
   readonly text: string;
 
@@ -10,10 +9,9 @@ export class RespError {
   }
 }
 
-/** A reply of the Redis door. */
 export type RespValue = string | number | null | RespError | readonly RespValue[];
 
-/** Undefined: the connection went before the reply came. */
+/** Receives undefined if the connection closed before the reply. */
 export type RespReply = (value: RespValue | undefined) => void;
 
 /** Reads RESP2 replies from bytes that may be split anywhere. */
@@ -26,7 +24,7 @@ class RespReader {
     this.#at = 0;
   }
 
-  /** The next whole reply; undefined when there is none. */
+  /** The next complete reply, or undefined if more bytes are needed. */
   next(): RespValue | undefined {
     const start = this.#at;
     const value = this.#value();
@@ -78,13 +76,13 @@ class RespReader {
 
 export interface RedisListener {
   closed(): void;
-  /** A message out of band; only on connections that subscribe. */
+  /** Receives pushed messages. Set only on connections that subscribe. */
   push?(items: readonly RespValue[]): void;
-  /** A reply that nobody asked for. */
+  /** Called for a reply that matches no request. */
   surplus(value: RespValue): void;
 }
 
-/** A client's connection to a Redis door: words in, replies in their order. */
+/** A client's connection to the Redis adapter. Replies are matched to requests in order. */
 export class RedisConnection implements ClientEnd {
   readonly socket: SimSocket;
   readonly doors: MemberDoors;
@@ -118,7 +116,7 @@ export class RedisConnection implements ClientEnd {
     this.#send(requests.map(({ words }) => encode(words)).join(''));
   }
 
-  /** A request whose replies come as pushes. */
+  /** Sends a request without expecting a reply, such as SUBSCRIBE. */
   tell(words: readonly string[]): void {
     this.#send(encode(words));
   }
@@ -127,7 +125,7 @@ export class RedisConnection implements ClientEnd {
     this.socket.send(Buffer.from(text, 'latin1'));
   }
 
-  /** Goes away; nobody is told. */
+  /** Closes without calling the listener or the pending callbacks. */
   close(): void {
     this.#waiting.length = 0;
     this.socket.close();

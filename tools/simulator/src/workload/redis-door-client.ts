@@ -4,9 +4,8 @@ import { ConnectedDoorClient } from './door-client.ts';
 import { RedisConnection, RespError, type RespReply, type RespValue } from './redis-connection.ts';
 import { SCRIPTS } from './scripts.ts';
 
-/** A client of the Redis door. */
 export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnection> {
-  /** The locks of its connection end with it. */
+  /** Closing the connection ends its SESSION locks. */
   override release(): void {
     this.leave();
   }
@@ -28,7 +27,7 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
     return connection;
   }
 
-  /** Leaves; the member learns of it, nobody is answered. */
+  /** Closes the connection. Pending requests get no callback. */
   protected leave(): void {
     this.connection?.close();
     this.connection = undefined;
@@ -38,7 +37,7 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
     return this.context.oracle.promises.realTime.invoke();
   }
 
-  /** An acknowledged write must be in the history, a refused one is no concern. */
+  /** An acknowledged write must be in the history. Refused writes are not checked. */
   protected checkWrite(key: string, text: string, invoked: Invocation, value: RespValue): void {
     if (value === null || value instanceof RespError) return;
     this.context.oracle.promises.realTime.wrote(this.witness, REDIS, key, text, invoked);
@@ -50,7 +49,7 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
     this.context.oracle.promises.realTime.read(this.witness, REDIS, key, text, invoked);
   }
 
-  /** Runs one of the scripts; `done` once it is answered. */
+  /** Runs a random script, and calls `done` after the reply. */
   protected script(connection: RedisConnection): void {
     const { stream } = this.context;
     const { name, text, branches } = stream.pick(SCRIPTS);
@@ -58,7 +57,7 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
     const words = Array.from({ length: 2 + stream.below(8) }, () => `w${stream.below(30)}`);
     const keys = ['2', key, `y${stream.below(3)}`];
     connection.ask(['EVAL', text, ...keys, this.unique(), ...words], (value) => {
-      // Sets come with feature level 2, which a young cluster has not reached yet.
+      // Sets need feature level 2, which a new cluster may not have reached.
       const isEarly = value instanceof RespError && value.text.startsWith('ERR Unknown Redis');
       if (value instanceof RespError && !isOperating(value) && !isEarly) {
         this.context.world.fail('ScriptRuns', `${name}: ${value.text}`);
@@ -70,7 +69,7 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
   }
 }
 
-/** What any command may meet while the cluster is in trouble; it has not taken effect. */
+/** Errors that any command may get during faults. The command has not taken effect. */
 export function isOperating({ text }: RespError): boolean {
   return /^(CLUSTERDOWN|TRYAGAIN|LOADING)/.test(text);
 }
@@ -194,7 +193,7 @@ export class RedisDataClient extends RedisDoorClient {
     this.context.world.fail('TransactionAtomic', `${this.context.name}: EXEC is torn, ${what}`);
   }
 
-  /** WATCH: what EXEC replaces is what was read behind it. */
+  /** EXEC must replace the value that was read after WATCH. */
   #compareAndSet(connection: RedisConnection): void {
     const [key, text] = [this.#key(), this.unique()];
     const invoked = this.invoke();
@@ -251,7 +250,6 @@ export class RedisDataClient extends RedisDoorClient {
   }
 }
 
-/** Runs nothing but scripts. */
 export class RedisScriptClient extends RedisDoorClient {
   protected use(connection: RedisConnection): void {
     this.script(connection);

@@ -3,7 +3,7 @@ import { RedisConnection, RespError, type RespValue } from './redis-connection.t
 import { isOperating, RedisDoorClient } from './redis-door-client.ts';
 
 const LOCKS = 3;
-/** What every lock library sends: deletes the lock if it is still this owner's. */
+/** The usual release script of lock libraries: deletes the key only for its owner. */
 const RELEASE_SCRIPT =
   "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 
@@ -17,8 +17,8 @@ interface Hold {
 }
 
 /**
- * Takes locks in every way the door offers, pauses now and then for longer than they live, and
- * writes what they protect under their tokens: too late writes must be refused.
+ * Takes locks in several ways and writes under their tokens. It sometimes pauses for longer than
+ * the TTL, and its stale writes must then be refused.
  */
 export class RedisLockClient extends RedisDoorClient {
   #hold: Hold | undefined;
@@ -46,7 +46,7 @@ export class RedisLockClient extends RedisDoorClient {
   }
 
   protected override disconnected(): void {
-    // It believes in its lock all the same: only the guard can tell.
+    // Half of the time it keeps believing that it holds the lock, which tests the guard.
     if (this.context.stream.chance(0.5)) this.#hold = undefined;
   }
 
@@ -81,7 +81,7 @@ export class RedisLockClient extends RedisDoorClient {
     let waiting = true;
     connection.ask(words, (value) => {
       waiting = false;
-      // A blocked client's time to live begins when it is served: not before it asked.
+      // A blocked client's TTL starts when it is served, so never before `sentUs`.
       if (typeof value === 'number') hold(value);
       this.#expect(words, value);
       this.done();
@@ -89,7 +89,7 @@ export class RedisLockClient extends RedisDoorClient {
     if (blocks && stream.chance(0.25)) this.#giveUp(connection, name, owner, () => waiting);
   }
 
-  /** Leaves while it waits, or has somebody else take it out of the queue. */
+  /** Disconnects while it waits, or cancels the request from a second connection. */
   #giveUp(connection: RedisConnection, name: string, owner: string, waiting: () => boolean): void {
     const { stream } = this.context;
     this.later(stream.exponential(400), () => {
@@ -168,7 +168,7 @@ export class RedisLockClient extends RedisDoorClient {
     const words = stream.chance(0.5)
       ? ['LOCK', 'RELEASE', name, owner, 'TOKEN', String(token)]
       : ['EVAL', RELEASE_SCRIPT, '1', name, owner];
-    // From here on nobody may count on it.
+    // From now on the lock may end at any time.
     this.context.oracle.promises.expiries.released(name, token);
     connection.ask(words, (value) => {
       this.#expect(words, value);
@@ -192,7 +192,7 @@ export class RedisLockClient extends RedisDoorClient {
     });
   }
 
-  /** The only errors that these commands may meet are those of an absent leader. */
+  /** Fails the run on any error except an unavailable cluster or a full queue. */
   #expect(words: readonly string[], value: RespValue | undefined): void {
     if (!(value instanceof RespError)) return;
     if (isOperating(value) || value.text.startsWith('QUEUEFULL')) return;

@@ -23,17 +23,17 @@ interface Manner {
 type Answered = (value: RespValue | undefined, sentUs: number, connection: number) => void;
 
 /**
- * Gives up on lock requests, closes their connections and repeats them on another. The network
- * delivers the first copy all the same, up to seconds later. It keeps to the safe forms: a release
- * names its token, and a share has an owner of its own.
+ * Abandons lock requests, closes their connections and repeats them on another. The network still
+ * delivers the first copy, up to seconds later. The client uses only the safe forms: a release
+ * names its token, and each share has its own owner.
  */
 export class RedisRepeatingClient extends RedisDoorClient {
   #hold: (Claim & Holding) | undefined;
-  /** The connection that the present hold ends with. */
+  /** The id of the connection whose end releases the current SESSION lock. */
   #session: number | undefined;
   /** Kept from one exclusive lock to the next, so that late requests meet later grants. */
   #owner: string | undefined;
-  /** A copy of its last request is still on its way. */
+  /** An abandoned copy of the last request may still be in flight. */
   #hasAbandoned = false;
   readonly #ids = new Map<RedisConnection, number>();
 
@@ -80,7 +80,7 @@ export class RedisRepeatingClient extends RedisDoorClient {
     });
   }
 
-  /** Extends for long and then rests, so that the abandoned copy meets a longer confirmed time. */
+  /** Extends by a long TTL and pauses, so that the abandoned copy arrives within that TTL. */
   #outlast(hold: Holding): void {
     this.#extend(hold, 3000, { abandons: false, restMs: 800 });
   }
@@ -111,7 +111,7 @@ export class RedisRepeatingClient extends RedisDoorClient {
     });
   }
 
-  /** Sends a request, perhaps after a copy that it abandons; then the round is done. */
+  /** Sends a request, sometimes after an abandoned copy of it, and then calls `done`. */
   #ask(words: readonly string[], answered: Answered, manner?: Manner): void {
     const { stream, world } = this.context;
     this.#hasAbandoned = manner?.abandons ?? stream.chance(0.4);

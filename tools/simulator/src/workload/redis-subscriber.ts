@@ -7,8 +7,8 @@ import { isOperating } from './redis-door-client.ts';
 const CHANNELS = ['news', 'script', '__keyevent@0__:expired', '__keyevent@0__:del'];
 
 /**
- * Listens to a few channels; now and then reads slowly or leaves. With `first` all of them sit at
- * the first member, so that members differ in how many hear a message.
+ * Subscribes to a few channels, and sometimes reads slowly or disconnects. With `first` it connects
+ * only to member 1, so that members differ in their number of subscribers.
  */
 export class RedisSubscriber extends DoorClient {
   readonly #first: boolean;

@@ -1,10 +1,10 @@
 import { commandTable } from '@lockstep/adapter-redis';
 
-/** A script with the keys that it changes. Each branches on what might differ between members. */
+/** A Lua script whose writes depend on something that could wrongly differ between members. */
 export interface Script {
   readonly name: string;
   readonly text: string;
-  /** Its reply tells the branch it took. */
+  /** The script's reply names the branch that it took. */
   readonly branches?: boolean;
 }
 
@@ -29,8 +29,8 @@ redis.call('SET', KEYS[1], s)
 return #s`;
 
 /**
- * KEYS[1] is set to something that depends on the trap; KEYS[2] is a counter that a branch
- * touches; ARGV are words of the client.
+ * KEYS[1] is set to a value that would expose nondeterminism. KEYS[2] is a counter that only some
+ * branches change. ARGV holds random words.
  */
 const WRITTEN: readonly Script[] = [
   {
@@ -93,7 +93,7 @@ return left`,
   },
 ];
 
-/** Takes members out of a set, which another order of insertion would make others. */
+/** SPOP must pop the same elements on every member, whatever their insertion order. */
 const SPOP: Script = {
   name: 'spop',
   text: `
@@ -131,7 +131,7 @@ if tonumber(low[2]) > 3 then redis.call('INCR', KEYS[2]) end
 return #low`,
 };
 
-/** All of them that the door's commands allow. */
+/** The scripts whose commands the Redis adapter supports. */
 export const SCRIPTS: readonly Script[] = [
   ...WRITTEN,
   ...(commandTable.has('spop') ? [SPOP] : []),

@@ -31,7 +31,7 @@ import { OpenSessions, ZooKeeperClient } from './zookeeper-client.ts';
 import { ZooKeeperLockClient } from './zookeeper-lock-client.ts';
 import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
 
-/** The clients of a run: a few of each door at each member. */
+/** All clients of a run. */
 export class Workload {
   readonly waits = new WaitTable();
   readonly #clients: Client[] = [];
@@ -66,7 +66,7 @@ export class Workload {
     });
   }
 
-  /** A member that came later gets clients as well. */
+  /** Adds clients for a member that has joined. */
   join(node: SimNode): void {
     const clients = this.#clientsOf(node);
     this.#clients.push(...clients);
@@ -172,18 +172,18 @@ export class Workload {
     return all.filter((client) => client.busy).length;
   }
 
-  /** The cluster is at rest: clients check that nothing is owed to them. */
+  /** Call when the cluster is at rest: clients check that they have missed nothing. */
   settled(): void {
     this.#oracle.promises.realTime.settled();
     for (const client of this.#doorClients) client.settled();
   }
 
-  /** Clients keep nothing alive any more: leases and sessions run out. */
+  /** Clients stop keeping leases and sessions alive. */
   release(): void {
     for (const client of this.#doorClients) client.release();
   }
 
-  /** Tells queued clients of a member how their waiting ended. */
+  /** Passes the results of a member's waiters to their queued clients. */
   #follow(node: SimNode, replica: MemberReplica): void {
     const { life } = node;
     node.onEnd(() => this.waits.drop(node.id, false));

@@ -25,7 +25,7 @@ interface HeldSession extends CommandSession {
   readonly timeoutMs: number;
 }
 
-/** Sessions that clients have left behind and that others may take over, at another member. */
+/** Recently opened sessions, which other clients may take over at another member. */
 export class OpenSessions {
   readonly #sessions: { readonly id: bigint; readonly timeoutMs: number }[] = [];
 
@@ -39,7 +39,7 @@ export class OpenSessions {
   }
 }
 
-/** Sessions, creates, sequential ephemerals, setData, deletes and multis of the ZooKeeper door. */
+/** Submits ZooKeeper commands directly to the replica, without an adapter. */
 export class ZooKeeperClient extends Client {
   readonly #shared: OpenSessions;
   #session: HeldSession | undefined;

@@ -2,7 +2,7 @@ import { FrameAssembler, FrameWriter, JuteReader, Xid } from '@lockstep/adapter-
 import type { MemberDoors } from '../doors/member-doors.ts';
 import type { ClientEnd, SimSocket } from '../doors/socket.ts';
 
-/** What a client presents, and what it is told. */
+/** The session fields of the handshake, in both request and response. */
 export interface Credentials {
   readonly id: bigint;
   readonly password: Uint8Array;
@@ -16,21 +16,21 @@ export interface ZooKeeperReply {
 }
 
 export type Body = (frames: FrameWriter) => void;
-/** Undefined: the connection went before the reply came. */
+/** Receives undefined if the connection closed before the reply. */
 export type Answer = (reply: ZooKeeperReply | undefined) => void;
 
 export interface ZooKeeperListener {
-  /** The handshake's answer; a timeout of 0: the session has expired. */
+  /** The handshake's response. A timeout of 0 means that the session has expired. */
   attached(credentials: Credentials): void;
   event(type: number, path: string, zxid: number): void;
   closed(): void;
-  /** Breaks of the protocol. */
+  /** Called for a protocol violation. */
   wrong(what: string): void;
 }
 
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 
-/** A client's connection to a ZooKeeper door: requests and replies strictly in one order. */
+/** A client's connection to the ZooKeeper adapter. Replies must come in request order. */
 export class ZooKeeperConnection implements ClientEnd {
   readonly socket: SimSocket;
   readonly #listener: ZooKeeperListener;
@@ -54,7 +54,7 @@ export class ZooKeeperConnection implements ClientEnd {
     this.#send();
   }
 
-  /** Attached to its session: nothing is asked before, not even a ping. */
+  /** False until the handshake is answered. No request, not even a ping, is sent before that. */
   get isOpen(): boolean {
     return this.#isAttached && !this.socket.isOver;
   }
@@ -81,7 +81,7 @@ export class ZooKeeperConnection implements ClientEnd {
     this.socket.send(Buffer.concat(this.#frames.take()));
   }
 
-  /** Goes away; nobody is told. */
+  /** Closes without calling the listener or the pending callbacks. */
   close(): void {
     this.#waiting.length = 0;
     this.socket.close();

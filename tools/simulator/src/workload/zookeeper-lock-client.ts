@@ -10,18 +10,18 @@ interface Contender {
   readonly lock: number;
   readonly path: string;
   readonly czxid: number;
-  /** It was the lowest number when its client looked last. */
+  /** The node had the lowest number when the client last listed the children. */
   held: boolean;
 }
 
 /**
- * The recipe of all ZooKeeper lock libraries: an ephemeral sequential node, the lowest number
- * holds, everybody else watches the one before. What the lock protects is written in a multi that
- * checks the holder's node, perhaps long after the session is gone.
+ * The standard ZooKeeper lock recipe: each client creates an ephemeral sequential node, the lowest
+ * number holds, and the others watch their predecessor. The holder writes in a multi that checks
+ * its node, possibly long after its session has expired.
  */
 export class ZooKeeperLockClient extends ZooKeeperSession {
   #contender: Contender | undefined;
-  /** Looks again when it fires. */
+  /** The watched predecessor. The client lists the children again when the watch fires. */
   #before: string | undefined;
 
   protected use(_connection: ZooKeeperConnection, _view: TreeView): void {
@@ -47,7 +47,7 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
   }
 
   protected override expired(): void {
-    // A holder that slept over it does not know.
+    // A holder acts as if it had not noticed the expiry, which tests the guard.
     if (this.#contender?.held !== true) this.#contender = undefined;
     this.#before = undefined;
   }

@@ -12,7 +12,6 @@ export const Flags = {
 
 const ALL = 31;
 
-/** Bodies of the requests that clients send. */
 export const bodies = {
   create: (path: string, data: string, flags: number): Body => {
     return (frames) => writeCreate(frames, path, data, flags);

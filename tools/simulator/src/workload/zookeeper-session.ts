@@ -19,15 +19,15 @@ interface Session extends Credentials {
   readonly witness: Witness;
 }
 
-/** A write of which nobody knows whether it took effect. */
+/** A write with an unknown outcome. */
 interface UnknownWrite {
   readonly key: string;
   readonly text: string;
 }
 
 /**
- * A session of the ZooKeeper door as client libraries keep it: pings by a clock of its own,
- * reconnects to any member, sets its watches again, and begins afresh once it has expired.
+ * Keeps a ZooKeeper session as client libraries do: pings on its own clock, reconnects to any
+ * member, restores its watches, and opens a new session after expiry.
  */
 export abstract class ZooKeeperSession extends DoorClient {
   protected session: Session | undefined;
@@ -37,9 +37,9 @@ export abstract class ZooKeeperSession extends DoorClient {
   #sessions = 0;
   #pinging = false;
   #doors: MemberDoors | undefined;
-  /** When the last ping that was answered was sent. */
+  /** The send time of the last answered ping. */
   #heardUs = 0;
-  /** While set the client stands still: it neither pings nor looks. */
+  /** Until this time the client is paused and sends nothing. */
   protected pausedUntilUs = 0;
 
   constructor(context: DoorContext) {
@@ -158,7 +158,7 @@ export abstract class ZooKeeperSession extends DoorClient {
     this.connection?.ask(OpCode.SetWatches2, write, answer, Xid.SetWatches);
   }
 
-  /** Every third of the timeout by the client's clock, as long as there is a session. */
+  /** Pings every third of the timeout on the client's clock, while there is a session. */
   #ping(): void {
     const { session, connection } = this;
     this.#pinging = session !== undefined && !this.stopped;
@@ -183,17 +183,17 @@ export abstract class ZooKeeperSession extends DoorClient {
   }
 
   /**
-   * A ping is answered before its renewal, but not when the last one that was confirmed is older
-   * than two thirds of the timeout: what is left by the worst of clocks, and less a sweep, is
-   * certain, as long as the client itself has not been silent for long.
+   * Records how long an answered ping guarantees the session. A member answers before the renewal
+   * commits, unless the last confirmed renewal is older than two thirds of the timeout. The rest of
+   * the timeout is guaranteed, less clock drift and one sweep, if the client has pinged regularly.
    */
   #promised(id: bigint, timeoutMs: number, sentUs: number): void {
     const { world, oracle } = this.context;
     const since = this.#heardUs;
     this.#heardUs = sentUs;
     if (world.nowUs - since > timeoutMs * 500) return;
-    // A machine that slept with its clock does not know how old what it knows is: the renewal that
-    // it was told of last may be most of a timeout older than the ping before.
+    // A suspended machine underestimates the age of its last confirmed renewal. That renewal may be
+    // almost a timeout older than the previous ping.
     const awakeSinceUs = this.#doors?.node.clock.awakeSinceUs ?? 0;
     if (awakeSinceUs > 0 && awakeSinceUs > since - timeoutMs * 1000) return;
     const leastMs = timeoutMs - ((timeoutMs * 2) / 3) * (CLOCK_RATE_MAX / CLOCK_RATE_MIN);
@@ -201,7 +201,7 @@ export abstract class ZooKeeperSession extends DoorClient {
     oracle.tokens.renewed(LeaseKind.ZooKeeper, id, certainMs, sentUs);
   }
 
-  /** Sends one request; `then` gets a reply that may be refused, and is not called without one. */
+  /** Sends one request. Calls `then` with any reply, even an error, or `gone` if none comes. */
   protected ask(
     type: number,
     body: Body,
@@ -226,7 +226,7 @@ export abstract class ZooKeeperSession extends DoorClient {
     });
   }
 
-  /** A write whose value nobody else writes: acknowledged, it is in the history. */
+  /** Writes a unique value. If the write is acknowledged, it must be in the history. */
   protected write(
     type: number,
     body: Body,
@@ -258,7 +258,7 @@ export abstract class ZooKeeperSession extends DoorClient {
     );
   }
 
-  /** Nobody will say whether this write takes effect: not once the session is attached again. */
+  /** Records a write with an unknown outcome. It must not apply after the session reattaches. */
   protected unheard(key: string, text: string): void {
     this.#unknown.push({ key: `d${key}`, text });
   }

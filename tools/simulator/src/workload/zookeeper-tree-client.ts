@@ -24,7 +24,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     }
   }
 
-  /** Goes elsewhere with the session, perhaps without waiting for what it has asked last. */
+  /** Disconnects but keeps the session, often with a write still unanswered. */
   #leave(connection: ZooKeeperConnection): void {
     const [path, text] = [this.#path(), this.unique()];
     if (this.context.stream.chance(0.7)) {
@@ -39,7 +39,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     return `/n${this.context.stream.below(NODES)}`;
   }
 
-  /** A few requests without waiting for one another. */
+  /** Pipelines `count` requests. */
   #several(count: number): void {
     let left = count;
     const one = (): void => {
@@ -118,7 +118,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     this.ask(OpCode.GetChildren, bodies.read(path, watch), then, done);
   }
 
-  /** Behind a sync a read is linearizable. */
+  /** A read after a sync is linearizable. */
   #synced(view: TreeView): void {
     const path = this.#path();
     const { oracle } = this.context;
@@ -194,7 +194,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     this.ask(OpCode.AddWatch, bodies.addWatch(path, mode), then, done);
   }
 
-  /** Nodes that go by themselves: containers without children, and after a time to live. */
+  /** Creates nodes that the server deletes automatically: containers and TTL nodes. */
   #shortLived(): void {
     const { stream } = this.context;
     const done = (): void => this.done();
@@ -239,7 +239,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     });
   }
 
-  /** Stands still, as in a long collection of garbage, perhaps until the session is gone. */
+  /** Pauses as in a long garbage collection, possibly until the session has expired. */
   #pause(): void {
     const { stream, world } = this.context;
     const ms = (this.session?.timeoutMs ?? 1000) * 2 * stream.fraction();
