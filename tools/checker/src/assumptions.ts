@@ -1,13 +1,12 @@
 import { type Operation, objectOf } from './operation.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
-/** Operations whose client does not wait for them, or that only note what somebody saw. */
+/** Operations that only record an observation. They may overlap their client's requests. */
 const NOTES = new Set(['event', 'progress', 'gone', 'watch']);
 
 /**
- * Checks the test rather than the cluster: calls come before returns, no client has two operations
- * under way, no value is written twice, none by more than one operation. What follows is
- * worth nothing when this fails.
+ * Checks the test, not the cluster: calls precede returns, a client has one operation in flight at
+ * a time, and no value is written twice to a key. The other checks rely on this.
  */
 export function checkAssumptions(operations: readonly Operation[]): Verdict {
   const violations: Violation[] = [];

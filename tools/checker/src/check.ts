@@ -8,10 +8,7 @@ import { checkRevisions } from './revisions.ts';
 import type { Verdict } from './verdict.ts';
 import { checkWatches } from './watches.ts';
 
-/**
- * Every check on one history. When the history breaks what the checks assume, only that is told:
- * the rest would be noise.
- */
+/** Runs every check. If the assumptions fail, reports only that, since the rest would be noise. */
 export function checkHistory(operations: readonly Operation[]): Verdict[] {
   const assumptions = checkAssumptions(operations);
   if (assumptions.violations.length > 0) return [assumptions];
@@ -26,11 +23,10 @@ export function checkHistory(operations: readonly Operation[]): Verdict[] {
   ];
 }
 
-/** Whether no check of the cluster had anything to judge; the first checks the history. */
+/** True if no check had anything to judge. The first verdict is only about the assumptions. */
 const isEmpty = (verdicts: readonly Verdict[]): boolean =>
   verdicts.slice(1).every(({ judged }) => judged === 0);
 
-/** Whether any check found what no correct cluster could have answered. */
 export const isViolated = (verdicts: readonly Verdict[]): boolean =>
   verdicts.some(({ violations }) => violations.length > 0);
 
@@ -38,7 +34,7 @@ export const isViolated = (verdicts: readonly Verdict[]): boolean =>
 export const holds = (verdicts: readonly Verdict[]): boolean =>
   !isEmpty(verdicts) && !isViolated(verdicts);
 
-/** How many operations of which door and outcome a history holds, in one line. */
+/** One line with the number of operations by protocol and outcome. */
 export function summarize(operations: readonly Operation[]): string {
   const counts = new Map<string, { ok: number; fail: number; unknown: number }>();
   for (const { door, outcome } of operations) {

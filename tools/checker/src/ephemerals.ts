@@ -8,9 +8,9 @@ const isCreation = (operation: Operation): operation is Creation =>
   operation.op === 'write' && operation.lease !== undefined;
 
 /**
- * An ephemeral node of ZooKeeper's, a write with a lease, lives as long as its session: nobody
- * misses it while that certainly holds, unless somebody may have deleted it, and nobody finds it
- * once that is known to have ended. Judges reads that are not weak, and deletes that found nothing.
+ * A ZooKeeper ephemeral node (a write with a lease) lives as long as its session. It must be found
+ * while the session is certainly alive, unless it may have been deleted. It must not be found after
+ * the session is known to have ended. Judges non-weak reads, and deletes that found nothing.
  */
 export function checkEphemerals(history: readonly Operation[]): Verdict {
   const operations = history.filter((one) => one.door === 'zookeeper' && one.outcome !== 'fail');
@@ -40,7 +40,7 @@ const isLook = (one: Operation): boolean =>
 const finds = (look: Operation, { value }: Creation): boolean =>
   look.op === 'read' && look.result === value;
 
-/** Of each session, the first answer that told of its end. */
+/** For each session, the first answer that reported its end. */
 function endsOf(operations: readonly Operation[]): Map<string, Operation> {
   const ends = new Map<string, Operation>();
   for (const one of operations) {
@@ -55,7 +55,7 @@ function endsOf(operations: readonly Operation[]): Map<string, Operation> {
 function missed(creation: Creation, own: readonly Operation[], leases: LeaseTable): Violation[] {
   const hold = leases.hold(creation.lease);
   if (hold === undefined || creation.outcome !== 'ok') return [];
-  // Another creation excuses nothing: it succeeds only where the node is gone already.
+  // Another create cannot explain a missing node: it succeeds only if the node is already gone.
   const until = own
     .filter((one) => one.op !== 'read' && !isLook(one) && !isCreation(one))
     .filter((one) => one.outcome === 'unknown' || one.return >= creation.call)

@@ -2,7 +2,7 @@ import { firstAfter, type LockHistory } from './grants.ts';
 import type { GuardedWrite } from './operation.ts';
 import type { Violation } from './verdict.ts';
 
-/** Under `held`: accepted while the token is the lock's; refused only when it is not. */
+/** A `held` write must be accepted while its token holds the lock, and refused afterwards. */
 export function checkGuard(
   write: GuardedWrite,
   { grants, earliest }: LockHistory,
@@ -30,7 +30,7 @@ export function checkGuard(
   return stale && { why, operations: [stale.acquire, write] };
 }
 
-/** After a write under a token was accepted, none under a smaller one is. */
+/** Once a write is accepted, no write with a smaller token may be accepted for that resource. */
 export function checkMarks(guarded: readonly GuardedWrite[]): Violation[] {
   const violations: Violation[] = [];
   const accepted = new Map<string, GuardedWrite[]>();

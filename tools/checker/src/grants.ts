@@ -2,11 +2,10 @@ import { endOf, LeaseTable } from './lease-time.ts';
 import type { Acquire, Operation, Release } from './operation.ts';
 import type { Violation } from './verdict.ts';
 
-/** One time somebody had a lock. */
 export interface Grant {
   readonly token: number;
   readonly acquire: Acquire;
-  /** Until when nobody else may have been given it. */
+  /** No other client may be granted the lock before this time. */
   until: number;
   /** The answered release that ended it. */
   released: Release | undefined;
@@ -15,11 +14,11 @@ export interface Grant {
 /** All grants of one lock, in the order of their tokens. */
 export interface LockHistory {
   readonly grants: readonly Grant[];
-  /** At each place: of this grant and those of greater tokens, the one that was answered first. */
+  /** `earliest[i]` is the grant that was answered first among `grants[i]` and all later ones. */
   readonly earliest: readonly Grant[];
 }
 
-/** The locks of a history by door and name; a token that two owners were given is a violation. */
+/** Groups grants by protocol and lock name. A token given to two owners is a violation. */
 export function locksOf(
   operations: readonly Operation[],
   violations: Violation[],
@@ -52,10 +51,10 @@ export function locksOf(
   return new Map([...byLock].map(([lock, grants]) => [lock, historyOf(grants)]));
 }
 
-/** Of a grant, what is known without its token. */
+/** The part of a grant that is known without its token. */
 export type Holding = Pick<Grant, 'acquire' | 'until'>;
 
-/** The times somebody had a lock and never learnt its token. */
+/** Grants whose client never learned the token. */
 export function tokenlessOf(operations: readonly Operation[]): Holding[] {
   const leases = new LeaseTable(operations);
   return operations
@@ -65,7 +64,7 @@ export function tokenlessOf(operations: readonly Operation[]): Holding[] {
 
 const nameOf = ({ door, key }: Operation, token: number): string => `${door} ${key} ${token}`;
 
-/** The end that lease and time to live give; without either a lock is held until its release. */
+/** The earlier of the lease's end and the TTL's end. Infinite if the lock has neither. */
 function firstEnd({ lease, ttlMs, call }: Acquire, leases: LeaseTable): number {
   const held = lease === undefined ? Number.POSITIVE_INFINITY : (leases.hold(lease)?.until ?? 0);
   const own = ttlMs === undefined ? Number.POSITIVE_INFINITY : endOf(call, ttlMs);

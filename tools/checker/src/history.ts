@@ -6,7 +6,7 @@ const HISTORY_VERSION = 1;
 export interface HistoryHeader {
   readonly history: 'lockstep';
   readonly version: number;
-  /** What made it, for people. */
+  /** The program that recorded the history, for human readers. */
   readonly source: string;
   readonly seed?: string;
 }
@@ -32,12 +32,11 @@ const NAMES: Readonly<Record<OperationName, true>> = {
 const DOORS = new Set(['etcd', 'zookeeper', 'redis']);
 const OUTCOMES = new Set(['ok', 'fail', 'unknown']);
 
-/** A history that cannot be judged; the message says in which line and why. */
+/** A malformed history. The message gives the line and the cause. */
 export class HistoryFormatError extends Error {
   override name = 'HistoryFormatError';
 }
 
-/** First line of a file of operations. */
 export function encodeHeader(source: string, seed?: string): string {
   const header: HistoryHeader = {
     history: 'lockstep',
@@ -48,14 +47,13 @@ export function encodeHeader(source: string, seed?: string): string {
   return `${JSON.stringify(header)}\n`;
 }
 
-/** One operation, one line of JSON. */
 export function encodeOperation(operation: Operation): string {
   return `${JSON.stringify(operation)}\n`;
 }
 
 /**
- * Twin of the two above. Throws HistoryFormatError at the first line that is none. A last line
- * without its end is the end of a history whose writer was killed, and is left out.
+ * Parses what `encodeHeader` and `encodeOperation` write. Throws HistoryFormatError at the first
+ * invalid line. Ignores a last line without a newline, which a killed writer leaves behind.
  */
 export class HistoryReader {
   readonly operations: Operation[] = [];
@@ -63,7 +61,6 @@ export class HistoryReader {
   #line = 0;
   #rest = '';
 
-  /** Takes the next piece of a file. */
   push(text: string): void {
     const lines = (this.#rest + text).split('\n');
     this.#rest = lines.pop() ?? '';

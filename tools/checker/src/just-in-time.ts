@@ -2,14 +2,14 @@ import type { Operation, Value } from './operation.ts';
 import { step } from './sequential-model.ts';
 import { type Candidate, candidates } from './unknown-outcomes.ts';
 
-/** One way in which history may have gone so far. */
+/** One possible linearization of the history so far. */
 interface Configuration {
   readonly state: Value;
-  /** Bit per slot: operations under way that have taken effect. */
+  /** One bit per slot: the pending operations that have taken effect. */
   readonly done: bigint;
 }
 
-/** The answer that no order explains, those under way then, and what the object may have held. */
+/** The answer that no order explains, the operations pending then, and the possible states. */
 export interface Stuck {
   readonly operation: Operation;
   readonly pending: readonly Operation[];
@@ -17,23 +17,22 @@ export interface Stuck {
 }
 
 export interface Judgement {
-  /** How many answers were placed. */
+  /** The number of answers that were linearized. */
   readonly judged: number;
   readonly stuck: Stuck | undefined;
   readonly gaveUp: boolean;
 }
 
-/** Configurations beyond this are a search that would not end. */
+/** The search gives up beyond this many configurations. */
 const CONFIGURATIONS_MAX = 50_000;
 
 const keyOf = ({ state, done }: Configuration): string => `${done} ${typeof state} ${state}`;
 
 /**
- * Forward just-in-time linearization (Lowe 2017; Wing and Gong 1993) of one object's
- * operations, without looking at revisions. Walks calls and returns in time order with the set of
- * all configurations that explain what was answered so far; at a return, operations under way
- * are put in every order until the one that returned has taken effect. Memory and time
- * depend on how many are under way at once, not on the length of the history.
+ * Just-in-time linearization (Lowe 2017; Wing and Gong 1993) of one object's operations, without
+ * using revisions. It walks calls and returns in time order, and keeps all configurations that
+ * explain the answers so far. At a return, it tries pending operations in every order until the
+ * returning one has taken effect. The search grows with concurrency, not with the history's length.
  */
 export function linearize(operations: readonly Operation[], answersMax: number): Judgement {
   const walk = new Walk();
@@ -64,7 +63,7 @@ interface Event {
   readonly at: number;
 }
 
-/** At equal times calls come first: what touches is concurrent. */
+/** At equal times calls come first, so that touching operations count as concurrent. */
 function eventsOf(list: readonly Candidate[]): Event[] {
   const events: Event[] = list.map((candidate) => ({
     candidate,
@@ -82,7 +81,7 @@ class Walk {
   configurations = new Map<string, Configuration>();
   readonly #slots: (Candidate | undefined)[] = [];
   readonly #slotOf = new Map<Candidate, number>();
-  /** Slots of operations that nobody saw end; they are never free again. */
+  /** Slots of operations that never return. These slots are never freed. */
   #endless = 0n;
 
   constructor() {
@@ -130,8 +129,8 @@ class Walk {
   }
 
   /**
-   * Of two configurations that differ only in operations which never end, the one in which fewer of
-   * them have happened can do all that the other can.
+   * If two configurations differ only in operations that never return, and one has applied a subset
+   * of the other's, it can reach all that the other can. Only that one is kept.
    */
   #withoutDominated(placed: Map<string, Configuration>): Map<string, Configuration> {
     if (placed.size === 1 || this.#endless === 0n) return placed;
@@ -158,7 +157,7 @@ class Walk {
       }
       const after = step(state, candidate.operation);
       if (after === undefined) continue;
-      // Where it changes nothing, nobody can tell that it happened: it may as well come later.
+      // Skip an unanswered operation that changes nothing here: it can still happen later.
       if (candidate.operation.outcome === 'unknown' && after.state === state) continue;
       yield { state: after.state, done: done | bit };
     }

@@ -1,28 +1,27 @@
 import type { Operation } from './operation.ts';
 
 /**
- * ρ: how far the rates of two machines' clocks may differ, as a fraction. A lease
- * holds, for whoever holds it, until the moment its last acknowledged renewal was sent plus its
- * time × (1 − ρ).
+ * ρ: the largest relative difference between two machines' clock rates. A holder may rely on a
+ * lease for TTL × (1 − ρ) after sending its last acknowledged renewal.
  */
 const CLOCK_DRIFT = 0.01;
 
 export const endOf = (sentNs: number, ttlMs: number): number =>
   sentNs + ttlMs * 1e6 * (1 - CLOCK_DRIFT);
 
-/** Until when a lease certainly held, and the renewal that says so. */
+/** The time until which a lease certainly lasted, and the renewal that proves it. */
 export interface Hold {
   readonly until: number;
   readonly renewal: Operation;
 }
 
 /**
- * The leases of a history. A renewal that was acknowledged had been applied while the lease lived,
- * whenever its answer came, so that the lease cannot have ended before it plus its time.
+ * The leases of a history. An acknowledged renewal was applied while the lease was alive, however
+ * late its answer came. So the lease lasts at least a TTL from when the renewal was sent.
  */
 export class LeaseTable {
   readonly #holds = new Map<string, Hold>();
-  /** When somebody first asked to give it back. */
+  /** When each lease's revocation was first requested. */
   readonly #revoked = new Map<string, number>();
 
   constructor(operations: readonly Operation[]) {

@@ -2,10 +2,7 @@ import { LeaseTable } from './lease-time.ts';
 import type { Operation } from './operation.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
-/**
- * No lease ends early: nobody sees it ended before its holder, by a clock that is slow by ρ, may
- * think so. Late is allowed.
- */
+/** No client may see a lease end while its holder may still rely on it. Ending late is allowed. */
 export function checkLeases(operations: readonly Operation[]): Verdict {
   const leases = new LeaseTable(operations);
   const violations: Violation[] = [];

@@ -4,12 +4,12 @@ import { isSequential } from './sequential-model.ts';
 import { effectOf, viewOf } from './timeline.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
-/** Answers judged per object: a sample, taken from its beginning; the witness judges all. */
+/** Only this many answers of each object are judged. `checkRevisions` has no such limit. */
 const ANSWERS_MAX = 100_000;
 
 /**
- * Checks each register and counter by itself (a history is linearizable if each object's is) and
- * without revisions, so that an error in the revisions themselves cannot hide.
+ * Checks each register and counter separately: a history is linearizable if each object's is.
+ * Revisions are not used, so that wrong revisions cannot hide a violation.
  */
 export function checkLinearizability(operations: readonly Operation[]): Verdict {
   const objects = new Map<string, Operation[]>();
@@ -24,7 +24,7 @@ export function checkLinearizability(operations: readonly Operation[]): Verdict 
   const undecided: string[] = [];
   let judged = 0;
   for (const [object, own] of objects) {
-    // A key that goes with its lease is written by time as well: the lease check has it.
+    // A key with a lease can vanish without an operation. The lease checks cover such keys.
     if (own.some((operation) => operation.op === 'write' && operation.lease !== undefined))
       continue;
     const judgement = linearize(own, ANSWERS_MAX);
@@ -38,8 +38,8 @@ export function checkLinearizability(operations: readonly Operation[]): Verdict 
 }
 
 /**
- * The answer nobody can explain, what was under way with it, and why the object can only have held
- * what it held: who wrote that, and whose answer says first that it was there.
+ * Collects the unexplained answer, the operations concurrent with it, and the evidence for each
+ * possible state of the object.
  */
 function explain(own: readonly Operation[], stuck: Stuck): Violation {
   const { operation, pending, states } = stuck;
@@ -57,7 +57,7 @@ function explain(own: readonly Operation[], stuck: Stuck): Violation {
 
 const TOLD_MAX = 12;
 
-/** Who wrote the value last, and the first answer that shows it. */
+/** The last write of the value, and the first answer that shows it. */
 function evidence(before: readonly Operation[], value: Value): Operation[] {
   const writer = before.findLast((other) => writes(other) === value);
   const showing = before

@@ -4,10 +4,10 @@ import { type GuardedWrite, type Operation, objectOf } from './operation.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
 /**
- * Locks and fencing. Of each lock: a token has one owner; tokens grow in real time;
- * nobody is given it while another certainly holds it, which ends with the call of the release or
- * with the lease. Of what it guards: a write under a token is accepted only before a greater token
- * was given (`held`) or seen (`mark`), by revision where there is one, by real time always.
+ * Checks locks and fencing. A token has one owner, and tokens increase in real time. A lock is not
+ * granted while another client certainly holds it: until that client calls release or its lease
+ * ends. A guarded write is accepted only before a greater token was granted (`held`) or seen
+ * (`mark`). That order is checked in real time, and also by revision where one is known.
  */
 export function checkLocks(operations: readonly Operation[]): Verdict {
   const violations: Violation[] = [];
@@ -38,7 +38,7 @@ export function checkLocks(operations: readonly Operation[]): Verdict {
   return { check: 'locks and fencing', judged, violations, undecided: [] };
 }
 
-/** What was asked for after a token had been given gets a greater one. */
+/** An acquire that starts after a token was granted must get a greater token. */
 function checkOrder({ grants, earliest }: LockHistory): Violation[] {
   const violations: Violation[] = [];
   grants.forEach(({ acquire }, i) => {
@@ -55,7 +55,7 @@ function twoHolders(one: Holding, other: Holding, ns: number): Violation {
   return { why, operations: [one.acquire, other.acquire] };
 }
 
-/** No token says who came first: only the time counts in which both certainly held. */
+/** Without a token the order is unknown, so only time in which both certainly held counts. */
 function checkAlone(one: Holding, others: readonly Holding[]): Violation[] {
   return others.flatMap((other) => {
     const from = Math.max(one.acquire.return, other.acquire.return);
@@ -64,7 +64,7 @@ function checkAlone(one: Holding, others: readonly Holding[]): Violation[] {
   });
 }
 
-/** A grant that was answered while an earlier one certainly held. */
+/** Finds grants that were answered while an earlier grant certainly still held. */
 function checkOverlap(own: readonly Grant[]): Violation[] {
   const violations: Violation[] = [];
   let longest: Grant | undefined;

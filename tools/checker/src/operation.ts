@@ -1,4 +1,4 @@
-/** Which front door an operation came in by. Each door has a keyspace of its own. */
+/** The protocol of an operation. Each protocol has its own keyspace. */
 export type Door = 'etcd' | 'zookeeper' | 'redis';
 
 /**
@@ -7,23 +7,23 @@ export type Door = 'etcd' | 'zookeeper' | 'redis';
  */
 export type Outcome = 'ok' | 'fail' | 'unknown';
 
-/** What a key holds; null when it is absent. Written values are unique, save those of counters. */
+/** A key's value, or null if it is absent. Written values are unique, except those of counters. */
 export type Value = string | number | null;
 
 interface Base {
-  /** Who asked; one thing at a time. */
+  /** The client's name. A client has one operation in flight at a time. */
   readonly client: string;
   readonly door: Door;
-  /** Key, lock, lease or stream, within its door. */
+  /** The name of the key, lock, lease or stream within its protocol. */
   readonly key: string;
   /** When the request was handed to the socket, in ns of a monotonic clock. */
   readonly call: number;
-  /** When the answer was read, or given up. */
+  /** When the answer was read, or the client gave up. */
   readonly return: number;
   readonly outcome: Outcome;
   /**
-   * The witness. Of what changed something: the revision it was given. Of a read: the revision of
-   * the state that was read, where the door tells it (etcd's header, ZooKeeper's reply zxid).
+   * For a write: its revision. For a read: the revision of the state that was read, if the protocol
+   * reports it (etcd's header, ZooKeeper's reply zxid).
    */
   readonly revision?: number;
 }
@@ -40,7 +40,7 @@ export interface Read extends Base {
 export interface Write extends Base {
   readonly op: 'write';
   readonly value: Value;
-  /** The key goes away with this lease. */
+  /** The key is deleted when this lease ends. */
   readonly lease?: string;
 }
 
@@ -52,12 +52,12 @@ export interface CompareAndSet extends Base {
   readonly value: Value;
   /** True when it wrote. */
   readonly result?: boolean;
-  /** What was there instead, where the door tells it. */
+  /** The value found instead, if the protocol reports it. */
   readonly actual?: Value;
   readonly mod?: number;
 }
 
-/** Takes a key away; result is whether there was one. */
+/** `result` is whether the key existed. */
 export interface Delete extends Base {
   readonly op: 'delete';
   readonly result?: boolean;
@@ -71,16 +71,16 @@ export interface Add extends Base {
 }
 
 /**
- * Takes a lock, each time for a new owner. Result is the token, null when it was held, true when
- * it was given but its token never learnt: then it is left to end by itself.
+ * Takes a lock, each time for a new owner. `result` is the token, or null if the lock was held. It
+ * is true if the client got the lock but never learned the token; that lock is left to expire.
  */
 export interface Acquire extends Base {
   readonly op: 'acquire';
   readonly owner: string;
-  /** The lease that holds it; alone, or with a time of its own. */
+  /** The lease that holds the lock. It can be combined with `ttlMs`. */
   readonly lease?: string;
   readonly ttlMs?: number;
-  /** The token is from when it began to wait, not from when it was granted: ZooKeeper's recipe. */
+  /** The token dates from joining the queue, not from the grant, as in ZooKeeper's recipe. */
   readonly queued?: boolean;
   readonly result?: number | true | null;
 }
@@ -110,24 +110,24 @@ export interface GuardedWrite extends Base {
   readonly result?: boolean;
 }
 
-/** A lease or session begins, or is renewed. Result false: there is no such lease (any more). */
+/** Grants or renews a lease or session. `result` is false if the lease does not exist. */
 export interface Renew extends Base {
   readonly op: 'grant' | 'renew';
   readonly ttlMs: number;
   readonly result?: boolean;
 }
 
-/** A lease is given back; what hangs on it goes at once. */
+/** Revokes a lease, which ends its keys and locks at once. */
 export interface Revoke extends Base {
   readonly op: 'revoke';
 }
 
-/** Somebody saw that a lease has ended: its key was gone, or a renewal was refused. */
+/** A client saw that a lease has ended: its key was gone, or a renewal was refused. */
 export interface Gone extends Base {
   readonly op: 'gone';
 }
 
-/** A stream of events of all keys that begin with `prefix` is open from revision `from` on. */
+/** Opens a stream of events for all keys with `prefix`, starting at revision `from`. */
 export interface Watch extends Base {
   readonly op: 'watch';
   readonly prefix: string;
@@ -135,8 +135,8 @@ export interface Watch extends Base {
 }
 
 /**
- * One event of the stream `key`; `value` null is a deletion. Left out where events tell only that
- * something changed.
+ * One event of the stream `key`. `value` is null for a deletion, and absent if the protocol's
+ * events carry no value.
  */
 export interface WatchEvent extends Base {
   readonly op: 'event';
@@ -145,7 +145,7 @@ export interface WatchEvent extends Base {
   readonly revision: number;
 }
 
-/** The stream was told, or can know, that it has been given everything up to `revision`. */
+/** The stream is known to have delivered every event up to `revision`. */
 export interface WatchProgress extends Base {
   readonly op: 'progress';
   readonly revision: number;

@@ -2,7 +2,7 @@ import { type Door, type Operation, objectOf } from './operation.ts';
 import { effectOf, type Timelines, viewOf } from './timeline.ts';
 import type { Violation } from './verdict.ts';
 
-/** The greatest revision that somebody had been told by some moment, and who. */
+/** The highest revision reported so far, and the operation that reported it. */
 class Floor {
   revision = 0;
   teller: Operation | undefined;
@@ -14,7 +14,7 @@ class Floor {
   }
 }
 
-/** Floors of everybody, of one door, one object, one client. */
+/** The global floor, and one for each protocol, object and client. */
 class Floors {
   readonly all = new Floor();
   readonly #some = new Map<string, Floor>();
@@ -34,9 +34,9 @@ const objectFloor = (operation: Operation): string => `object ${objectOf(operati
 const clientFloor = (operation: Operation): string => `client ${operation.client}`;
 
 /**
- * What anybody had been told before an operation began is older than what the operation did: writes
- * get greater revisions, linearizable reads see at least that much. Weak reads owe it only to
- * their own client.
+ * Checks revisions against real time. A write gets a greater revision than any reported before its
+ * call, and a linearizable read sees at least that revision. A weak read need only see what its own
+ * client has seen.
  */
 export function checkRealTime(operations: readonly Operation[], timelines: Timelines): Violation[] {
   const violations: Violation[] = [];
@@ -59,7 +59,7 @@ export function checkRealTime(operations: readonly Operation[], timelines: Timel
   return violations;
 }
 
-/** Of writes: told, or known from those who saw them. */
+/** Looks up a write's revision: from its answer, or from an operation that saw the write. */
 function revisions(timelines: Timelines): (operation: Operation) => number | undefined {
   const adopted = new Map<Operation, number>();
   for (const [, timeline] of timelines.entries()) {

@@ -2,7 +2,7 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { encodeHeader, encodeOperation } from './history.ts';
 import type { Operation } from './operation.ts';
 
-/** Written in pieces of about this size, so that recording costs the load little. */
+/** The file is written in chunks of about this size, to keep recording cheap. */
 const CHUNK_BYTES = 1 << 16;
 
 /** Monotonic time in ns, one clock for all processes of a machine (CLOCK_MONOTONIC). */

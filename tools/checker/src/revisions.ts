@@ -4,11 +4,10 @@ import { effectOf, type Mutation, type Timeline, Timelines, viewOf } from './tim
 import type { Verdict, Violation } from './verdict.ts';
 
 /**
- * Checks the order that the cluster claims. Every change carries its revision, every
- * read the revision of what it found: sorted by it, each read must find the last write before it,
- * each compare-and-set the write it was conditioned on, no two writes one revision, whichever doors
- * they came by; and the order must agree with real time. A history that passes is
- * linearizable, since its revisions are the linearization. O(n log n), no search.
+ * Checks the order that the cluster's revisions claim. Each read finds the last write before it,
+ * and each compare-and-set replaces the write that it expected. No two writes share a revision,
+ * even across protocols, and the order agrees with real time. A history that passes is
+ * linearizable, with its revisions as the linearization. O(n log n), without search.
  */
 export function checkRevisions(operations: readonly Operation[]): Verdict {
   const violations: Violation[] = [];
@@ -31,7 +30,7 @@ export function checkRevisions(operations: readonly Operation[]): Verdict {
   return { check: 'revisions', judged: witnessed, violations, undecided: [] };
 }
 
-/** Puts all that was told or may have happened on the timelines; no revision is given twice. */
+/** Adds all acknowledged and possible writes to the timelines, and reports shared revisions. */
 function collect(judged: readonly Operation[], timelines: Timelines, violations: Violation[]) {
   const givers = new Map<number, Operation>();
   for (const operation of judged) {
@@ -56,7 +55,7 @@ function collect(judged: readonly Operation[], timelines: Timelines, violations:
   }
 }
 
-/** What an operation of unknown outcome leaves if it happened. */
+/** The value that an operation of unknown outcome wrote, if it was applied. */
 function wouldWrite(operation: Operation): Mutation['value'] | undefined {
   switch (operation.op) {
     case 'write':
@@ -70,7 +69,7 @@ function wouldWrite(operation: Operation): Mutation['value'] | undefined {
   }
 }
 
-/** Reads and events tell the fate of writes whose answer was lost, and what was there before. */
+/** Uses reads and events to find unanswered writes, and values from before the history. */
 function adoptSeen(
   operations: readonly Operation[],
   timelines: Timelines,
@@ -84,7 +83,7 @@ function adoptSeen(
     const seen = seenBy(operation);
     if (seen === undefined) continue;
     const { object, value, revision } = seen;
-    // What only streams show, such as keys of locks, the watch check has.
+    // The watch check covers keys that appear only in streams, such as lock keys.
     if (!timelines.has(object)) continue;
     const timeline = timelines.of(object);
     const known = timeline.at(revision);
@@ -111,7 +110,7 @@ function adoptSeen(
   }
 }
 
-/** Found by looking at everything: for the first violation only. */
+/** A linear scan, so call it only for the first violation. */
 function writerOf(operations: readonly Operation[], object: string, value: Value) {
   return operations.find(
     (other) => 'value' in other && other.value === value && objectOf(other) === object,
@@ -166,7 +165,7 @@ function checkCondition(operation: Operation, timeline: Timeline): Violation | u
   const last = timeline.last(revision - 1);
   if (last?.operation === undefined || last.value === expected) return undefined;
   if (expected === null && timeline.mayVanish) return undefined;
-  // The write that was expected may itself be one whose revision nobody told.
+  // The expected write may itself have an unknown revision.
   const expectedAt =
     expectedMod ?? timeline.sorted().find(({ value }) => value === expected)?.revision;
   if (expected !== null && (expectedAt === undefined || expectedAt > last.revision))

@@ -1,8 +1,8 @@
 import type { Operation, Value } from './operation.ts';
 
 /**
- * What a register or counter does when nothing happens at the same time. `undefined`: the answer
- * is not one that this state can give. An operation of unknown outcome has no answer to match.
+ * The sequential model of a register or counter. Returns undefined if this state cannot give the
+ * operation's answer. An operation of unknown outcome has no answer to match.
  */
 export function step(state: Value, operation: Operation): { state: Value } | undefined {
   const told = operation.outcome === 'ok';
@@ -28,7 +28,7 @@ export function step(state: Value, operation: Operation): { state: Value } | und
   }
 }
 
-/** Whether the linearizability of this operation is judged: it names one register or counter. */
+/** Whether the operation acts on a register or counter, and so is checked for linearizability. */
 export function isSequential(operation: Operation): boolean {
   switch (operation.op) {
     case 'read':

@@ -1,14 +1,14 @@
 import type { Operation, Value } from './operation.ts';
 
-/** What one operation made of an object at a revision. */
+/** The value that one operation gave an object at a revision. */
 export interface Mutation {
   readonly revision: number;
   readonly value: Value;
-  /** Undefined: from before the history. */
+  /** Undefined for a value written before the history began. */
   readonly operation: Operation | undefined;
 }
 
-/** What an operation wrote to its object; undefined when nothing. */
+/** The value that an operation wrote. Undefined if it wrote nothing. */
 export function effectOf(operation: Operation): Value | undefined {
   switch (operation.op) {
     case 'write':
@@ -25,7 +25,7 @@ export function effectOf(operation: Operation): Value | undefined {
   }
 }
 
-/** What an operation was told of its object's state; undefined when nothing. */
+/** What an operation's answer showed of its object's state. */
 export interface View {
   readonly value: Value;
   readonly mod: number | undefined;
@@ -47,13 +47,13 @@ export function viewOf(operation: Operation): View | undefined {
 /** The writes of one object by revision: the order that the cluster claims. */
 export class Timeline {
   readonly #byRevision = new Map<number, Mutation>();
-  /** Writes whose outcome or revision nobody told, by the value they would have left. */
+  /** Writes with an unknown outcome or revision, by value. */
   readonly #untold = new Map<Value, Operation>();
   #sorted: Mutation[] | undefined;
   /** The object may be absent without an operation that says so. */
   mayVanish = false;
 
-  /** Adds what was told; gives the mutation that has the revision already, if another has. */
+  /** Adds the mutation. If another operation already has its revision, returns that one instead. */
   add(mutation: Mutation): Mutation | undefined {
     const former = this.#byRevision.get(mutation.revision);
     if (former !== undefined) return former.operation === mutation.operation ? undefined : former;
@@ -62,13 +62,13 @@ export class Timeline {
     return undefined;
   }
 
-  /** A write that may have happened: it gets its revision from whoever sees its value. */
+  /** Adds a write that may have happened. `adopt` gives it a revision once its value is seen. */
   addUntold(value: Value, operation: Operation): void {
     this.#untold.set(value, operation);
     if (value === null) this.mayVanish = true;
   }
 
-  /** Somebody saw the value at that revision: the untold write happened, and there. */
+  /** An operation saw `value` at `revision`, so the unconfirmed write of it happened there. */
   adopt(value: Value, revision: number): Mutation | undefined {
     const operation = this.#untold.get(value);
     if (operation === undefined || value === null) return undefined;
@@ -100,7 +100,6 @@ export class Timeline {
   }
 }
 
-/** The timelines of all objects of a history. */
 export class Timelines {
   readonly #timelines = new Map<string, Timeline>();
 

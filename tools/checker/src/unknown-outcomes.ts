@@ -1,23 +1,23 @@
 import type { Operation, Value } from './operation.ts';
 import { viewOf } from './timeline.ts';
 
-/** An operation as the search sees it: `end` is infinite while nobody knows that it happened. */
+/** An operation in the search. `end` is infinite if it is not known to have happened. */
 export interface Candidate {
   readonly operation: Operation;
   readonly start: number;
   readonly end: number;
   /**
-   * Operations of one class are alike: which of them happened cannot be told, so that only the
-   * earliest not yet used needs to be tried.
+   * Operations with the same `alike` are interchangeable, so the search tries only the earliest
+   * unused one.
    */
   readonly alike: string | undefined;
 }
 
 /**
- * Prepares the operations of one object. What failed for certain is left out, reads
- * without an answer too. A write of unknown outcome whose value somebody saw had happened when the
- * first of them was answered; one that nobody saw is left out, since no answer depends on it,
- * unless an answer says just "it was not what you expected", which anything can explain.
+ * Prepares one object's operations for the search. Failed operations and unanswered reads are
+ * dropped. A write of unknown outcome whose value was seen ends with the first answer that showed
+ * it. An unseen one is dropped, unless it could explain a delete or a failed compare-and-set that
+ * reports no value.
  */
 export function candidates(operations: readonly Operation[]): Candidate[] {
   const firstSeen = new Map<Value, number>();
@@ -37,14 +37,14 @@ export function candidates(operations: readonly Operation[]): Candidate[] {
   const list: Candidate[] = [];
   for (const operation of operations) {
     const { call: start, return: end, outcome } = operation;
-    // A weak read may lag, so it has no place in the order: it only shows what had happened.
+    // A weak read may lag, so it is not linearized. It only proves that a write happened.
     if (outcome === 'fail' || viewOf(operation)?.weak) continue;
     if (outcome === 'ok') list.push({ operation, start, end, alike: undefined });
     else if (operation.op === 'write' || operation.op === 'cas') {
       const seen = operation.value === null ? undefined : firstSeen.get(operation.value);
       if (seen !== undefined) list.push({ operation, start, end: seen, alike: undefined });
       else if (blind) {
-        // Nobody saw which value it was: one stands for all.
+        // No client saw the value, so one placeholder represents all such values.
         const unseen = { ...operation, value: UNSEEN };
         list.push({ operation: unseen, start, end: Infinity, alike: likeness(operation) });
       }

@@ -1,26 +1,26 @@
 import type { Operation } from './operation.ts';
 import { describe } from './words.ts';
 
-/** What no correct cluster could have answered: why, and the few operations that show it. */
+/** Answers that no correct cluster could give: the reason, and the operations that show it. */
 export interface Violation {
   readonly why: string;
   readonly operations: readonly Operation[];
 }
 
-/** What one checker found. Without violations the check holds. */
+/** The result of one check. It passes if there are no violations. */
 export interface Verdict {
   readonly check: string;
-  /** How many operations were judged; 0 says that the history had nothing for this check. */
+  /** The number of operations judged. 0 means that the history had nothing for this check. */
   readonly judged: number;
   readonly violations: readonly Violation[];
   /** What the checker could not decide, in words. */
   readonly undecided: readonly string[];
 }
 
-/** More of the same would only hide the first. */
+/** Further violations would only bury the first ones. */
 const TOLD_MAX = 5;
 
-/** The verdict as lines for people. */
+/** Formats the verdict for human readers. */
 export function tell(verdict: Verdict): string[] {
   const { check, judged, violations, undecided } = verdict;
   const word = violations.length > 0 ? 'VIOLATED' : judged === 0 ? 'nothing to judge' : 'ok';

@@ -2,18 +2,17 @@ import type { Operation, Watch, WatchEvent } from './operation.ts';
 import { effectOf } from './timeline.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
-/** What one stream was given. */
 interface Stream {
   readonly watch: Watch;
   readonly events: WatchEvent[];
-  /** It has everything up to here, or can know that it has. */
+  /** The stream must have delivered every event up to this revision. */
   complete: number;
 }
 
 /**
- * Watches: only what was asked for, in the order of revisions, nothing twice, nothing
- * missing between the first revision and the last that a stream has seen or was told to be
- * complete; all streams tell the same of one revision, and what they tell was written.
+ * Checks watches. A stream delivers only requested events, once and in revision order, and misses
+ * none up to the revision at which it is known to be complete. Streams agree with each other and
+ * with the acknowledged writes.
  */
 export function checkWatches(operations: readonly Operation[]): Verdict {
   const violations: Violation[] = [];
@@ -58,13 +57,13 @@ function streamsOf(operations: readonly Operation[], violations: Violation[]): M
   return streams;
 }
 
-/** What streams told, by door, key and revision. */
+/** The events of all streams, by protocol, key and revision. */
 class Truth {
   readonly #events = new Map<string, WatchEvent>();
   readonly #ofDoor = new Map<string, WatchEvent[]>();
   readonly #sorted = new Set<string>();
 
-  /** The event of the same key and revision that another stream told first. */
+  /** Records the event. Returns the earlier event of the same key and revision, if any. */
   event(event: WatchEvent): WatchEvent | undefined {
     const name = `${event.door} ${event.subject} ${event.revision}`;
     const former = this.#events.get(name);
@@ -86,7 +85,7 @@ class Truth {
   }
 }
 
-/** Only what was asked for, in order, nothing twice. */
+/** A stream delivers only requested events, once and in order. */
 function checkSequence({ watch, events }: Stream): Violation[] {
   const violations: Violation[] = [];
   const seen = new Map<string, WatchEvent>();
@@ -109,7 +108,7 @@ function checkSequence({ watch, events }: Stream): Violation[] {
   return violations;
 }
 
-/** A change that a stream must tell: an acknowledged write, or what another stream told. */
+/** A change that a stream must deliver: an acknowledged write, or another stream's event. */
 interface Change {
   readonly door: string;
   readonly subject: string;
@@ -154,7 +153,7 @@ function checkComplete(stream: Stream, writes: readonly Change[], truth: Truth):
   return violations;
 }
 
-/** Those from `first` to `last` of a list sorted by revision. */
+/** The items with revisions from `first` to `last`, inclusive. */
 function between<T extends { readonly revision: number }>(
   sorted: readonly T[],
   first: number,

@@ -12,7 +12,7 @@ const seconds = (ns: number): string => `${(ns / 1e9).toFixed(6)} s`;
 const at = (revision: number | undefined): string =>
   revision === undefined ? '' : ` at revision ${revision}`;
 
-/** One operation in words: who, where, what, what was told, and when. */
+/** Describes an operation: its client, protocol, request, answer and time. */
 export function describe(operation: Operation): string {
   const { client, door, call, return: end, outcome } = operation;
   const when =
