@@ -9,12 +9,12 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { cpuMsOf, type Servers, waitForPort } from './processes.ts';
 
 /**
- * The ceiling: three processes, ws and msgpackr between them, one fsynced batch per turn, and
- * nothing else. A "client" sends RESP-like lines; the answer is +OK when two disks have the batch.
+ * An upper bound on throughput: three processes connected by ws and msgpackr, with one fsynced
+ * batch per iteration and no other work. Each RESP request gets +OK once two disks have its batch.
  */
 const packr = new Packr({ useRecords: false });
 
-/** Writes batches to a file: one write and one sync in flight, what waits goes into the next. */
+/** Group commit: one write and sync at a time. Data that arrives meanwhile joins the next. */
 class BatchLog {
   readonly #file: number;
   #waiting: Buffer[] = [];
@@ -62,7 +62,7 @@ function runFollower(port: number, directory: string): void {
   });
 }
 
-/** One RESP array ends with its last bulk; the ceiling only needs to find where requests end. */
+/** Splits the input into RESP arrays without parsing their contents. */
 function countRequests(session: { rest: Buffer }, chunk: Buffer): Buffer[] {
   const bytes = session.rest.length === 0 ? chunk : Buffer.concat([session.rest, chunk]);
   const requests: Buffer[] = [];

@@ -47,7 +47,7 @@ const OPTIONS = {
   'node-args': { type: 'string', default: '' },
   'etcd-grpc': { type: 'string', default: 'builtin' },
   'no-rival': { type: 'boolean', default: false },
-  /** Costs the load generator. */
+  /** Recording slows the load generator. */
   history: { type: 'string' },
   rows: { type: 'string', default: '' },
   turns: { type: 'string', default: '7' },
@@ -74,7 +74,7 @@ function pickParts(named: readonly string[], options: readonly string[]): readon
   return parts;
 }
 
-/** What was typed. Help, or one line on what is wrong with it, ends the process. */
+/** Parses the arguments. Exits the process after printing help or a usage error. */
 export function readCommandLine() {
   try {
     const { values, positionals, tokens } = parseArgs({
@@ -98,7 +98,7 @@ export function readCommandLine() {
     if (!['builtin', 'grpc-js'].includes(values['etcd-grpc'])) {
       throw new Error('--etcd-grpc is builtin or grpc-js');
     }
-    // Each part has servers of its own, and with them a history of its own.
+    // Each part starts its own servers, so their histories cannot be combined.
     if (values.history !== undefined && parts.length !== 1) {
       throw new Error('--history records one part; name one of etcd, zookeeper, redis');
     }

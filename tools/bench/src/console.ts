@@ -100,7 +100,7 @@ async function measureStalledConsole(): Promise<void> {
   let peakMib = 0;
   const elapsedMs = (): number => performance.now() - before.atMs;
   while (socket.readyState === socket.OPEN && elapsedMs() < STALLED_MS_MAX) {
-    // Only a write shows a paused socket that its peer has gone.
+    // A paused socket detects a disconnect only when it writes.
     socket.ping('', true, (error) => error && socket.terminate());
     await sleep(1000);
     peakMib = Math.max(peakMib, (await scrape()).residentMib);
@@ -114,7 +114,7 @@ async function measureStalledConsole(): Promise<void> {
 }
 
 try {
-  // Until the cluster has raised its feature level, which SET NX locks need.
+  // Wait for the feature level that SET NX locks need.
   await sleep(2000);
   for (let first = 0; first < LOCKS; first += BATCH) {
     const commands = Array.from({ length: BATCH }, (_, i) => take(`held:${first + i}`));

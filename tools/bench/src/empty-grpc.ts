@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { cpuMsOf, type Servers, waitForPort } from './processes.ts';
 
-/** The other ceiling: a grpc-js server whose only method answers nothing, in its own process. */
+/** An upper bound for grpc-js: a separate process whose only method returns an empty message. */
 const pass = (bytes: Buffer): Buffer => bytes;
 
 function runServer(port: number): void {

@@ -42,7 +42,6 @@ export class EtcdConnections {
     );
   }
 
-  /** The connection that the client of that number shares with others. */
   of(id: number): GrpcConnection {
     const connection = this.#connections[id % this.#connections.length];
     if (connection === undefined) throw new Error('no connections');

@@ -5,7 +5,7 @@ import type { LoadClient } from './load.ts';
 const { grant, keepAlive } = etcdApi.LEASE;
 const { watch } = etcdApi.WATCH;
 
-/** Grants leases 1 to `count`, far longer than any run. */
+/** Grants leases 1 to `count`, with a TTL far longer than any run. */
 export async function grantLeases(ports: readonly number[], count: number): Promise<void> {
   const connections = new EtcdConnections(ports, 30);
   let next = 1;
@@ -23,7 +23,7 @@ export async function grantLeases(ports: readonly number[], count: number): Prom
   connections.close();
 }
 
-/** Takes and releases a lock of its own in turn, with lease 1: each is an operation. */
+/** Alternately takes and releases its own lock, with lease 1. Each call is one operation. */
 export function etcdLockClient(connections: EtcdConnections, id: number): LoadClient {
   const { lock, unlock } = etcdApi.LOCK;
   const name = `bench/lock/${id}`;
@@ -39,7 +39,7 @@ export function etcdLockClient(connections: EtcdConnections, id: number): LoadCl
   };
 }
 
-/** Renews its share of the leases in turn, on a stream of its own. */
+/** Renews its share of the leases round-robin, on its own stream. */
 export function keepAliveClient(
   connections: EtcdConnections,
   id: number,
@@ -62,7 +62,7 @@ export function keepAliveClient(
   };
 }
 
-/** One writer of a key with many watchers; a write is done when each of them was told. */
+/** One writer of a key with many watchers. A write is done when every watcher has its event. */
 export function fanOutClient(
   connections: EtcdConnections,
   watchers: number,
@@ -71,7 +71,7 @@ export function fanOutClient(
   const key = Buffer.from('bench/watched');
   const put = grpcFrame(Buffer.concat([field(1, key), field(2, value)]));
   const create = grpcFrame(field(1, field(1, key)));
-  // At first that they were created; a client asks for its first write before that.
+  // At first this counts the watches not yet confirmed, which the first write waits for.
   let missing = watchers;
   let complete: () => void = () => undefined;
   const count = (): void => {

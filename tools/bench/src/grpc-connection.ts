@@ -13,15 +13,15 @@ const FRAME = {
 const FLAG = { ack: 1, endStream: 1, endHeaders: 4, padded: 8, priority: 32 } as const;
 const HEAD_BYTES = 9;
 const INITIAL_WINDOW = 4;
-/** Of a frame's body, unless a server allows more. */
+/** HTTP/2's default limit on a frame's body. */
 const BODY_BYTES_MAX = 16_384;
-/** What a server may send unasked: so much that only the connection's window needs care. */
+/** The receive window. It is so large that only the connection's window needs updates. */
 const WINDOW_BYTES = 2 ** 30;
 const WINDOW_BYTES_FIRST = 65_535;
 
 interface Stream {
   readonly id: number;
-  /** Bytes that may be sent. */
+  /** The stream's send window, in bytes. */
   window: number;
   status: string | undefined;
   readonly taken: ((chunk: Buffer) => void) | undefined;
@@ -29,8 +29,8 @@ interface Stream {
 }
 
 /**
- * An HTTP/2 connection that does what load needs and costs little: calls with small messages,
- * written once per turn. Anything else that a server may do ends the run with an error.
+ * A minimal HTTP/2 client for generating load cheaply. It sends small messages and batches its
+ * socket writes. It throws on header frames that it does not support.
  */
 export class GrpcConnection {
   readonly #socket: Socket;
@@ -60,7 +60,7 @@ export class GrpcConnection {
     this.#send(frame(FRAME.window, 0, 0, uint32(WINDOW_BYTES)));
   }
 
-  /** One call with one message (with its prefix); the answer's bytes go to `taken`, or nowhere. */
+  /** `message` includes gRPC's prefix. The response's bytes go to `taken`, if given. */
   unary(
     path: string,
     message: Buffer,
@@ -70,7 +70,7 @@ export class GrpcConnection {
     this.#write(this.#open(path, done, taken), message, FLAG.endStream);
   }
 
-  /** A stream of requests and responses; `taken` gets each response's message. Gives what sends. */
+  /** Opens a stream and returns its send function. `taken` receives each response message. */
   bidi(path: string, taken: (message: Buffer) => void): (message: Buffer) => void {
     const stream = this.#open(path, () => undefined, messages(taken));
     return (message) => this.#write(stream, message, 0);
@@ -101,7 +101,7 @@ export class GrpcConnection {
     this.#flow();
   }
 
-  /** Sends what the windows let through. */
+  /** Sends as many waiting frames as the windows allow. */
   #flow(): void {
     while (this.#waiting.length > 0) {
       const { stream, data } = this.#waiting[0]!;
@@ -171,7 +171,7 @@ export class GrpcConnection {
     done(status === '0' ? undefined : new Error(`grpc-status ${status}`));
   }
 
-  /** Lets the server send more, before it runs out. */
+  /** Replenishes the server's send window before it runs out. */
   #confirm(count: number): void {
     this.#unconfirmed += count;
     if (this.#unconfirmed < WINDOW_BYTES / 4) return;
@@ -207,7 +207,7 @@ function frame(type: number, flags: number, id: number, body: Buffer): Buffer {
   return bytes;
 }
 
-/** Cuts what comes into messages, without their prefix. */
+/** Splits a byte stream into gRPC messages, without their prefix. */
 function messages(taken: (message: Buffer) => void): (chunk: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   return (chunk) => {

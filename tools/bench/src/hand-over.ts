@@ -2,7 +2,7 @@ import { createHistogram } from 'node:perf_hooks';
 import { RespConnection, respCommand } from './redis-client.ts';
 
 export interface HandOver {
-  /** Release sent → next holder told. */
+  /** Time from sending the release until the next holder has its reply. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   /** One uncontended SET, same connection, same run: one commit. */
@@ -12,7 +12,7 @@ export interface HandOver {
 const ask = (connection: RespConnection, ...words: string[]): Promise<string> =>
   new Promise((resolve) => connection.send(respCommand(words), resolve));
 
-/** Two owners hand one lock to and fro; measures from release to the waiter's reply. */
+/** Two owners pass one lock back and forth. Measures from the release to the waiter's reply. */
 export async function measureHandOver(port: number, rounds: number): Promise<HandOver> {
   const owners = [new RespConnection(port), new RespConnection(port)];
   const handOver = createHistogram();
@@ -27,7 +27,7 @@ export async function measureHandOver(port: number, rounds: number): Promise<Han
     const [from, to] = [owners[holder], owners[next]];
     if (from === undefined || to === undefined) break;
     const told = ask(to, ...acquire, `owner-${next}`, 'PX', '30000', 'BLOCK', '10000');
-    // One commit of the holder in between: the waiter is queued before the release.
+    // This commit also lets the waiter join the queue before the release.
     const setAt = performance.now();
     await ask(from, 'SET', 'bench:commit', String(round));
     commit.record(Math.max(1, Math.round((performance.now() - setAt) * 1000)));

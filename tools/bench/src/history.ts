@@ -7,12 +7,12 @@ import { ZooKeeperConnection } from './zookeeper-client.ts';
 
 let values = 0;
 
-/** A value that nobody else writes, of the size asked for. */
+/** A unique value, padded to `size`. */
 function uniqueValue(size: number): string {
   return `v${++values}`.padEnd(size, '.');
 }
 
-/** Records what was asked from now on, when its answer is there. */
+/** Notes the call time. The returned function records the operation when its answer arrives. */
 function begin(
   recorder: Recorder,
   base: Record<string, unknown>,
@@ -24,7 +24,7 @@ function begin(
   };
 }
 
-/** Puts or gets a key of its own and records it with the revisions of the answers. */
+/** Puts or gets its own key, and records each operation with its revisions. */
 export function recordedEtcdClient(
   connection: GrpcConnection,
   id: number,
@@ -54,7 +54,7 @@ export function recordedEtcdClient(
   };
 }
 
-/** PutResponse: header 1 {revision 3}. RangeResponse: and kvs 2 {mod_revision 3, value 5}. */
+/** Fields of both responses: header 1 {revision 3}. Of a range: kvs 2 {mod_revision 3, value 5}. */
 function told(kind: 'put' | 'get', frame: Buffer): Record<string, unknown> {
   const answer = fieldsOf(frame.subarray(5));
   const header = fieldsOf(answer.get(1) as Buffer);
@@ -66,7 +66,7 @@ function told(kind: 'put' | 'get', frame: Buffer): Record<string, unknown> {
   return { revision, mod: kv.get(3), result: String(kv.get(5) ?? '') };
 }
 
-/** Protobuf fields by number: varints as numbers, the rest as bytes; the last of each counts. */
+/** Protobuf fields by number: varints as numbers, others as bytes. The last occurrence wins. */
 function fieldsOf(bytes: Buffer): Map<number, number | Buffer> {
   const fields = new Map<number, number | Buffer>();
   let at = 0;
@@ -100,7 +100,7 @@ export function recordedZooKeeperClient(
 ): LoadClient {
   const connection = new ZooKeeperConnection(port);
   const key = `/bench-${id}`;
-  // A session of its own each time: local reads are held to what their session has seen.
+  // A new client name for each session, since local reads are checked per session.
   const base = { client: `zookeeper-${kind}-${++values}`, door: 'zookeeper', key };
   let created = false;
   return {
@@ -109,7 +109,7 @@ export function recordedZooKeeperClient(
         error === 0 ? undefined : new Error(`ZooKeeper error ${error}`);
       if (!created) {
         created = true;
-        // Not recorded: whether it was there already nobody knows. A first set says what it holds.
+        // Not recorded, because the node may already exist. The first set defines its value.
         connection.create(key, Buffer.alloc(0), (error) => done(failure(error)));
         return;
       }

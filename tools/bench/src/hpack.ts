@@ -1,7 +1,7 @@
 /**
- * As much of HPACK (RFC 7541) as a gRPC client needs: fields that repeat are one byte each after
- * the first time, as in real clients. Huffman codes are left as they are: all that is looked for is
- * `grpc-status`, whose code is known; its value is never coded, being no shorter so.
+ * The subset of HPACK (RFC 7541) that a gRPC client needs. Repeated fields take one byte, as in
+ * real clients. Huffman codes are not decoded: only `grpc-status` is needed, and its code is known.
+ * Its value is never Huffman-coded, because that would not shorten it.
  */
 const STATUS = 'grpc-status';
 const STATUS_CODED = Buffer.from('9acac8b21234da8f', 'hex').toString('latin1');
@@ -12,7 +12,7 @@ const STATIC_NAMES: Readonly<Record<string, number>> = {
 };
 const STATIC_COUNT = 61;
 
-/** An integer whose first byte keeps `bits` bits for it and has `first` above them. */
+/** Encodes an integer with a `bits`-bit prefix. `first` holds the first byte's upper bits. */
 function integer(value: number, bits: number, first: number): number[] {
   const most = 2 ** bits - 1;
   if (value < most) return [first + value];
@@ -27,12 +27,12 @@ const text = (value: string): number[] => [
   ...Buffer.from(value, 'latin1'),
 ];
 
-/** Makes the header blocks of one connection's calls; what was sent once is given by its number. */
+/** Encodes one connection's request headers. A field that was sent before is sent as its index. */
 export class HeaderEncoder {
   readonly #authority: string;
   /** Fields in the server's table, oldest first. */
   readonly #sent: string[] = [];
-  /** Blocks by path, until the numbers in them change. */
+  /** Encoded blocks by path. Valid until a new field shifts the table's indexes. */
   readonly #blocks = new Map<string, Buffer>();
 
   constructor(authority: string) {
@@ -66,13 +66,12 @@ export class HeaderEncoder {
   }
 }
 
-/** Finds the status in header blocks. What a server has forgotten is kept: no number means it. */
+/** Finds `grpc-status`. Evicted table entries are kept: the server never refers to them. */
 export class StatusDecoder {
   readonly #fields: { readonly name: string; readonly value: string }[] = [];
   #block: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  /** The grpc-status of a block, if it has one. */
   decode(block: Buffer): string | undefined {
     this.#block = block;
     this.#at = 0;
@@ -88,7 +87,7 @@ export class StatusDecoder {
     const first = this.#block[this.#at] ?? 0;
     if (first >= 0x80) return this.#known(this.#integer(7));
     if (first >= 0x20 && first < 0x40) {
-      // The table's size.
+      // A dynamic table size update.
       this.#integer(5);
       return undefined;
     }
@@ -100,7 +99,7 @@ export class StatusDecoder {
     return field;
   }
 
-  /** Undefined in the static table, where no status is. */
+  /** Undefined for the static table, which has no `grpc-status`. */
   #known(index: number) {
     return index > STATIC_COUNT ? this.#fields.at(STATIC_COUNT - index) : undefined;
   }

@@ -1,14 +1,14 @@
 import { createHistogram } from 'node:perf_hooks';
 
-/** One closed-loop client: `next` sends a request and calls `done` when its answer is there. */
+/** A closed-loop client: `next` sends a request and calls `done` when the answer arrives. */
 export interface LoadClient {
-  /** Operations that one request holds; left out: one. */
+  /** Operations per request. Default: 1. */
   readonly pipelined?: number;
   next(done: (error?: Error) => void): void;
   close(): void;
 }
 
-/** One client that asks the members in turn, so that no single one stands for all. */
+/** Combines clients into one that asks the members round-robin, so that all are measured. */
 export function inTurn(clients: readonly LoadClient[]): LoadClient {
   let turn = 0;
   return {

@@ -35,7 +35,7 @@ const measureMs = Number(values.seconds ?? 5) * 1000;
 const value = Buffer.alloc(Number(values.value), 'v');
 const leases = Number(values.leases);
 const MEMBERS = 3;
-/** Watchers of the key that one client writes. */
+/** The number of watchers in the fan-out workload. */
 const TOLD = 1000;
 const recorder =
   values.history === undefined ? undefined : new Recorder(values.history, 'lockstep-bench');
@@ -53,10 +53,10 @@ const warmUp = async (make: MakeClients): Promise<void> => {
   const { clients, close } = make(100);
   await drive(clients, 0, Number(values['warm-up'] ?? 10) * 1000);
   close();
-  // What all this has left to write would slow the first lines.
+  // Flush the warm-up's dirty pages, which would slow the first measurements.
   spawnSync('sync');
 };
-/** Clients spread over the members; a single one asks them in turn, followers and the leader. */
+/** Spreads clients over the members. A single client asks all members round-robin. */
 const many = (count: number, one: (id: number) => LoadClient): LoadClient[] => {
   const clients = Array.from({ length: count === 1 ? MEMBERS : count }, (_, id) => one(id));
   return count === 1 ? [inTurn(clients)] : clients;
@@ -123,7 +123,7 @@ const locks =
     close: () => undefined,
   });
 
-/** Ours first, then the rival, count by count, in one run: both see the same machine. */
+/** Measures Lockstep and then the baseline at each client count, so that conditions match. */
 async function versus(
   name: string,
   [servers, others]: readonly [Servers, (Servers | undefined)?],
@@ -142,8 +142,8 @@ async function versus(
 }
 
 /**
- * In one thread, without network or door: consensus alone, with its log in memory and with the
- * write-ahead log on a disk in memory; then three whole replicas.
+ * Single-threaded benchmarks without network or adapters: Raft with an in-memory log, Raft with the
+ * write-ahead log on an in-memory disk, and three complete replicas.
  */
 function benchCore(): void {
   const folder = new URL('../../../packages/replica/bench/', import.meta.url);
@@ -209,7 +209,7 @@ async function benchZooKeeper(ours: LockstepServers): Promise<void> {
     const left = zookeeper(ours.zookeeper, kind, recorder);
     await versus(`ZooKeeper ${kind}`, both, left, rival && zookeeper(rival.ports, kind));
   }
-  // These have no history to judge.
+  // These workloads record no history.
   if (recorder === undefined) await benchZooKeeperSessions(ours, rival);
   await rival?.stop();
 }
@@ -240,7 +240,7 @@ async function benchRedis(ours: LockstepServers): Promise<void> {
   if (rival !== undefined) await loadReleaseScript(rival.ports[0] ?? 0);
   const plain = locks(ours.redis, sha, {}, recorder);
   await versus('Redis lock', both, plain, rival && locks(rival.ports, sha, {}), lockCounts);
-  // A history holds those locks only.
+  // Only the plain lock workload records a history.
   if (recorder === undefined) {
     const fenced = locks(ours.redis, sha, { fenced: true });
     await versus(

@@ -14,10 +14,10 @@ export interface Servers {
   stop(): Promise<void>;
 }
 
-/** Processor time of a process, from Linux; elsewhere nothing is known. */
+/** A process's CPU time, from /proc. NaN on systems other than Linux. */
 export function cpuMsOf(pid: number | undefined): number {
   try {
-    // After the name, which may hold anything: user and system time in hundredths of a second.
+    // Skip the name, which may contain anything. User and system time are in 1/100 s.
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     return (Number(fields[11]) + Number(fields[12])) * 10;
   } catch {
@@ -30,7 +30,7 @@ class ServerGroup {
   readonly #children: ChildProcess[] = [];
 
   constructor() {
-    // Also when the benchmark fails: servers left behind would disturb whatever runs next.
+    // Kill the servers even if the benchmark fails, or they would disturb the next run.
     process.once('exit', () => {
       for (const child of this.#children) child.kill('SIGKILL');
     });
@@ -47,7 +47,7 @@ class ServerGroup {
       tail = (tail + chunk.toString()).slice(-2000);
     });
     child.on('exit', (code) => {
-      // Java says 143 when it is told to end.
+      // Java exits with 143 on SIGTERM, which is not a failure.
       if (code && !child.killed) console.error(`${command} exited with ${code}: ${tail}`);
     });
     child.on('error', (error) => console.error(`${command}: ${error.message}`));
@@ -65,7 +65,7 @@ class ServerGroup {
           new Promise((resolve) => {
             if (child.exitCode !== null || child.signalCode !== null) return resolve(undefined);
             child.once('exit', resolve);
-            // Orderly, so that profiles asked for with --node-args are written.
+            // Stop gracefully, so that profiles requested with --node-args are written.
             child.kill('SIGTERM');
             setTimeout(() => child.kill('SIGKILL'), 6000).unref();
           }),
@@ -103,7 +103,7 @@ export interface LockstepServers extends Servers {
   readonly zookeeper: readonly number[];
   readonly redis: readonly number[];
   readonly admin: readonly number[];
-  /** Open only if asked for. */
+  /** These ports are open only with `opensConsul`. */
   readonly consul: readonly number[];
 }
 

@@ -6,8 +6,8 @@ import type { Servers } from './processes.ts';
 const TRIAL_REQUESTS = 32_000;
 
 /**
- * Redis's own generator at one port, with further `flags`. It ends by count, not by time: a trial
- * tells how many requests take about `measureMs`.
+ * Runs `redis-benchmark` against one port. It stops by count, not by time, so a first run estimates
+ * how many requests take `measureMs`.
  */
 export async function redisBenchmark(
   servers: Servers,
@@ -19,7 +19,7 @@ export async function redisBenchmark(
   const run = async (operations: number): Promise<LoadResult> => {
     const beforeMs = servers.cpuMs();
     const args = ['--csv', '-p', port, '-c', clients, '-n', operations, ...flags].map(String);
-    // An error reply ends it with an exit code.
+    // An error reply makes it exit with a non-zero code.
     const { stdout } = await promisify(execFile)('redis-benchmark', args);
     const cpuMicros = ((servers.cpuMs() - beforeMs) * 1000) / operations;
     const lines = stdout.trim().replaceAll('"', '').split('\n');

@@ -1,7 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import type { LoadClient } from './load.ts';
 
-/** Encodes one command as RESP. */
 export function respCommand(words: readonly (string | Buffer)[]): Buffer {
   const parts: Buffer[] = [Buffer.from(`*${words.length}\r\n`)];
   for (const word of words) {
@@ -11,7 +10,7 @@ export function respCommand(words: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** A connection that counts complete simple, integer and bulk replies: enough for load. */
+/** A minimal connection for generating load. It parses simple, integer and bulk replies. */
 export class RespConnection {
   readonly #socket: Socket;
   #rest: Buffer = Buffer.alloc(0);
@@ -24,7 +23,7 @@ export class RespConnection {
     this.#socket.on('error', () => undefined);
   }
 
-  /** Sends raw bytes that hold one command; the reply comes as its first line and bulk. */
+  /** Sends one encoded command. `answer` receives the reply's line, or the content of a bulk. */
   send(bytes: Buffer, answer: (reply: string) => void): void {
     this.#waiting.push(answer);
     this.#socket.write(bytes);
@@ -83,13 +82,13 @@ const RELEASED = /^:1$/;
 const VALUE = /^[^-$]|^$/;
 
 export interface LockLoad {
-  /** So many locks are taken at a time, and then released. */
+  /** The number of locks that are taken, and then released, in one pipeline. */
   readonly pipelined?: number;
   /** Asks for the fencing token. */
   readonly fenced?: boolean;
 }
 
-/** Takes and releases locks of its own in turn, as lock libraries do: each is an operation. */
+/** Alternately takes and releases its own locks. Each command is one operation. */
 export function redisLockClient(
   port: number,
   id: number,
@@ -97,7 +96,7 @@ export function redisLockClient(
   { pipelined = 1, fenced = false }: LockLoad,
 ): LoadClient {
   const connection = new RespConnection(port);
-  // Names of its own: what a former client of the same number still holds is none of its business.
+  // Use new names: an earlier client with the same id may still hold its locks.
   const keys = Array.from({ length: pipelined }, () => `bench:lock:${++names}`);
   const owner = `owner-${id}-${'x'.repeat(20)}`;
   const forAll = (words: (key: string) => string[]): Buffer =>
@@ -117,7 +116,7 @@ export function redisLockClient(
   };
 }
 
-/** Reads or writes a key of its own, so many commands at a time. */
+/** Reads or writes its own key, with `pipelined` commands at a time. */
 export function redisClient(
   port: number,
   id: number,
@@ -130,7 +129,7 @@ export function redisClient(
   const set = respCommand(['SET', key, value]);
   const [one, wanted] = command === 'set' ? [set, OK] : [respCommand(['GET', key]), VALUE];
   const row = Buffer.concat(Array.from({ length: pipelined }, () => one));
-  // Clients that read find their key written.
+  // A reading client writes its key once first.
   let isWritten = command === 'set';
   return {
     pipelined,
@@ -143,7 +142,7 @@ export function redisClient(
   };
 }
 
-/** Loads the release script; gives its digest. */
+/** Returns the script's SHA-1. */
 export function loadReleaseScript(port: number): Promise<string> {
   return new Promise((resolve) => {
     const connection = new RespConnection(port);

@@ -1,6 +1,5 @@
 import type { LoadResult } from './load.ts';
 
-/** One measured line and, where there is one, what it is held against. */
 export function printHeader(): void {
   const ours = ['ours/s', 'p50 ms', 'p99 ms', 'CPU µs'];
   const head = ['workload', 'clients', ...ours, 'rival/s', 'p50 ms', 'CPU µs', 'ratio'];

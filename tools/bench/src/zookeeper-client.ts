@@ -18,7 +18,7 @@ export class ZooKeeperConnection {
   readonly #queue: Buffer[] = [];
   /** A watch has fired. */
   onEvent: () => void = () => undefined;
-  /** The connection ended, though nobody here closed it. */
+  /** Called when the connection ends without `close`. */
   onLoss: () => void = () => undefined;
 
   constructor(port: number) {

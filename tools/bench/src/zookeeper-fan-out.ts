@@ -4,12 +4,12 @@ import { ZooKeeperConnection } from './zookeeper-client.ts';
 
 const PATH = '/bench-watched';
 const ROUND_MS_MAX = 30_000;
-/** Sessions opened at a time: a listener's backlog is no longer than some hundreds. */
+/** The most sessions opened at once. A listen backlog holds only a few hundred. */
 const OPENING_MAX = 200;
 
 /**
- * Sessions over all members watch one node. A round is one change of it, from being sent until
- * every session has its event; the rate counts events.
+ * Sessions on all members watch one node. A round lasts from sending a change until every session
+ * has its event. The rate counts events.
  */
 export async function measureFanOut(
   ports: readonly number[],
@@ -35,7 +35,7 @@ export async function measureFanOut(
   const histogram = createHistogram();
   let totalMs = 0;
   for (let round = 0; round < rounds; round++) {
-    // The first round finds the watches set.
+    // The first round's watches were set above.
     if (round > 0) await Promise.all(sessions.map(watch));
     let left = watchers;
     const told = new Promise<void>((resolve) => {

@@ -6,10 +6,9 @@ export type ZooKeeperLoad = 'set' | 'get' | 'create' | 'ephemeral' | 'connect';
 const failure = (error: number): Error | undefined =>
   error === 0 ? undefined : new Error(`ZooKeeper error ${error}`);
 
-/** Names of nodes that no other client of this process makes. */
+/** Makes node names unique within this process. */
 let places = 0;
 
-/** What one client does over and over. */
 export function zookeeperClient(
   port: number,
   id: number,
@@ -36,7 +35,7 @@ export function zookeeperClient(
   };
 }
 
-/** Opens a session, ends it, and so on. */
+/** Each operation opens and closes a session. */
 function connecting(port: number): LoadClient {
   return {
     next: (done) => new ZooKeeperConnection(port).end((error) => done(failure(error))),

@@ -26,7 +26,7 @@ export interface Row {
   readonly clients: number;
   readonly members: Members;
   readonly baseline: Baseline;
-  /** What the baseline runs, if it does not have the row's workload. */
+  /** The baseline's workload, if it does not support the row's. */
   readonly recipe?: Workload;
 }
 

@@ -60,7 +60,7 @@ async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): P
     await inOrder(ours, baseline, Math.min(ROW_WARM_UP_MS, options.warmUpMs));
   }
   const pairs: Pair[] = [];
-  // Strict alternation: each turn follows one of the other side, and inherits its unfinished work.
+  // Alternate strictly, so that each side inherits the other's background work equally often.
   while (pairs.length < options.turns) pairs.push(await inOrder(ours, baseline, options.turnMs));
   await Promise.all([ours.close(), baseline.close()]);
   return { title: row.title, pairs };

@@ -16,7 +16,6 @@ import {
 } from '../processes.ts';
 import type { Baseline, Protocol } from './rows.ts';
 
-/** One side of a comparison. */
 export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
   /** The client ports of all members, the leader's first. */
   ports(protocol: Protocol): Promise<readonly number[]>;
