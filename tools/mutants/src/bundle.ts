@@ -4,10 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Mutant } from './mutant.ts';
 
-/** Root of the repository. */
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Packages of the workspace are bundled from their sources; those of others are imported. */
+/** Workspace packages are bundled from source. Third-party packages stay external. */
 const foreignPackages: Plugin = {
   name: 'foreign packages',
   setup: ({ onResolve }) => {
@@ -17,7 +16,7 @@ const foreignPackages: Plugin = {
   },
 };
 
-/** The copy of the tree that has the defect: files are edited on their way into the bundle. */
+/** Applies the mutant's edits while bundling, so that the files on disk stay unchanged. */
 function editing(mutant: Mutant, edited: Set<string>): Plugin {
   const files = new Set(mutant.edits.map((edit) => edit.file));
   return {
@@ -34,10 +33,9 @@ function editing(mutant: Mutant, edited: Set<string>): Plugin {
 }
 
 /**
- * Writes the simulator with the hunt as its main program to one file, made from the sources as
- * they are now and, with a mutant, from its edits. Nothing has to be built before.
- *
- * @throws Error when an edit does not apply, or concerns a file that the simulator does not run.
+ * Bundles the simulator and hunt.ts into one file, from the current sources and the mutant's edits.
+ * It needs no prior build. Throws if an edit does not apply, or targets a file that the simulator
+ * does not use.
  */
 export async function bundle(outfile: string, mutant: Mutant | undefined): Promise<void> {
   const edited = new Set<string>();

@@ -1,6 +1,6 @@
 import { runSeed } from '@lockstep/simulator';
 
-/** What a hunt tells the process that started it. */
+/** The result that a search sends to its parent process. */
 export interface Catch {
   readonly kind: 'caught';
   readonly seed: number;
@@ -17,9 +17,8 @@ export interface Miss {
 }
 
 /**
- * Main program of a bundle: runs seeds from the first one on until one finds something, the last
- * one is done or the CPU time is spent. Arguments: first seed, last seed, CPU seconds, and the
- * invariants that count, if not all do.
+ * The bundle's main program. Runs seeds until one fails, the range ends or the CPU time is spent.
+ * Arguments: first seed, last seed, CPU seconds, and optionally the invariants that count.
  */
 function hunt(args: readonly string[]): Catch | Miss {
   const [first = '1', last = first, seconds = '600', ...invariants] = args;
@@ -35,7 +34,7 @@ function hunt(args: readonly string[]): Catch | Miss {
   return { kind: 'missed', seeds, cpuSeconds: cpuSeconds() };
 }
 
-/** A run that throws has found something just as one that fails an invariant. */
+/** An exception counts as a violation too. */
 function violationOf(seed: number): Pick<Catch, 'invariant' | 'message'> | undefined {
   try {
     const { violation } = runSeed({ seed });
@@ -46,7 +45,7 @@ function violationOf(seed: number): Pick<Catch, 'invariant' | 'message'> | undef
   }
 }
 
-/** Of this process since its start, on all its threads. */
+/** CPU time of all threads since the process started. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;

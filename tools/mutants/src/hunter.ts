@@ -12,10 +12,10 @@ export interface Range {
   readonly cpuSeconds: number;
 }
 
-/** Builds mutants in a scratch directory and sets the simulator on them, each in its process. */
+/** Bundles mutants in a temporary directory, and simulates each in its own process. */
 export class Hunter {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
-  /** Whether the tree as it is fails at a seed: such a seed proves nothing about a mutant. */
+  /** Whether a seed fails without any mutant. Such a seed proves nothing about a mutant. */
   readonly #failing = new Map<number, Promise<boolean>>();
   #clean: Promise<string> | undefined;
 
@@ -70,7 +70,7 @@ export class Hunter {
   }
 }
 
-/** A slip in the text of a mutant is no defect that the simulator could be praised for. */
+/** A typo in a mutant's text must not count as a kill. */
 function isBroken({ message }: Catch): boolean {
   return /ReferenceError|SyntaxError|is not a function/.test(message);
 }

@@ -58,7 +58,7 @@ function planOf(args: string[]): Plan {
   return { ...numbers, known, mutants };
 }
 
-/** What was typed wrong is told in one line; undefined then. */
+/** Prints a usage error and returns undefined if the arguments are invalid. */
 function planTyped(): Plan | undefined {
   try {
     return planOf(process.argv.slice(2));
@@ -78,13 +78,13 @@ function readKills(): Map<string, Kill> {
   return new Map(Object.entries(JSON.parse(readFileSync(KILLS, 'utf8')) as Record<string, Kill>));
 }
 
-/** In the order of the catalogue, so that two runs differ only where the kills do. */
+/** Writes in catalogue order, so that the file changes only where the kills do. */
 function writeKills(found: ReadonlyMap<string, Kill | undefined>, { from, minutes }: Plan): void {
-  // Read anew: another partial run may have written meanwhile.
+  // Read the file again: another partial run may have written it meanwhile.
   const kills = readKills();
   for (const [name, kill] of found) {
     const last = kills.get(name);
-    // A search that did not get as far as the last kill says nothing against it.
+    // Keep the recorded kill if this search started after it or had too little time.
     const isShort = last !== undefined && (from > last.seed || minutes * 60 < 2 * last.cpuSeconds);
     if (kill !== undefined) kills.set(name, kill);
     else if (!isShort) kills.delete(name);

@@ -1,8 +1,8 @@
-/** One place where a mutant differs from the tree. */
+/** One text replacement in a source file. */
 export interface Edit {
   /** Path from the root of the repository. */
   readonly file: string;
-  /** Text that occurs exactly once; any run of white space in it matches any other. */
+  /** Text that occurs exactly once. Any run of whitespace in it matches any other. */
   readonly find: string;
   readonly replace: string;
 }
@@ -11,21 +11,21 @@ export interface Edit {
 export interface Mutant {
   /** Kebab-case and unique: `--only NAME`. */
   readonly name: string;
-  /** What is wrong, as the table says it. */
+  /** The defect, as shown in the results table. */
   readonly title: string;
   readonly edits: readonly Edit[];
-  /** Only these invariants count as a kill: for a defect that upsets the course of a run so that it
-   * meets other trouble first. Left out: any. */
+  /**
+   * Only these invariants count as a kill. Use it for a defect that can break an unrelated
+   * invariant first. By default any invariant counts.
+   */
   readonly killedBy?: readonly string[];
   /** No search starts below this seed: smaller ones lack the workload that it needs. */
   readonly firstSeed?: number;
 }
 
 /**
- * The text of a file with the edits that concern it.
- *
- * @throws Error naming the mutant when a text to find does not occur exactly once: the tree has
- * moved on and the mutant must follow.
+ * Applies the mutant's edits for `file` to `text`. Throws if a `find` text does not occur exactly
+ * once, which means that the mutant must be updated to the current code.
  */
 export function applyEdits(mutant: Mutant, file: string, text: string): string {
   let changed = text;
@@ -45,7 +45,7 @@ export function applyEdits(mutant: Mutant, file: string, text: string): string {
   return changed;
 }
 
-/** White space is free, so that a formatter cannot break a mutant. */
+/** Whitespace is matched loosely, so that reformatting cannot break a mutant. */
 function patternOf(find: string): RegExp {
   const words = find.trim().split(/\s+/);
   const escaped = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|/-]/g, '\\$&'));

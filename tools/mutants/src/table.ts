@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-/** How a mutant was found by the last search from the first seed on. */
+/** The seed and invariant that killed a mutant. */
 export interface Kill {
   readonly seed: number;
   readonly invariant: string;

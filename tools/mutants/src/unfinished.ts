@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { Mutant } from './mutant.ts';
 
-/** Mutants that a run over all of them has not killed yet, in a file: the next run goes on. */
+/** Stores the mutants that a full run has not killed yet, so that the next run can continue. */
 export class Unfinished {
   readonly #file: string;
   #names: readonly string[];
 
-  /** Of all mutants those that are left of the last run; all, when that one came to its end. */
+  /** Starts with the mutants left from the last run, or with all if that run finished. */
   constructor(file: string, mutants: readonly Mutant[]) {
     this.#file = file;
     const all = mutants.map(({ name }) => name);

@@ -23,7 +23,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   admin: ['model', 'state-machine', 'replica', 'listener'],
 };
 
-/** Layers that nobody may import. */
+/** Layers that only tools and tests may import. */
 const CLOSED_LAYERS = new Set(['layer:app', 'layer:tool', 'layer:test']);
 
 export interface Graph {

@@ -1,4 +1,4 @@
-/** Something a tidy check objects to: where and why, one line. */
+/** A problem that a check found. */
 export interface Finding {
   readonly where: string;
   readonly why: string;

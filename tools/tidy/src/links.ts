@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import type { Finding } from './finding.ts';
 
-/** Relative links of Markdown pages that lead nowhere. */
+/** Finds relative links in Markdown pages whose target does not exist. */
 export function checkLinks(root: string): Finding[] {
   const pages = execFileSync('git', ['ls-files', '*.md'], { cwd: root, encoding: 'utf8' })
     .split('\n')

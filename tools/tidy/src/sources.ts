@@ -11,22 +11,22 @@ const PURE_FOLDER = /^packages\/adapter-[\w-]+\/src\/(state|procedures|values|ac
 /** Node's modules, except for hashing, which is deterministic. */
 const NODE_IMPORT = /(?<!\{ createHash \} )from 'node:/;
 const IO = /\b(Promise|async|await|queueMicrotask)\b|\b(performance|console)\./;
-/** Globals that a pure package must not touch; each word with why. */
+/** Clocks, randomness, timers and `process`, which pure code must not use. */
 const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImmediate|process\.)/;
-/** Where code may run at apply, which must give the same on every member. */
+/** Packages whose code may run at apply, where every member must get the same result. */
 const REPLICATED = /^packages\/(model|raft|state-machine|lua|adapter-\w+)\/src\//;
-/** Their last digit is the engine's choice. */
+/** The last digit of these functions' results depends on the JavaScript engine. */
 const INEXACT = /\bMath\.(a?(sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log|log10|log1p|log2|pow)\b/;
 const COMMENT = /^\s*(\*|\/\/|\/\*)/;
 
-/** Files of the tree that people write: TypeScript, not generated. */
+/** Tracked TypeScript files, except generated ones. */
 export function listSources(root: string): string[] {
   return execFileSync('git', ['ls-files', '*.ts', '*.tsx'], { cwd: root, encoding: 'utf8' })
     .split('\n')
     .filter((path) => path !== '' && !path.includes('/gen/') && !path.endsWith('.d.ts'));
 }
 
-/** Line length, file names, and globals that code for the log must not touch. */
+/** Checks the file's name, its line lengths, and the globals that code at apply must not use. */
 export function checkSource(path: string, text: string): Finding[] {
   const findings: Finding[] = [];
   const lines = text.split('\n');

@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.ts';
 const DUPLICATES = 'packages/state-machine/src/duplicate-table.ts';
 const FORWARDER = 'packages/replica/src/requests/forwarder.ts';
 
-/** Commands on their way through the cluster. */
+/** Forwarding, deduplication and ordering of commands. */
 export const COMMANDS: readonly Mutant[] = [
   {
     name: 'duplicate-applies',

@@ -6,7 +6,7 @@ const REPLICATION = 'packages/raft/src/replication.ts';
 /** The simulator's first seed that defers anything. */
 const firstSeed = 1_000_000;
 
-/** Messages and commands that wait for a batch. */
+/** Messages and commands that are deferred for batching. */
 export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'quorum-deferred',

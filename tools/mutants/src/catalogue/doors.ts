@@ -2,7 +2,7 @@ import type { Mutant } from '../mutant.ts';
 
 const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
-/** Events, former versions and the procedures of the doors. */
+/** Events, old versions and the adapters' procedures. */
 export const DOORS: readonly Mutant[] = [
   {
     name: 'watch-skips-on-install',

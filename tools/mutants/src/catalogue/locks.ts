@@ -7,7 +7,7 @@ const TABLE = 'packages/state-machine/src/lock/lock-table.ts';
 const SESSION = 'packages/adapter-redis/src/session/session.ts';
 const FENCE = 'packages/adapter-redis/src/state/fence.ts';
 
-/** Locks, waiters, tokens and fences (design). */
+/** Locks, waiters, tokens and fences. */
 export const LOCKS: readonly Mutant[] = [
   {
     name: 'token-from-clock',

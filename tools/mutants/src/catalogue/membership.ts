@@ -2,7 +2,6 @@ import type { Mutant } from '../mutant.ts';
 
 const LEADER = 'packages/raft/src/leader.ts';
 
-/** Changes of membership. */
 export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'two-changes',

@@ -2,7 +2,6 @@ import type { Mutant } from '../mutant.ts';
 
 const READER = 'packages/replica/src/requests/reader.ts';
 
-/** Linearizable reads. */
 export const READS: readonly Mutant[] = [
   {
     name: 'read-before-first-commit',

@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.ts';
 const LOAD = 'packages/state-machine/src/image-load.ts';
 const WRITER = 'packages/replica/src/checkpoint/checkpoint-writer.ts';
 
-/** Snapshots, images and the border of the log. */
+/** Snapshots and checkpoints. */
 export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'snapshot-loses-sessions',
