@@ -95,6 +95,7 @@ class Bridge {
 
 const NAMES = Object.keys(LIBRARIES) as LibraryName[];
 const isGo = (name: LibraryName): boolean => name.includes('go-zookeeper');
+const isPlain = (name: LibraryName): boolean => name.startsWith('plain');
 
 describe('the libraries under a bridged parent', () => {
   /** Without a bridge too, samuel/go-zookeeper fails on the nodes of these. */
@@ -105,6 +106,7 @@ describe('the libraries under a bridged parent', () => {
       { minLength: 1 },
     ),
     fc.subarray(NAMES.filter(parsedBySamuel), { minLength: 1 }),
+    fc.subarray(NAMES.filter(isPlain), { minLength: 1 }),
   );
   const step = fc.record({
     action: fc.constantFrom('join', 'join', 'join', 'join afar', 'leave', 'leave'),
@@ -124,9 +126,11 @@ describe('the libraries under a bridged parent', () => {
           const library = action === 'join' ? mix[pick % mix.length]! : 'Curator mutex';
           const path = bridge.join(library, action === 'join' ? '/job' : '/far', id);
           const here = queue.filter((one) => one.path.startsWith('/job')).map((one) => one.library);
-          const mayBeRefused = isGo(library)
-            ? here.includes('Curator latch')
-            : /kazoo/.test(library) && id.startsWith('0') && /Curator/.test(here.join());
+          const mayBeRefused =
+            here.some((other) => isPlain(other) !== isPlain(library)) ||
+            (isGo(library)
+              ? here.includes('Curator latch')
+              : /kazoo/.test(library) && id.startsWith('0') && /Curator/.test(here.join()));
           if (typeof path === 'string') queue.push({ library, path });
           else expect([path, mayBeRefused]).toEqual([ErrorCode.NoAuth, true]);
         }
@@ -136,7 +140,7 @@ describe('the libraries under a bridged parent', () => {
       for (const { path } of queue) bridge.delete(path);
       expect([bridge.children(), bridge.children('/far')]).toEqual([[], []]);
     });
-    fc.assert(property, { numRuns: 150 });
+    fc.assert(property, { numRuns: 300 });
   });
 
   test.each(NAMES)('%s waits for another place, and then holds', (library) => {
@@ -194,7 +198,7 @@ const CLAIMS: [string, number, RegExp][] = [
   ['/member', EPHEMERAL, /not named as/],
   ['/item-', SEQUENTIAL, /not named as/],
   ['/touch', TTL, /not named as/],
-  ['/lock-', BOTH, /not named as/],
+  ['/my-lock-', BOTH, /not named as/],
   [`/${ID}__rlock__`, BOTH, /ReadLock/],
   ['/_c_1-__READ__0000000000', EPHEMERAL, /own sequence number/],
   [`/${ID}`, EPHEMERAL, /semaphore/],

@@ -47,6 +47,11 @@ function go(digitsOf: (child: string) => string): Library {
   };
 }
 
+/** The recipe of ZooKeeper's documentation, as people write it themselves. */
+function plain(rank: (child: string) => string): Library {
+  return { ...curator('', rank), stem: () => 'lock-' };
+}
+
 export const LIBRARIES = {
   'Curator mutex': curator('lock-'),
   'Curator latch': curator('latch-'),
@@ -72,6 +77,9 @@ export const LIBRARIES = {
   }),
   'go-zookeeper/zk': go((child) => last(child, child.includes('lock-') ? 'lock-' : '__')),
   'samuel/go-zookeeper': go((child) => last(child, '-')),
+  'plain, by name': plain((child) => child),
+  'plain, by number': plain((child) => child.slice(-10)),
+  'plain, by last hyphen': { ...go((child) => last(child, '-')), stem: () => 'lock-' },
 } satisfies Record<string, Library>;
 
 export type LibraryName = keyof typeof LIBRARIES;

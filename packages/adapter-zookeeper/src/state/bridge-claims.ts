@@ -170,11 +170,11 @@ function contenderCause(
   const [parent, name] = [parentPath(path), baseName(path)];
   if (disturbedLock(reader, parent) !== undefined) return CAUSE.nested;
   if (isOccupied(reader, parent)) return CAUSE.occupied;
-  const isGo = recipeOf(name) === 'go';
+  const parsesAll = recipeOf(name) === 'go' || recipeOf(name) === 'plain';
   // Curator may take an earlier contender for a later one: that one's mirror keeps it waiting.
   const clashes = (other: ByteString): boolean =>
     CONTENDER.test(other)
-      ? misreads(other, name) || (isGo && misreads(name, other))
+      ? misreads(other, name) || (parsesAll && misreads(name, other))
       : misreads(name, other);
   return siblings.some(clashes) ? CAUSE.misread : undefined;
 }

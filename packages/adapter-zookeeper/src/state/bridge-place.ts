@@ -115,7 +115,8 @@ const canShowAt = (reader: StateReader, location: ByteString): boolean =>
 /** Gives the mirrors the names that a new contender's library reads. False if that fails. */
 function renameMirrorsFor(change: TreeChange, contender: ByteString): boolean {
   const recipe = recipeOf(baseName(contender));
-  return (recipe !== 'kazoo' && recipe !== 'go') || renameMirrors(change, parentPath(contender));
+  const readsOneName = recipe === 'kazoo' || recipe === 'go' || recipe === 'plain';
+  return !readsOneName || renameMirrors(change, parentPath(contender));
 }
 
 function renameMirrors(change: TreeChange, parent: ByteString): boolean {

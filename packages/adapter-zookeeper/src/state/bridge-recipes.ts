@@ -8,8 +8,11 @@ export const numberOf = (name: ByteString): string => name.slice(-DIGITS);
 /** The queued nodes of every feature level. From level 4 on, a new one needs a `Recipe` too. */
 export const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
 
-/** `mutex`, `latch` and `read-write` are Curator's. The two Go libraries use the same names. */
-export type Recipe = 'kazoo' | 'go' | 'mutex' | 'latch' | 'read-write';
+/**
+ * `mutex`, `latch` and `read-write` are Curator's. The two Go libraries use the same names. `plain`
+ * is the recipe of ZooKeeper's documentation, which programs sort by name or by number.
+ */
+export type Recipe = 'kazoo' | 'go' | 'mutex' | 'latch' | 'read-write' | 'plain';
 
 /** The first match counts. `_c_` begins a name that Curator or Go protects with a random id. */
 const RECIPES: readonly (readonly [Recipe, RegExp])[] = [
@@ -18,6 +21,7 @@ const RECIPES: readonly (readonly [Recipe, RegExp])[] = [
   ['read-write', /^_c_.*-__(?:READ|WRIT)__\d{10}$/],
   ['go', /^_c_[0-9a-f]{32}-lock-\d{10}$/],
   ['mutex', /^_c_.*-lock-\d{10}$/],
+  ['plain', /^lock-\d{10}$/],
 ];
 
 /** The recipe of a child that is no mirror. */
@@ -27,11 +31,11 @@ export const recipeOf = (name: ByteString): Recipe | undefined =>
 export const isKazooReader = (name: ByteString): boolean => /__rlock__\d{10}$/.test(name);
 
 /**
- * For Curator and both Go libraries; kazoo ignores it. The `~` lists it after the contender with
- * the same number, and Curator's sort keeps that order.
+ * For Curator, both Go libraries and the plain recipe; kazoo ignores it. It is listed after the
+ * contender with the same number, and Curator's sort keeps that order.
  */
 export const commonMirror = (number: string): ByteString =>
-  `~bridge-latch-${number}__WRIT__${number}-lock-${number}`;
+  `lock-${number}-latch-${number}__WRIT__${number}-lock-${number}`;
 
 /**
  * For kazoo, Curator and go-zookeeper/zk. No name serves kazoo and samuel/go-zookeeper: one needs
@@ -42,7 +46,7 @@ export const kazooMirror = (number: string): ByteString =>
 
 /** They match a name, and any path that passes through one. */
 export const KAZOO_MIRROR = /(?:^|\/)\d{10}__WRIT__\d{10}__lock__\d{10}(?:\/|$)/;
-export const COMMON_MIRROR = /(?:^|\/)~bridge-latch-\d{10}__WRIT__\d{10}-lock-\d{10}(?:\/|$)/;
+export const COMMON_MIRROR = /(?:^|\/)lock-\d{10}-latch-\d{10}__WRIT__\d{10}-lock-\d{10}(?:\/|$)/;
 
 export const isMirrorName = (name: ByteString): boolean =>
   COMMON_MIRROR.test(name) || KAZOO_MIRROR.test(name);
@@ -67,6 +71,7 @@ function curatorRank(recipe: Recipe, name: ByteString): ByteString {
 export function misreads(contender: ByteString, sibling: ByteString): boolean {
   const recipe = recipeOf(contender);
   if (recipe === undefined || recipe === 'kazoo') return false;
+  if (recipe === 'plain') return recipeOf(sibling) !== 'plain';
   if (recipe === 'go') return !CONTENDER.test(sibling) || !/(?:lock-|__)\d{10}$/.test(sibling);
   return curatorRank(recipe, sibling) <= curatorRank(recipe, contender);
 }
