@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { Cluster, MAIN } from '../../../test/support/cluster.ts';
+import { memberEnvironment } from '../../../test/support/processes.ts';
 import { lockstep } from './run-command.ts';
 
 const authority = new TestAuthority();
@@ -111,5 +112,6 @@ it('a mistake in zoo.cfg stops a first start, but not a restart', async ({ onTes
 it('a password may come from a pipe, which can be read only once', () => {
   const command = '"$0" "$1" config --data-dir "$2" --redis-password-file <(echo hush)';
   const words = ['-c', command, process.execPath, MAIN, pathOf('data')];
-  expect(spawnSync('bash', words, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
+  const result = spawnSync('bash', words, { encoding: 'utf8', env: memberEnvironment() });
+  expect(result).toMatchObject({ status: 0, stderr: '' });
 });
