@@ -9,3 +9,9 @@ export type {
   /** @deprecated Use `CheckpointStore`. */
   CheckpointStore as ImageStore,
 } from './ports.ts';
+export {
+  /** @deprecated Use `listenToProbes`. */
+  listenToProbes as listenToMarks,
+  /** @deprecated Use `probe`. */
+  probe as mark,
+} from './probe.ts';

@@ -1,4 +1,4 @@
-import { type Index, type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { type Index, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { Core } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { Progress } from './progress.ts';
@@ -31,7 +31,7 @@ export function chooseQuorum(core: Core, leadership: Leadership): void {
       if (isCandidate(core, peer) && (best === undefined || isBetter(peer, best))) best = peer;
     }
     if (best === undefined) {
-      mark('no quorum of fast followers');
+      probe('no quorum of fast followers');
       for (const peer of peers) peer.inQuorum = true;
       return;
     }
@@ -93,13 +93,13 @@ export function releaseDeferred(leadership: Leadership): void {
   leadership.appendsDue = true;
   for (const peer of leadership.peers) {
     if (peer.match >= peer.indexDue && peer.roundConfirmed >= peer.roundDue) continue;
-    mark('slow follower leaves the chosen quorum');
+    probe('slow follower leaves the chosen quorum');
     peer.slow = true;
   }
 }
 
 /** The followers that decided the last commit must prove that no other is faster. */
 export function distrustQuorum(core: Core, leadership: Leadership): void {
-  mark('chosen quorum is slow');
+  probe('chosen quorum is slow');
   for (const peer of leadership.peers) peer.slow ||= peer.match >= core.log.commit;
 }

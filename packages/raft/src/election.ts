@@ -1,4 +1,4 @@
-import { type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { VoteRequest, VoteResponse } from './contract.ts';
 import type { Core, Vote } from './core.ts';
 import { becomeFollower } from './follower.ts';
@@ -50,13 +50,13 @@ function lags(core: Core): boolean {
  */
 export function campaign(core: Core, kind: CampaignKind): void {
   if (core.role === 'leader') return;
-  if (core.role === 'candidate') mark('election without result');
+  if (core.role === 'candidate') probe('election without result');
   core.resetElectionTimer(takeRoundTicks(core));
   if (kind !== 'last-resort' && !core.membership.isVoter(core.id)) return;
   if (!mayLead(core) || (kind !== 'pre-vote' && !core.mayVote)) return;
   if (kind === 'transfer' && lags(core)) return;
-  if (kind === 'last-resort') mark('election of last resort');
-  if (kind === 'transfer') mark('election at the wish of the leader');
+  if (kind === 'last-resort') probe('election of last resort');
+  if (kind === 'transfer') probe('election at the wish of the leader');
   if (kind === 'transfer') becomeCandidate(core, true);
   else becomePreCandidate(core);
   const { candidacy } = core;
@@ -145,7 +145,7 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
   if (request.term > core.term) {
     // While a leader is alive, others cannot force an election (thesis §4.2.3).
     if (core.sticky && !request.transfer) {
-      mark('vote refused for the sake of a live leader');
+      probe('vote refused for the sake of a live leader');
       return;
     }
     if (!request.preVote) becomeFollower(core, request.term, NO_MEMBER);
@@ -159,7 +159,7 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
   }
   const granted = request.term === core.term && canVoteFor(core, request);
   if (granted) {
-    if (core.vote === request.from) mark('vote given a second time to the same');
+    if (core.vote === request.from) probe('vote given a second time to the same');
     if (core.role !== 'follower') becomeFollower(core, core.term, NO_MEMBER);
     core.voteFor(request.from);
     core.electionElapsed = 0;
@@ -175,7 +175,7 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
 function campaignInstead(core: Core): void {
   if (core.config.isIdle === undefined || core.leader === NO_MEMBER) return;
   if (lags(core) || !core.membership.isVoter(core.id)) return;
-  mark('election in place of a member with an older log');
+  probe('election in place of a member with an older log');
   if (core.membership.voters.size <= 3) campaign(core, 'pre-vote');
   else {
     const soon = core.electionElapsed + 1 + (core.config.random() % INSTEAD_TICKS);
@@ -209,7 +209,7 @@ export function handleVoteResponse(core: Core, response: VoteResponse): void {
   const { candidacy } = core;
   if (candidacy === undefined || response.campaign !== candidacy.campaign) return;
   if (response.incarnation !== core.config.incarnation) {
-    mark('vote for a former life dropped');
+    probe('vote for a former life dropped');
     return;
   }
   if (response.preVote !== candidacy.preVote) return;
@@ -219,7 +219,7 @@ export function handleVoteResponse(core: Core, response: VoteResponse): void {
 
 function voteOf(response: VoteResponse): Vote {
   if (response.reject) return 'refused';
-  if (response.conditional) mark('conditional vote received');
+  if (response.conditional) probe('conditional vote received');
   return response.conditional ? 'conditional' : 'granted';
 }
 
@@ -250,7 +250,7 @@ function decide(core: Core): boolean {
   const result = tally(core, candidacy.votes);
   if (result === 'pending') return false;
   if (result === 'lost') {
-    mark('election lost');
+    probe('election lost');
     becomeFollower(core, core.term, NO_MEMBER);
   } else if (candidacy.preVote) {
     becomeCandidate(core, false);

@@ -1,4 +1,4 @@
-import { invariant, type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { invariant, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import { dataBytes } from './config.ts';
 import type { Entry, Message, ProposeResult, ReadContext } from './contract.ts';
 import { EntryType } from './contract.ts';
@@ -50,7 +50,7 @@ function refusal(leadership: Leadership, bytes: number): ProposeResult | undefin
   // An entry taken now could miss the target, whose election would then fail.
   if (leadership.leaving || leadership.transferTarget !== NO_MEMBER) return 'transferring';
   if (leadership.hasRoom(bytes)) return undefined;
-  mark('proposal refused: too much uncommitted');
+  probe('proposal refused: too much uncommitted');
   return 'overloaded';
 }
 
@@ -108,13 +108,13 @@ export function tickLeader(core: Core, leadership: Leadership): void {
     leadership.quorumTicks = 0;
     // Check-quorum (thesis §6.2): a leader that cannot reach a majority steps down.
     if (!leadership.takeQuorumActive()) {
-      mark('leader without a quorum steps down');
+      probe('leader without a quorum steps down');
       becomeFollower(core, core.term, NO_MEMBER);
       return;
     }
   }
   if (!tickTransfer(core, leadership)) {
-    mark('leader that is no voter steps down');
+    probe('leader that is no voter steps down');
     becomeFollower(core, core.term, NO_MEMBER);
     return;
   }
@@ -150,7 +150,7 @@ export function readOnLeader(
   from: MemberId,
 ): void {
   if (core.log.commit < leadership.termStart) {
-    mark('read held until the first commit of the term');
+    probe('read held until the first commit of the term');
     leadership.reads.hold(context, from);
     return;
   }

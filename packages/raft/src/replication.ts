@@ -1,4 +1,4 @@
-import { type Index, invariant, type MemberId, mark } from '@lockstep/model';
+import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './contract.ts';
 import type { Core } from './core.ts';
@@ -44,7 +44,7 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
     const found = log.slice(peer.next, log.lastIndex + 1, appendBytesMax, appendEntriesMax);
     if (found === 'compacted') return needSnapshot(core, peer);
     if (found === 'pending') {
-      mark('append waits for entries from disk');
+      probe('append waits for entries from disk');
       peer.awaitingLog = true;
       return false;
     }
@@ -75,7 +75,7 @@ function needSnapshot(core: Core, peer: Progress): false {
     peer.becomeSnapshot();
     core.outbox.needSnapshot(peer.id);
   } else {
-    mark('snapshot needed by a silent follower');
+    probe('snapshot needed by a silent follower');
     peer.becomeProbe(peer.next);
     peer.probeSent = true;
   }
@@ -92,7 +92,7 @@ export function handleAppendResponse(
   if (peer === undefined || message.index > core.log.lastIndex) return;
   peer.active = true;
   if (message.reject) {
-    if (message.index <= peer.match) mark('rejection out of date');
+    if (message.index <= peer.match) probe('rejection out of date');
     const { hintIndex, hintTerm } = message;
     // Second half of the fast back-up: skip the terms of this log that the follower cannot have.
     const hint = hintTerm > 0 ? core.log.findConflict(hintIndex, hintTerm).index : hintIndex;
@@ -132,7 +132,7 @@ export function handleHeartbeatResponse(
     // Alive, but nothing acknowledged for a heartbeat: send a check, even if the window is full.
     peer.stalled = false;
     peer.checkDue = true;
-    mark('alive but nothing acknowledged');
+    probe('alive but nothing acknowledged');
     if (peer.inflights.full) peer.inflights.freeFirst();
     leadership.appendsDue = true;
   }

@@ -1,4 +1,4 @@
-import { type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { Core } from './core.ts';
 import type { Leadership } from './leadership.ts';
 
@@ -29,7 +29,7 @@ export function continueTransfer(core: Core, leadership: Leadership, heard: Memb
     return;
   }
   if (leadership.leaving && leadership.transferTarget === NO_MEMBER) {
-    mark('leader that is no voter hands over');
+    probe('leader that is no voter hands over');
     // Any voter with the whole log will do.
     beginTransfer(core, leadership, heard);
     return;
@@ -46,7 +46,7 @@ export function tickTransfer(core: Core, leadership: Leadership): boolean {
   }
   if (leadership.transferTarget === NO_MEMBER) return true;
   if (++leadership.transferTicks >= electionTicks) {
-    mark('leadership transfer given up');
+    probe('leadership transfer given up');
     leadership.transferTarget = NO_MEMBER;
   }
   return true;

@@ -28,10 +28,10 @@ describe('what a faulty member says', () => {
     const command = writeCommandHead(new BinaryWriter(16), 0xfff0, 1).take();
     const { incarnation } = liar.replica;
     const run = { origin: liar.id, incarnation, first: 2, commands: [command] };
-    const downs = liar.marks.filter((name) => name === 'leader link lost').length;
+    const downs = liar.probes.filter((name) => name === 'leader link lost').length;
     liar.network!.send(leader.id, encodeFrame([{ kind: 'forward', run }]));
     world.time.until('the link is ended', () => {
-      return liar.marks.filter((name) => name === 'leader link lost').length > downs;
+      return liar.probes.filter((name) => name === 'leader link lost').length > downs;
     });
     expect(leader.replica.status().lastIndex).toBe(lastIndex);
     liar.write('after');

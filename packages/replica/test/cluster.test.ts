@@ -129,10 +129,10 @@ describe('a cluster of three', () => {
     const world = new World();
     const leader = world.elect();
     const follower = world.followers()[0]!;
-    const marks = follower.marks.filter((mark) => mark === 'leader link lost').length;
+    const probes = follower.probes.filter((mark) => mark === 'leader link lost').length;
     leader.network!.send(follower.id, Uint8Array.from([1, 99]));
     world.time.until('the link is down', () => {
-      return follower.marks.filter((mark) => mark === 'leader link lost').length > marks;
+      return follower.probes.filter((mark) => mark === 'leader link lost').length > probes;
     });
     follower.write('w');
     world.time.until('a command goes through', () => follower.outcome('w') === 'new w');
@@ -307,7 +307,7 @@ describe('a cluster of three', () => {
     const other = world.followers()[0]!;
     other.write('goes on');
     world.time.until('another one leads', () => world.leader !== leader, 5000);
-    expect(leader.marks).toContain('hand-over');
+    expect(leader.probes).toContain('hand-over');
     world.time.until('work goes on', () => other.has('goes on'));
   });
 

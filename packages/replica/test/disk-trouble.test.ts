@@ -45,7 +45,7 @@ describe('a full disk', () => {
     leader.files.capacityBytes = leader.files.usedBytes();
     const other = world.followers()[0]!;
     for (let i = 0; i < 80; i++) writer.write(other);
-    expect(leader.marks).toContain('hand-over');
+    expect(leader.probes).toContain('hand-over');
     expect(world.leader).not.toBe(leader);
     expect(leader.replica.status().health).toBe('out of space');
     const { lastIndex } = world.leader!.replica.status();
@@ -142,7 +142,7 @@ describe('a hung disk', () => {
       leader.diskDelayMs = 0;
       writer.write(leader);
     }
-    expect(leader.marks).not.toContain('hand-over');
+    expect(leader.probes).not.toContain('hand-over');
     expect(world.leader).toBe(leader);
     expect(writer.acknowledged.length).toBe(10);
   });

@@ -11,7 +11,7 @@ describe('the feature level', () => {
     world.time.until('all are there', () =>
       world.members.every(({ replica }) => replica.state.featureLevel === FEATURE_LEVEL),
     );
-    expect(world.leader!.marks.filter((mark) => mark === 'feature level raised').length).toBe(1);
+    expect(world.leader!.probes.filter((mark) => mark === 'feature level raised').length).toBe(1);
   });
 
   it('waits for a member that is older, also for one that has never said hello', () => {

@@ -41,6 +41,6 @@ describe('state hashes', () => {
     const { world } = diverge(2, 1);
     writeOn(world);
     expect(world.members.map(({ fatal }) => fatal)).toEqual([undefined, undefined]);
-    expect(world.leader!.marks).toContain('state hashes in dispute');
+    expect(world.leader!.probes).toContain('state hashes in dispute');
   });
 });

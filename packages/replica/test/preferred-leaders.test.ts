@@ -62,7 +62,7 @@ it('a preferred member that cannot take over is asked less and less often', () =
   }
   world.time.advance(60_000);
   expect(leader.replica.status().role).toBe('leader');
-  const asked = leader.marks.filter((mark) => mark === 'hand-over to a preferred member');
+  const asked = leader.probes.filter((mark) => mark === 'hand-over to a preferred member');
   expect(asked.length).toBeGreaterThan(1);
   expect(asked.length).toBeLessThan(5);
 });

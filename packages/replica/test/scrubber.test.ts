@@ -72,14 +72,14 @@ describe('scrubbing', () => {
       damageImage(victim);
       world.time.until('it is found', () => scrubOf(victim).damages === 1);
       world.time.until('another image is in force', () =>
-        victim.marks.includes('snapshot installed'),
+        victim.probes.includes('snapshot installed'),
       );
       expect(world.leader).not.toBe(victim);
       world.time.until('it is well again', () => victim.replica.status().health === 'ok');
-      expect(victim.marks).toContain('scrubbing found damage in the image');
+      expect(victim.probes).toContain('scrubbing found damage in the image');
       world.kill(victim);
       world.start(victim);
-      expect(victim.marks).not.toContain('image set aside');
+      expect(victim.probes).not.toContain('image set aside');
       world.elect();
     }
     const hashes = () => new Set(world.members.map((m) => m.replica.state.stateHash()));

@@ -76,7 +76,7 @@ describe('a broken stream of the state', () => {
     caughtUp(lossy.world, lossy.late);
     expect(lossy.sent.get('snapshot-begin')).toBe(1);
     expect(lossy.sent.get('snapshot-chunk')).toBeLessThanOrEqual(chunks + 4);
-    expect(lossy.late.marks.filter((mark) => mark === 'snapshot receive begun')).toHaveLength(1);
+    expect(lossy.late.probes.filter((mark) => mark === 'snapshot receive begun')).toHaveLength(1);
   });
 
   it('goes on when begin or end is lost, or a chunk is damaged on its way', () => {
@@ -122,7 +122,7 @@ describe('a broken stream of the state', () => {
 
 describe('receiving and installing the state', () => {
   it('survives a power loss at any storage call', { timeout: 120_000 }, () => {
-    const marks = new Set<string>();
+    const probes = new Set<string>();
     let calls = 0;
     for (let call = 1; ; call += rounds(2, 1)) {
       const { world, late } = lagging(true);
@@ -145,15 +145,15 @@ describe('receiving and installing the state', () => {
       if (crashed) world.start(late);
       world.leader!.write(`after ${call}`);
       caughtUp(world, late);
-      for (const mark of late.marks) marks.add(mark);
+      for (const mark of late.probes) probes.add(mark);
       calls = call;
       if (!crashed) break;
     }
-    expect(marks).toContain('install finished at start');
+    expect(probes).toContain('install finished at start');
     expect(calls).toBeGreaterThan(30);
   });
 });
 
 function isDone(late: TestMember): boolean {
-  return late.marks.includes('snapshot installed') && late.replica.serving;
+  return late.probes.includes('snapshot installed') && late.replica.serving;
 }

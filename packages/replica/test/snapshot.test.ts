@@ -40,7 +40,7 @@ function caughtUp(world: World, late: TestMember, leader: TestMember): void {
 /** One round of call-backs at a time: a stream begins and ends without time passing. */
 function stepUntilStream(world: World, late: TestMember): void {
   for (let i = 0; i < 100_000; i++) {
-    if (late.marks.includes('snapshot receive begun')) return;
+    if (late.probes.includes('snapshot receive begun')) return;
     world.time.step();
   }
   throw new Error('no stream begins');
@@ -51,7 +51,7 @@ describe('a member that lags behind the log', () => {
     const { world, leader, late, count } = lagging();
     world.start(late);
     caughtUp(world, late, leader);
-    expect(late.marks).toContain('snapshot installed');
+    expect(late.probes).toContain('snapshot installed');
     expect(late.has(`w${count - 1}`)).toBe(true);
     expect(late.disk.image).toBe('image-2');
     expect([...late.images.images.keys()]).toEqual(['image-2']);
@@ -83,9 +83,9 @@ describe('a member that lags behind the log', () => {
     let count = 0;
     world.time.until('it installed', () => {
       leader.write(`under load ${count++}`);
-      return late.marks.includes('snapshot installed');
+      return late.probes.includes('snapshot installed');
     });
-    expect(late.marks.filter((mark) => mark === 'snapshot receive begun')).toHaveLength(1);
+    expect(late.probes.filter((mark) => mark === 'snapshot receive begun')).toHaveLength(1);
     caughtUp(world, late, leader);
   });
 
@@ -96,11 +96,11 @@ describe('a member that lags behind the log', () => {
     world.kill(late);
     world.start(late);
     caughtUp(world, late, leader);
-    expect(late.marks.filter((mark) => mark === 'snapshot installed')).toHaveLength(1);
+    expect(late.probes.filter((mark) => mark === 'snapshot installed')).toHaveLength(1);
   });
 
   it('survives a crash at any moment of the installation', () => {
-    const marks = new Set<string>();
+    const probes = new Set<string>();
     const trial = lagging();
     trial.world.start(trial.late);
     stepUntilStream(trial.world, trial.late);
@@ -117,10 +117,10 @@ describe('a member that lags behind the log', () => {
       world.start(late);
       leader.write('go on');
       caughtUp(world, late, leader);
-      for (const mark of late.marks) marks.add(mark);
+      for (const mark of late.probes) probes.add(mark);
     }
     // The window between the pointer to the new image and the log's restart was met.
-    expect(marks).toContain('install finished at start');
+    expect(probes).toContain('install finished at start');
   });
 
   it('starts over when the leader dies in the middle of the stream', () => {
@@ -128,7 +128,7 @@ describe('a member that lags behind the log', () => {
     world.start(late);
     stepUntilStream(world, late);
     for (let i = 0; i < 5; i++) world.time.step();
-    expect(late.marks).not.toContain('snapshot installed');
+    expect(late.probes).not.toContain('snapshot installed');
     world.kill(leader);
     world.time.until('another one leads', () => world.leader !== undefined);
     const next = world.elect();
@@ -158,7 +158,7 @@ describe('a member whose image is damaged', () => {
     world.elect().write('new');
     world.time.until('writes go on', () => world.members.every((member) => member.has('new')));
     for (const member of world.members) {
-      expect(member.marks).toContain('image set aside');
+      expect(member.probes).toContain('image set aside');
       expect(['before', 'in the hole', 'after'].filter((text) => !member.has(text))).toEqual([]);
     }
   });
@@ -176,7 +176,7 @@ describe('a member whose image is damaged', () => {
     damaged[damaged.length - 1]! ^= 1;
     image.records.set(key, damaged);
     world.start(victim);
-    expect(victim.marks).toContain('image set aside');
+    expect(victim.probes).toContain('image set aside');
     expect(victim.replica.serving).toBe(false);
     expect(victim.replica.status().health).toBe('image is being replaced');
     caughtUp(world, victim, leader);
@@ -218,7 +218,7 @@ describe('a member whose image is damaged', () => {
     world.start(victim);
     expect(victim.replica.status().health).toBe('image is being replaced');
     world.time.until('the other one leads', () => world.leader === behind);
-    expect(victim.marks).toContain('campaign without an image');
+    expect(victim.probes).toContain('campaign without an image');
     caughtUp(world, victim, behind);
     expect(victim.has('newest')).toBe(true);
     behind.write('after');

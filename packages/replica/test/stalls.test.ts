@@ -62,7 +62,7 @@ describe('an event loop that stood still', () => {
       world.time.advance(500);
     }
     world.time.advance(500);
-    expect(leader.marks).toContain('hand-over');
+    expect(leader.probes).toContain('hand-over');
     const heir = world.elect();
     expect(heir).not.toBe(leader);
     expect(heir.replica.status().term).toBe(term + 1);

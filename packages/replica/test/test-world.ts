@@ -2,7 +2,7 @@ import {
   type Clock,
   type FileError,
   type LockstepError,
-  listenToMarks,
+  listenToProbes,
   type MemberId,
   type Network,
   type Random,
@@ -79,7 +79,7 @@ export class TestMember {
   answers: Answer[] = [];
   skipped: [number, number][] = [];
   gossip: string[] = [];
-  marks: string[] = [];
+  probes: string[] = [];
   /** What it logged. */
   lines: string[] = [];
   fatal: Error | undefined;
@@ -157,12 +157,12 @@ export class World {
   readonly hub = new LoopbackHub(this.time);
   readonly members: TestMember[] = [];
   readonly options: WorldOptions;
-  /** Whose code runs: coverage marks are its. */
+  /** Whose code runs: coverage probes are its. */
   #running: TestMember | undefined;
 
   constructor(options: WorldOptions = {}) {
     this.options = options;
-    listenToMarks((name) => this.#running?.marks.push(name));
+    listenToProbes((name) => this.#running?.probes.push(name));
     this.random = seededRandom(options.seed ?? 1);
     const ids = Array.from({ length: options.members ?? 3 }, (_, i) => i + 1);
     for (const id of ids) this.members.push(new TestMember(id, this));

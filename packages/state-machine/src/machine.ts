@@ -12,8 +12,8 @@ import {
   LeaseKind,
   type LogEntry,
   type MemberId,
-  mark,
   ProcedureFamily,
+  probe,
   type Run,
   type Sequence,
   type Term,
@@ -227,7 +227,7 @@ class Machine extends StoreReader implements StateMachine {
       this.#command = -1;
     }
     this.expiryPending = this.#dueSubject() !== undefined;
-    if (this.expiryPending) mark('expiry left over for the next entry');
+    if (this.expiryPending) probe('expiry left over for the next entry');
     this.#tail.finish(this.#index, this.#term);
     this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;
@@ -354,7 +354,7 @@ class Machine extends StoreReader implements StateMachine {
     } catch (error) {
       // The same bytes fail to decode on every member, and nothing was written yet.
       if (!(error instanceof BinaryFormatError)) throw error;
-      mark('malformed command');
+      probe('malformed command');
       return voided('malformed');
     }
     head.origin = run.origin;

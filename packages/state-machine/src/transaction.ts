@@ -9,8 +9,8 @@ import {
   type LeaseHandle,
   type LeaseKind,
   type MemberId,
-  mark,
   type Principal,
+  probe,
   type Revision,
   type Sequence,
   type Term,
@@ -239,7 +239,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   /** Puts the store back to what it was at `begin`. */
   undo(): void {
-    mark('transaction over its budget undone');
+    probe('transaction over its budget undone');
     for (let i = this.#stepCount - 1; i >= 0; i--) {
       const step = this.#steps[i];
       if (step instanceof RecordChange) this.records.undo(step);

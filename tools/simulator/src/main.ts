@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Plan, planOf, USAGE } from './command-line.ts';
-import { markCatalogue } from './mark-catalogue.ts';
+import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
@@ -107,7 +107,7 @@ function main(): number {
   if (plan.last > plan.first) console.log(`seeds ${plan.first} ${range}, node ${process.version}`);
   runAll(plan, tally);
   const { user, system } = process.cpuUsage(cpuStart);
-  const catalogue = markCatalogue(ROOT);
+  const catalogue = probeCatalogue(ROOT);
   for (const line of tally.summary((user + system) / 60e6, catalogue)) console.log(line);
   const details = plan.marks || plan.first === plan.last;
   if (details) for (const line of tally.details(catalogue)) console.log(line);

@@ -1,4 +1,4 @@
-import { listenToMarks } from '@lockstep/model';
+import { listenToProbes } from '@lockstep/model';
 import { NodeClock } from './clock.ts';
 import type { Defects } from './defects.ts';
 import type { Fault, FaultKind } from './faults/fault.ts';
@@ -50,13 +50,13 @@ export interface RunResult {
 /** Runs one seed: starts a cluster, injects faults, heals it and checks liveness. */
 export function runSeed(options: RunOptions): RunResult {
   const run = new Run(options);
-  const before = listenToMarks((name) => run.mark(name));
+  const before = listenToProbes((name) => run.mark(name));
   try {
     run.faults();
     run.liveness();
     run.replay();
   } finally {
-    listenToMarks(before);
+    listenToProbes(before);
   }
   return run.result();
 }

@@ -1,4 +1,4 @@
-import { type BinaryReader, BinaryWriter, mark, writeCommandHead } from '@lockstep/model';
+import { type BinaryReader, BinaryWriter, probe, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
@@ -38,7 +38,7 @@ export const compactProcedure: Procedure<number, CompactResult | Failure> = {
     const isNothing = revision === 0 && compacted === 0;
     if (isNothing && tx.featureLevel >= NOTHING_LEVEL) return { kind: 'compact' };
     if (revision <= compacted) {
-      mark('compaction of what is compacted');
+      probe('compaction of what is compacted');
       return failure('COMPACTED');
     }
     tx.compact(ETCD, revision);

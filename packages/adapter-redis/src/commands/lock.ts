@@ -1,4 +1,4 @@
-import { type ByteString, mark, NO_LEASE, type Token } from '@lockstep/model';
+import { type ByteString, NO_LEASE, probe, type Token } from '@lockstep/model';
 import {
   acquireLock,
   cancelLockWaiters,
@@ -121,7 +121,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
             'give each contender an owner of its own',
         );
       }
-      mark('lock queue is full');
+      probe('lock queue is full');
       throw new CommandError(`QUEUEFULL lock queue limit ${limit} reached`);
     case 'held':
       return null;

@@ -4,8 +4,8 @@ import {
   type ByteString,
   type CommandSession,
   invariant,
-  mark,
   ProcedureFamily,
+  probe,
   writeCommandHead,
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
@@ -103,7 +103,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
     for (const operation of operations) {
       const result = change.apply(admit(change, operation));
       if (result.error !== ErrorCode.Ok) {
-        mark('multi undone');
+        probe('multi undone');
         const isLost = operation.kind === 'check' && result.error === ErrorCode.NoNode;
         if (isLost && isSequential(operation.path)) tx.emit(FENCED_WRITE, 'zookeeper');
         return failedResults(operations.length, results.length, result.error);

@@ -9,7 +9,7 @@ import {
   type FileError,
   type Index,
   invariant,
-  mark,
+  probe,
   type Term,
   type Timer,
   toByteString,
@@ -197,7 +197,7 @@ export class CheckpointWriter implements ImageSink {
     const idle = this.#idle;
     this.#idle = undefined;
     if (idle === undefined) return;
-    mark('stopped while the image was drained');
+    probe('stopped while the image was drained');
     idle();
   }
 

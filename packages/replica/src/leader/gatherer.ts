@@ -1,4 +1,4 @@
-import { mark, NO_MEMBER, type RenewalGroup, type Timer } from '@lockstep/model';
+import { NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
 import type { Loop } from '../loop/loop.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import { tickDue } from './leadership.ts';
@@ -39,8 +39,8 @@ export class Gatherer {
       if (!leads) this.#proposer.clear();
       this.#roleChanged();
       this.#loop.renewals.resend();
-      if (leads) mark('became leader');
-      else mark('lost leadership');
+      if (leads) probe('became leader');
+      else probe('lost leadership');
     }
     forwarder.retarget(leader, this.#loop.linkOf(leader), term, nowMs);
   }
@@ -74,7 +74,7 @@ export class Gatherer {
     }
     this.#holdTimer ??= options.clock.setTimer(2 * (settings.deferralMs ?? 0), () => {
       this.#holdTimer = undefined;
-      mark('unhurried command goes alone');
+      probe('unhurried command goes alone');
       forwarder.hurry();
       this.#loop.wake();
     });
@@ -94,7 +94,7 @@ export class Gatherer {
     if (group !== undefined) this.#proposer.takeRenewals(group);
     if (tickDue(raft, machine, clusterClock.now)) this.#proposer.takeTick();
     const held = writer.backlogBytes > settings.imageBacklogBytesMax;
-    if (held) mark('proposals held');
+    if (held) probe('proposals held');
     const waits = held || this.#entryGrows(nowMs);
     this.#proposer.propose(raft, () => this.#loop.leaderTimes, waits, nowMs);
   }
@@ -109,7 +109,7 @@ export class Gatherer {
     if (lastEntry.commands < LARGE_ENTRY_COMMANDS || raft.commit === raft.lastIndex) return false;
     const leftMs = lastEntry.madeMs + ENTRY_WAIT_MS_MAX - nowMs;
     if (leftMs <= 0) return false;
-    mark('entry grows while another is on its way');
+    probe('entry grows while another is on its way');
     this.#entryTimer ??= options.clock.setTimer(leftMs, () => {
       this.#entryTimer = undefined;
       this.#loop.wake();

@@ -1,4 +1,4 @@
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 import type { LogAppender } from '../log/log-appender.ts';
 import type { Loop } from '../loop/loop.ts';
 import { PreferredSuccessor } from './leader-preference.ts';
@@ -42,7 +42,7 @@ export class LeaderHealth {
   /** Records whether the disk is full. A leader with a full disk transfers leadership. */
   space(outOfSpace: boolean): void {
     this.#loop.trust.outOfSpace = outOfSpace;
-    mark('log space');
+    probe('log space');
     this.#transferIfUnhealthy();
     this.#loop.wake();
   }
@@ -61,7 +61,7 @@ export class LeaderHealth {
     const { raft, machine, transfers, nowMs, settings, options } = this.#loop;
     const successor = this.#preferred.due(raft, machine, nowMs);
     if (successor === undefined) return;
-    mark('hand-over to a preferred member');
+    probe('hand-over to a preferred member');
     options.log?.(
       `transferring leadership: ${this.#loop.nameOf(successor)} is preferred`,
       'leader',
@@ -76,7 +76,7 @@ export class LeaderHealth {
     const reason = leads && configuration.voters.length > 1 ? this.#reason(nowMs) : undefined;
     if (reason === undefined || !transfers.volunteer(nowMs, settings.electionMs)) return;
     this.#stalls.forgive();
-    mark('hand-over');
+    probe('hand-over');
     options.log?.(`transferring leadership: ${reason}`, 'leader');
   }
 

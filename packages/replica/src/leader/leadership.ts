@@ -1,4 +1,4 @@
-import { EntryKind, encodeEntry, entryStamps, type MemberId, mark } from '@lockstep/model';
+import { EntryKind, encodeEntry, entryStamps, type MemberId, probe } from '@lockstep/model';
 import type { Entry, Raft } from '@lockstep/raft';
 import { encodeRaiseFeatureLevel, type StateMachine } from '@lockstep/state-machine';
 import type { Contact } from '../membership/contact.ts';
@@ -80,7 +80,7 @@ export class LeaderDuties {
       }
       const level = dueFeatureLevel(machine);
       if (level !== undefined) {
-        mark('feature level raised');
+        probe('feature level raised');
         proposer.takeOwn(encodeRaiseFeatureLevel(level));
         this.#renewedUpTo = raft.lastIndex + 1;
       }

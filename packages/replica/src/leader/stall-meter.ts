@@ -1,4 +1,4 @@
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 
 /** This many stalls within the window make a member too unhealthy to lead. */
 const STALLS_MAX = 3;
@@ -19,7 +19,7 @@ export class StallMeter {
   /** Records that a timer fired `lateMs` late. */
   note(lateMs: number, nowMs: number): void {
     if (lateMs < this.#electionMs / 2) return;
-    mark('event loop stalled');
+    probe('event loop stalled');
     this.#stalledMs.push(nowMs);
     if (this.#stalledMs.length > STALLS_MAX) this.#stalledMs.shift();
   }

@@ -1,9 +1,9 @@
 import {
   type LinkInfo,
   type MemberId,
-  mark,
   type NetworkHandler,
   NO_MEMBER,
+  probe,
   type Timer,
 } from '@lockstep/model';
 import { type Configuration, createRaft, type DeferringRaft, type Ready } from '@lockstep/raft';
@@ -289,7 +289,7 @@ export class Loop implements NetworkHandler {
   /** Stops the member at once, after an inconsistency or a disk failure. */
   fatal(error: Error): void {
     if (this.stopped) return;
-    mark('fatal');
+    probe('fatal');
     this.stop();
     this.options.network.close(() => {});
     this.options.scheduler.post(() => this.abandon());

@@ -3,7 +3,7 @@ import {
   type Incarnation,
   type LinkInfo,
   type MemberId,
-  mark,
+  probe,
   type Sequence,
 } from '@lockstep/model';
 import type { Message, Raft } from '@lockstep/raft';
@@ -92,7 +92,7 @@ export class PeerInput {
         messages = decodeFrame(frame);
       } catch (error) {
         if (!(error instanceof BinaryFormatError)) throw error;
-        mark('malformed frame');
+        probe('malformed frame');
         const reason = `frame from member ${link.member} is malformed: ${error.message}`;
         this.#options.reset(link, reason);
         closed = link;
@@ -106,7 +106,7 @@ export class PeerInput {
   #ended({ member }: LinkInfo): void {
     const { raft, leaderLostTicks } = this.#options;
     if (raft.leader !== member) return;
-    mark('leader link lost');
+    probe('leader link lost');
     raft.leaderLinkLost(leaderLostTicks);
   }
 

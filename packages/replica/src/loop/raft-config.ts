@@ -1,4 +1,4 @@
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 import type { Contradiction, Entry, RaftConfig } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LeaderHealth } from '../leader/leader-health.ts';
@@ -28,7 +28,7 @@ export function raftConfigOf(
   const isLastResort = (): boolean => {
     const { log } = recovered;
     if (!state.leaderHealth.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;
-    mark('campaign without an image');
+    probe('campaign without an image');
     return true;
   };
   return {

@@ -3,7 +3,7 @@ import {
   type FileError,
   type Incarnation,
   LockstepError,
-  mark,
+  probe,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { CommandOutcome, HelloOutcome } from '@lockstep/state-machine';
@@ -78,7 +78,7 @@ export class IncarnationKeeper {
   /** The member's record is gone for good, so resent commands would be voided endlessly. */
   #endCommands(): void {
     const { forwarder, renewals, subscribers } = this.#loop;
-    mark('removed member still votes');
+    probe('removed member still votes');
     this.#removed = true;
     forwarder.end();
     renewals.abandon('NOT_READY', forwarder.incarnation);
@@ -91,7 +91,7 @@ export class IncarnationKeeper {
     const { positions, settings } = this.#loop;
     positions.checkIncarnation(positions.recorded(settings.member));
     this.#renewing = true;
-    mark('incarnation expired');
+    probe('incarnation expired');
     options.log?.(`incarnation ${incarnation} of this member has expired; starting a new one`);
     options.directory.nextIncarnation((error, next) => this.#renewed(error, next));
   }

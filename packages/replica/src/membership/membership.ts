@@ -5,9 +5,9 @@ import {
   EntryKind,
   encodeEntry,
   type MemberId,
-  mark,
   NO_MEMBER,
   type PeerAddress,
+  probe,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
@@ -173,7 +173,7 @@ export class MembershipKeeper {
     const sound = silent.length * 2 < next.voters.length;
     const waits = sound ? '' : silent.join(', ');
     if (waits !== this.#waits && !sound) {
-      mark('change of configuration waits for a majority');
+      probe('change of configuration waits for a majority');
       const [voters, missing] = [this.#names(next.voters), this.#names(silent)];
       options.log?.(
         `cannot change the voters to ${voters}: ${missing} cannot be reached`,
@@ -195,7 +195,7 @@ export class MembershipKeeper {
     const [target] = candidates;
     // Raft also transfers leadership away from a non-voter, but later.
     if (target === undefined || this.#transferAttempts >= TRANSFERS_MAX) return false;
-    mark('a leader to be removed hands over');
+    probe('a leader to be removed hands over');
     const successor = this.#loop.nameOf(target.id);
     options.log?.(`leaving the cluster: transferring leadership to ${successor}`, 'leader');
     this.#transferAttempts += 1;
@@ -222,8 +222,8 @@ export class MembershipKeeper {
       }),
     );
     if (result !== 'ok') return;
-    mark('configuration proposed');
-    if (next.votersOutgoing.length > 0) mark('joint configuration proposed');
+    probe('configuration proposed');
+    if (next.votersOutgoing.length > 0) probe('joint configuration proposed');
   }
 
   /** Applies a Configuration entry to Raft, and returns the new configuration. */
@@ -233,7 +233,7 @@ export class MembershipKeeper {
       configuration: readConfiguration(new BinaryReader(change)),
     });
     compaction.configured(machine.appliedIndex, configuration);
-    if (configuration.votersOutgoing.length > 0) mark('joint configuration in force');
+    if (configuration.votersOutgoing.length > 0) probe('joint configuration in force');
     options.log?.(this.#describe(configuration), 'membership');
     return configuration;
   }

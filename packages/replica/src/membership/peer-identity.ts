@@ -1,4 +1,4 @@
-import { type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import type { Handshake } from '@lockstep/transport';
 import type { Replica } from '../contract.ts';
@@ -24,17 +24,17 @@ export function peerRefusal(
     // Its vote may still be needed, but only from its own disk, not from an empty replacement.
     const known = tombstone.dataDirectory === '' || tombstone.dataDirectory === dataDirectory;
     if (isPeer && known) return undefined;
-    mark('removed member refused');
+    probe('removed member refused');
     return `member ${member} was removed from the cluster: add it again with an empty directory`;
   }
   const record = state.members().find(({ id }) => id === member);
   if (!isPeer && (isLed || (record === undefined && member <= state.lastMember))) {
-    mark('unknown member refused');
+    probe('unknown member refused');
     return `member ${member} is not known here`;
   }
   const bound = record?.dataDirectory ?? '';
   if (bound !== '' && bound !== dataDirectory) {
-    mark('other data directory refused');
+    probe('other data directory refused');
     return `member ${member} is bound to another data directory: remove it and add it again`;
   }
   const former = removed.find((each) => each.dataDirectory === dataDirectory);
@@ -60,7 +60,7 @@ export function levelRefusal(
   const { oldest, newest } = levels;
   const clusterLevel = `the cluster is at ${featureLevel}`;
   if (newest < featureLevel) {
-    mark('older software refused');
+    probe('older software refused');
     return `${name} supports feature level ${newest}, ${clusterLevel}: upgrade it`;
   }
   if (oldest <= featureLevel) return undefined;

@@ -1,4 +1,4 @@
-import { type MemberId, mark, NO_MEMBER } from '@lockstep/model';
+import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { StateHash } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
@@ -96,7 +96,7 @@ export class HashChecks {
     }
     this.#disputedIndex = index;
     const said = [...hashes].map(([id, hash]) => `member ${id} has ${hash}`).join(', ');
-    mark('state hashes in dispute');
+    probe('state hashes in dispute');
     this.#loop.options.log?.(
       `STATE DIVERGES at index ${index} and no majority agrees: ${said}; no member was stopped`,
     );

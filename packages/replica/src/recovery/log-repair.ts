@@ -4,8 +4,8 @@ import {
   type Index,
   LockstepError,
   type MemberId,
-  mark,
   NO_MEMBER,
+  probe,
   type Term,
 } from '@lockstep/model';
 import type { Entry, Message } from '@lockstep/raft';
@@ -149,7 +149,7 @@ export class LogRepair {
     }
     const answer = this.#responder.answer(message, !this.pending && this.#recovered.trust.mayVote);
     if (answer === undefined) return;
-    if (answer.entries.length > 0) mark('log entries lent');
+    if (answer.entries.length > 0) probe('log entries lent');
     this.#send(from, encodeRepair(answer));
   }
 
@@ -260,7 +260,7 @@ export class LogRepair {
     const { file = '?', offset = 0, reason = '?' } = this.#recovered.logState.damage ?? {};
     const said = others.map((id) => `member ${id}: ${this.#answers.get(id)?.reason}`).join(', ');
     const { first, last } = this.#gap!;
-    mark('lost log entries are nowhere');
+    probe('lost log entries are nowhere');
     this.#loop.fatal(new LockstepError('LOG_LOST', first, last, file, offset, reason, said));
   }
 
@@ -276,7 +276,7 @@ export class LogRepair {
     }
     raft.restore(entries);
     this.#entries.clear();
-    mark('log repaired');
+    probe('log repaired');
     this.#say(`entries ${this.#start} to ${salvage.last} are repaired`);
   }
 
@@ -296,7 +296,7 @@ export class LogRepair {
     this.#say(`${this.missing}: ${reason}; the leader's log replaces all later entries`);
     this.#salvage = undefined;
     this.#entries.clear();
-    mark('log repair left to the leader');
+    probe('log repair left to the leader');
     this.#release(undefined);
   }
 

@@ -7,7 +7,7 @@ import {
   type Index,
   LockstepError,
   type MemberId,
-  mark,
+  probe,
   type Random,
 } from '@lockstep/model';
 import type { Contradiction, HardState, Raft } from '@lockstep/raft';
@@ -271,11 +271,11 @@ const gossip = (topic: string, payload: Uint8Array): PeerMessage => ({
 });
 
 function outdated(evidence: string): LockstepError {
-  mark('older copy of the directory found');
+  probe('older copy of the directory found');
   return new LockstepError('DATA_DIRECTORY_OUTDATED', evidence);
 }
 
 function diverged(index: Index, leader: MemberId): LockstepError {
-  mark('histories differ');
+  probe('histories differ');
   return new LockstepError('HISTORY_DIVERGED', index, leader);
 }

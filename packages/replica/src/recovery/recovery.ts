@@ -4,7 +4,7 @@ import {
   type Index,
   InvariantError,
   LockstepError,
-  mark,
+  probe,
 } from '@lockstep/model';
 import type { Configuration, SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
@@ -162,7 +162,7 @@ class Recovery {
     } else if (this.#log.term(index) !== term) {
       // The log ends before the checkpoint. Or the record that replaced its tail was lost, and it
       // holds entries there that were never committed.
-      mark('install finished at start');
+      probe('install finished at start');
       this.#finish(machine, writer, this.#logStart, false, position);
     } else {
       this.#finish(machine, writer, position, false);
@@ -172,7 +172,7 @@ class Recovery {
   /** Keeps the records for inspection and starts from nothing. */
   #setAside(name: string, store: CheckpointStore | undefined, reason: string): void {
     const { images, log } = this.#options;
-    mark('image set aside');
+    probe('image set aside');
     log?.(`checkpoint ${name} is set aside: ${reason}`);
     if (this.#hasNobody(name, reason)) return;
     const close = (done: () => void) => (store === undefined ? done() : store.close(done));
@@ -208,7 +208,7 @@ class Recovery {
   #startAfresh(name: string, reason: string): void {
     if (this.#hasNobody(name, reason)) return;
     if (this.#canReplay) {
-      mark('state rebuilt from the log');
+      probe('state rebuilt from the log');
       this.#options.log?.(`Rebuilding the state from log entries 1 to ${this.#state.lastIndex}.`);
     }
     createCheckpoint(this.#options, nextCheckpointName(name), (error, store) => {

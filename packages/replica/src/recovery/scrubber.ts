@@ -3,7 +3,7 @@ import {
   type CheckpointSnapshot,
   type CheckpointStore,
   InvariantError,
-  mark,
+  probe,
 } from '@lockstep/model';
 import type { LogStoreHandlers } from '@lockstep/storage';
 import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
@@ -80,7 +80,7 @@ export class Scrubber {
 
   /** The log found damage in what it read again. */
   logDamaged({ file, offset, reason, last }: LogDamage): void {
-    mark('scrubbing found damage in the log');
+    probe('scrubbing found damage in the log');
     this.#damages += 1;
     const { snapshots, compaction, options } = this.#loop;
     options.log?.(`${file} is damaged at offset ${offset}: ${reason}; the checkpoint replaces it`);
@@ -141,7 +141,7 @@ export class Scrubber {
   }
 
   #foundCheckpointDamage(reason: string): void {
-    mark('scrubbing found damage in the image');
+    probe('scrubbing found damage in the image');
     this.#damages += 1;
     this.#checkpointDamage = reason;
     this.#loop.options.log?.(`the checkpoint is damaged: ${reason}`);

@@ -4,8 +4,8 @@ import {
   LIMITS,
   LockstepError,
   type MemberId,
-  mark,
   NO_MEMBER,
+  probe,
   type Run,
   type Sequence,
   type Term,
@@ -115,7 +115,7 @@ export class Forwarder {
       return;
     }
     this.resend(nowMs);
-    mark('leader wants another number');
+    probe('leader wants another number');
     if (expected > this.#next && expected <= this.pending.next) this.#next = expected;
   }
 
@@ -161,7 +161,7 @@ export class Forwarder {
     if (outcome.kind === 'void') {
       if (outcome.reason === 'duplicate') return;
       if (outcome.reason === 'gap') {
-        mark('own run was void for a gap');
+        probe('own run was void for a gap');
         this.resend(nowMs);
         return;
       }
@@ -182,7 +182,7 @@ export class Forwarder {
   skipTo(sequence: Sequence, nowMs: number): void {
     const { pending } = this;
     const error = new LockstepError('UNKNOWN_OUTCOME');
-    if (pending.first <= sequence && pending.count > 0) mark('outcomes hidden by a snapshot');
+    if (pending.first <= sequence && pending.count > 0) probe('outcomes hidden by a snapshot');
     while (pending.first <= sequence && pending.count > 0) pending.shift().waiter?.failed(error);
     this.resend(nowMs);
   }
@@ -211,7 +211,7 @@ export class Forwarder {
     }
     const waits = this.#next > pending.first || this.#refused;
     if (!waits || pending.count === 0 || nowMs - this.#progressMs <= stuckMs) return;
-    mark('commands sent again for want of progress');
+    probe('commands sent again for want of progress');
     this.resend(nowMs);
   }
 

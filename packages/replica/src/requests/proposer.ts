@@ -6,7 +6,7 @@ import {
   type LinkInfo,
   type LogEntry,
   type MemberId,
-  mark,
+  probe,
   type RenewalGroup,
   type Run,
   type Sequence,
@@ -75,7 +75,7 @@ export class Proposer {
     if (origin !== link.member || first === 0) return 0;
     let known = this.#origins.get(origin);
     if (known !== undefined && (link.link < known.link || incarnation < known.incarnation)) {
-      mark('run over a former link dropped');
+      probe('run over a former link dropped');
       return 0;
     }
     if (known?.link !== link.link || known.incarnation !== incarnation) {
@@ -86,7 +86,7 @@ export class Proposer {
     }
     known.expected = Math.max(known.expected, applied + 1);
     if (first > known.expected) {
-      mark('run with numbers missing before it');
+      probe('run with numbers missing before it');
       return known.expected;
     }
     known.expected = Math.max(known.expected, first + commands.length);

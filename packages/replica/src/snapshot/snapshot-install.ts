@@ -1,5 +1,5 @@
 import type { CheckpointStore, Index } from '@lockstep/model';
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
@@ -69,7 +69,7 @@ export class SnapshotInstall {
     if (this.#meta.index < this.#appliedByRaft || this.#overtaken(machine)) {
       loop.applier.hold(loop.checkpointLost);
       loop.wake();
-      mark('snapshot overtaken by the log');
+      probe('snapshot overtaken by the log');
       this.#done('overtaken by the log');
       return;
     }
@@ -92,7 +92,7 @@ export class SnapshotInstall {
     const loop = this.#loop;
     const former = { machine: loop.machine, writer: loop.writer };
     const { configuration } = this.#meta;
-    mark('snapshot installed');
+    probe('snapshot installed');
     loop.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
     loop.installState(machine, writer);
     writer.restart(this.#meta);

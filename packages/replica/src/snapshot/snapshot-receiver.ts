@@ -4,7 +4,7 @@ import {
   type CheckpointStore,
   type FileError,
   type MemberId,
-  mark,
+  probe,
 } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { SnapshotChunk, SnapshotEnd, SnapshotMessage } from '@lockstep/transport';
@@ -76,7 +76,7 @@ export class SnapshotReceiver {
     // An earlier chunk was lost or damaged. The sender resends unacknowledged chunks.
     if (chunk.number !== this.#received + 1) return;
     if (checksum(chunk.bytes) !== chunk.crc) {
-      mark('snapshot chunk is damaged');
+      probe('snapshot chunk is damaged');
       return;
     }
     this.#received = chunk.number;
@@ -89,7 +89,7 @@ export class SnapshotReceiver {
 
   tick(nowMs: number): void {
     if (nowMs - this.#progressMs <= this.#options.timeoutMs || this.#busy) return;
-    mark('snapshot stream went silent');
+    probe('snapshot stream went silent');
     this.fail('no progress');
   }
 

@@ -3,7 +3,7 @@ import {
   type CheckpointStore,
   type Index,
   type MemberId,
-  mark,
+  probe,
 } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { PeerMessage } from '@lockstep/transport';
@@ -97,7 +97,7 @@ export class SnapshotSender {
 
   /** Called after a reconnect, or when messages seem lost. */
   resend(nowMs: number): void {
-    if (this.#left > 0) mark('snapshot chunks sent again');
+    if (this.#left > 0) probe('snapshot chunks sent again');
     this.#resentMs = nowMs;
     this.#left = 0;
     this.#flush();

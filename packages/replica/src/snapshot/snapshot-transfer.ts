@@ -1,5 +1,5 @@
 import type { CheckpointStore, Index, LinkInfo, MemberId } from '@lockstep/model';
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
 import { nextCheckpointName, type RecoveryHandlers } from '../recovery/recovery.ts';
@@ -61,7 +61,7 @@ export class SnapshotTransfer {
       loop.raft.reportSnapshot(member, false);
       return;
     }
-    mark('snapshot stream begun');
+    probe('snapshot stream begun');
     loop.meter?.streaming(member);
     this.#log(`sending snapshot at index ${meta.index} to ${loop.nameOf(member)}`);
     const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = loop.settings;
@@ -256,7 +256,7 @@ export class SnapshotTransfer {
     if (this.#isCurrent(from, stream) || this.#isLast(from, stream)) return;
     const former = this.#receiver;
     if (former !== undefined || this.#installing) {
-      mark('second snapshot stream refused');
+      probe('second snapshot stream refused');
       // Drop the running stream if its sender has started another or is disconnected, or if the new
       // one is the leader's.
       const isLeft = former?.from === from || !loop.isLinked(former?.from ?? from);
@@ -268,7 +268,7 @@ export class SnapshotTransfer {
       refuse(`already applied index ${loop.machine.appliedIndex}`);
       return;
     }
-    mark('snapshot receive begun');
+    probe('snapshot receive begun');
     this.#log(`receiving snapshot at index ${meta.index} from ${loop.nameOf(from)}`);
     this.#reportedMs = loop.nowMs;
     const { directory, images } = loop.options;

@@ -1,4 +1,4 @@
-import { type ByteString, mark, NameMap, type Token } from '@lockstep/model';
+import { type ByteString, NameMap, probe, type Token } from '@lockstep/model';
 import type {
   AnyKeyspace,
   BridgeRequests,
@@ -122,7 +122,7 @@ export class BridgeWrites implements BridgeRequests {
     const kind = kindOf(tx, lock, place);
     if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
     // Scripts look before they write, so only a record refuses them. `showHead` deletes it again.
-    mark('bridged turn kept for its claimant');
+    probe('bridged turn kept for its claimant');
     kind.putMirror(tx, key, mirroredOwner(tx, lock, turn), turn.deadline);
     this.acceptChanges();
     this.#requests.push(() => this.#moved.set(lock.name, lock));
@@ -165,7 +165,7 @@ export class BridgeWrites implements BridgeRequests {
   }
 
   reject(claim: UnservedClaim): never {
-    mark('bridged claim rejected');
+    probe('bridged claim rejected');
     throw new BridgeRefusal(claim);
   }
 
@@ -268,7 +268,7 @@ export class BridgeWrites implements BridgeRequests {
   #turnExpired(key: ByteString, record: LiveRecord | undefined): void {
     const { name, ticket } = parseQueueKey(key);
     const lock = bridgedLock(this.#tx, name)!;
-    mark('bridged turn unused');
+    probe('bridged turn unused');
     const turn = { ...(record!.value as QueueEntry), ticket, deadline: 0 };
     if (this.isStrict) turnMissed(this.#tx, lock, turn);
     else {
@@ -366,7 +366,7 @@ export class BridgeWrites implements BridgeRequests {
     if (!isShared && isItsTurn && record.token === head.ticket) {
       takeOver(tx, lock, head, claim, owner);
       if (head.role !== Role.Turn) return;
-      mark('bridged turn taken');
+      probe('bridged turn taken');
       turnTaken(tx, change, head, this.#claimantAt(change));
       return;
     }
@@ -413,7 +413,7 @@ export class BridgeWrites implements BridgeRequests {
 
   /** Returns only where the transaction cannot be undone. */
   #refuse({ lock, place }: Spot, key: ByteString, cause: string): void {
-    mark('bridged change refused');
+    probe('bridged change refused');
     if (!this.#mayRefuse) return;
     throw new BridgeRefusal(unservedClaim(lock.name, kindOf(this.#tx, lock, place), key, cause));
   }

@@ -1,5 +1,5 @@
 // A bridged lock can stay closed after its holder was lost. See docs/internals/bridge.md.
-import { type ByteString, mark } from '@lockstep/model';
+import { type ByteString, probe } from '@lockstep/model';
 import type { KeyPlace, PlaceKind, StateReader } from '../contract.ts';
 import { isClosed } from '../lock/closed-lock.ts';
 import type { MachineTransaction } from '../transaction.ts';
@@ -42,7 +42,7 @@ export function closeHead(
   head: Contender,
   { place, ms }: Delay,
 ): void {
-  mark('bridged lock closed');
+  probe('bridged lock closed');
   const own = kindOf(tx, lock, head.place);
   const owner = mirroredOwner(tx, lock, head);
   const mirrors = [...head.mirrors];

@@ -1,5 +1,5 @@
 // Turns keep a place in the queue for clients that poll a key. See docs/internals/bridge.md.
-import { type ByteString, mark } from '@lockstep/model';
+import { type ByteString, probe } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '../contract.ts';
 import type { MachineTransaction } from '../transaction.ts';
 import type { BridgedLock, Spot } from './bindings.ts';
@@ -123,7 +123,7 @@ export function turnTaken(
     tx.delete(POLLERS, keyOf(spot, claimant));
   }
   if (turn.key === ANYONE || turn.isOpen) return;
-  if (turn.key === claimant) mark('bridged turn taken by its claimant');
+  if (turn.key === claimant) probe('bridged turn taken by its claimant');
   else dropSilentTurns(tx, spot);
 }
 
@@ -150,7 +150,7 @@ export function turnMissed(tx: MachineTransaction, lock: BridgedLock, turn: Cont
     dequeue(tx, lock, turn);
     return;
   }
-  mark('bridged turn opened');
+  probe('bridged turn opened');
   const deadline = tx.time + tx.option(TURN_MS_OPTION);
   tx.put(QUEUE, queueKey(lock.name, ticket), { ...entry, isOpen: true }, { deadline });
   tx.put(TICKETS, ticketKey(lock.name, turn), ticket);

@@ -3,8 +3,8 @@ import {
   type ClusterTimeMs,
   distinctNames,
   invariant,
-  mark,
   NameMap,
+  probe,
 } from '@lockstep/model';
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../keyspace.ts';
@@ -127,7 +127,7 @@ export class WaiterWrites {
   }
 
   expire(waiter: WaiterRow): void {
-    mark('waiter expired');
+    probe('waiter expired');
     this.remove(waiter, 'timed-out', undefined);
   }
 

@@ -1,4 +1,4 @@
-import { type Incarnation, type MemberId, mark } from '@lockstep/model';
+import { type Incarnation, type MemberId, probe } from '@lockstep/model';
 import type { MachineTransaction } from '../transaction.ts';
 
 /** Ends a member's incarnation. Its waiters and its connections' locks are removed, and its later
@@ -6,7 +6,7 @@ import type { MachineTransaction } from '../transaction.ts';
 export function endIncarnation(tx: MachineTransaction, member: MemberId): void {
   const row = tx.store.duplicates.rows.get(member);
   if (row === undefined) return;
-  mark('lease of a member expired');
+  probe('lease of a member expired');
   const { alive } = row;
   row.alive = false;
   tx.touchRow(row);

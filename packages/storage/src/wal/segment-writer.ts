@@ -1,5 +1,5 @@
 import type { Done, FileError, FileHandle } from '@lockstep/model';
-import { invariant, mark } from '@lockstep/model';
+import { invariant, probe } from '@lockstep/model';
 import { runSteps } from '../steps.ts';
 import type { ChangePosition } from './log-view.ts';
 import { type LogRecord, RecordEncoder } from './record-format.ts';
@@ -86,7 +86,7 @@ export class SegmentWriter {
         (next) => this.#writeHeader(spare, header, next),
         (next) => this.#files.publish(SPARE_NAME, header.segment, next),
         (next) => {
-          mark('log segment begun');
+          probe('log segment begun');
           if (former === undefined) next(undefined);
           else fileSystem.close(former.file, next);
         },

@@ -1,5 +1,5 @@
 import type { Clock, FileError, FileHandle, Timer } from '@lockstep/model';
-import { mark } from '@lockstep/model';
+import { probe } from '@lockstep/model';
 import type { SegmentFiles } from './segment-files.ts';
 
 export const SPARE_NAME = 'spare';
@@ -95,7 +95,7 @@ export class SpareSegment {
       this.#bytesMin = 0;
       if (spare.sizeBytes >= this.#sizeUsual) {
         this.#sizeUsual = Math.min(this.#sizeUsual * 4, this.#options.sizeBytesMax);
-      } else mark('log segment taken before it was whole');
+      } else probe('log segment taken before it was whole');
       waiting(spare);
     } else this.#discard(spare.file, () => this.#settle());
   }
@@ -133,8 +133,8 @@ export class SpareSegment {
 
   #setOutOfSpace(outOfSpace: boolean): void {
     if (this.outOfSpace === outOfSpace) return;
-    if (outOfSpace) mark('no room for the next log segment');
-    else mark('room for the next log segment again');
+    if (outOfSpace) probe('no room for the next log segment');
+    else probe('room for the next log segment again');
     this.outOfSpace = outOfSpace;
     this.#options.space(outOfSpace);
   }

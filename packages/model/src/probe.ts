@@ -9,12 +9,12 @@ let listener: ((name: string) => void) | undefined;
  * Reports that a rare branch ran. `name`, such as `snapshot installed`, must be a literal that is
  * unique in the source, so that a report can list the probes never reached.
  */
-export function mark(name: string): void {
+export function probe(name: string): void {
   listener?.(name);
 }
 
 /** Sets or removes the listener for coverage probes. Returns the previous one. */
-export function listenToMarks(
+export function listenToProbes(
   next: ((name: string) => void) | undefined,
 ): ((name: string) => void) | undefined {
   const before = listener;

@@ -1,11 +1,11 @@
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { TRIGGERS } from '../src/faults/script.ts';
-import { markCatalogue } from '../src/mark-catalogue.ts';
+import { probeCatalogue } from '../src/probe-catalogue.ts';
 
-const catalogue = markCatalogue(fileURLToPath(new URL('../../..', import.meta.url)));
+const catalogue = probeCatalogue(fileURLToPath(new URL('../../..', import.meta.url)));
 
-describe('coverage marks', () => {
+describe('coverage probes', () => {
   it('are found in the sources', () => {
     expect(catalogue).toContain('became leader');
     expect(catalogue.length).toBeGreaterThan(30);
