@@ -1,4 +1,4 @@
-// The longest turn of the event loop that each admin and monitoring request causes on a member with
+// The longest iteration of the event loop that each admin and monitoring request causes on a member with
 // much data. After `npm run build`: npx tsx packages/admin/bench/monitoring.ts [scale] [pattern]
 // At scale 1 the member holds 600,000 Redis locks, and 100,000 each of etcd leases, etcd locks,
 // ZooKeeper locks and ZooKeeper watches. The times include pauses of the garbage collector.
@@ -21,7 +21,7 @@ const CHOSEN = new RegExp(process.argv[3] ?? '');
 const BATCH = 500;
 const PATIENCE_MS = 600_000;
 
-/** Runs inside the member. On Linux a turn counts only while its thread has a processor. */
+/** Runs inside the member. On Linux an iteration counts only while its thread has a processor. */
 const METER = `
   import { existsSync, readFileSync } from 'node:fs';
   const OWN = '/proc/thread-self/schedstat';
@@ -35,7 +35,7 @@ const METER = `
     longestMs = Math.max(longestMs, lastMs - beforeMs);
   }
   setInterval(look, 1).unref();
-  process.on('SIGUSR2', () => { look(); console.log('turn', Math.round(longestMs), 'ms'); longestMs = 0; });`;
+  process.on('SIGUSR2', () => { look(); console.log('iteration', Math.round(longestMs), 'ms'); longestMs = 0; });`;
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
 const [adminServer] = await freePorts(1);
@@ -60,7 +60,7 @@ const pings = setInterval(
 async function longestTurnMs(): Promise<number> {
   member.output = '';
   member.signal('SIGUSR2');
-  const printed = () => /turn (\d+) ms/.exec(member.output)?.[1];
+  const printed = () => /iteration (\d+) ms/.exec(member.output)?.[1];
   await until(async () => printed() !== undefined, PATIENCE_MS);
   return Number(printed());
 }

@@ -1,5 +1,6 @@
 // The types of the routes under /api. The console is built from this file too, so it has no
-// imports. Names and holders come from clients: show them as text, never as markup.
+// code. Names and holders come from clients: show them as text, never as markup.
+export type * from './deprecated.ts';
 
 /** The body of every answer with a status of 400 or above. */
 export interface ApiFailure {
@@ -31,8 +32,7 @@ export interface LockList {
   readonly locks: readonly Lock[];
 }
 
-/** A holder of a lock, or a waiter. */
-export interface Contender {
+export interface HolderOrWaiter {
   readonly owner: string;
   /** Absent for a waiter that has no token yet. */
   readonly token?: number;
@@ -46,9 +46,9 @@ export interface Contender {
 /** `GET /api/lock?protocol=&name=`. A free lock has only its history. */
 export interface LockDetail extends LockId {
   readonly revision: number;
-  readonly holders: readonly Contender[];
+  readonly holders: readonly HolderOrWaiter[];
   /** The first waiters, in order; `waiters` counts all. */
-  readonly queue: readonly Contender[];
+  readonly queue: readonly HolderOrWaiter[];
   readonly waiters: number;
   /** The recent events that this member remembers, newest first. */
   readonly history: readonly LockEvent[];

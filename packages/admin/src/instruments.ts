@@ -55,7 +55,7 @@ export class Instruments {
   });
   /** Observed in batches: one at a time costs a few percent of a commit. */
   readonly #logSyncs: number[] = [];
-  readonly #imageCommit = new Histogram({
+  readonly #checkpointCommit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
     help: 'Time to write a batch to the checkpoint.',
     buckets: DISK_BUCKETS,
@@ -73,7 +73,7 @@ export class Instruments {
 
   register(registry: Registry): void {
     registry.registerMetric(this.#logSync);
-    registry.registerMetric(this.#imageCommit);
+    registry.registerMetric(this.#checkpointCommit);
     registry.registerMetric(this.#roundTrip);
     this.#counter(registry, 'sent_bytes', 'To', 'sent');
     this.#counter(registry, 'sent_failures', 'To', 'failed');
@@ -113,7 +113,7 @@ export class Instruments {
   }
 
   imageCommitted(seconds: number): void {
-    this.#imageCommit.observe(seconds);
+    this.#checkpointCommit.observe(seconds);
     this.onImageCommit(seconds);
   }
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
@@ -164,7 +164,7 @@ function sendHealth(replica: Replica, response: ServerResponse): void {
     send(response, 503, { health: 'false', reason: 'no space left on the disk' });
     return;
   }
-  replica.barrier({
+  readIndex(replica, {
     reached: () => {
       const { stalledMs = 0, health } = replica.status();
       if (stalledMs === 0) send(response, 200, { health: 'true' });

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Sliced } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { send, sendHeaders, sendSliced } from './send.ts';
 import { createSlicer } from './slicer.ts';
@@ -25,7 +25,7 @@ export class LockListing {
   }
 
   answer(response: ServerResponse): void {
-    this.#replica.barrier({
+    readIndex(this.#replica, {
       reached: ({ clusterMs }) => {
         sendHeaders(response);
         this.#last = this.#last.then(() => this.#send(response, clusterMs));
@@ -35,7 +35,7 @@ export class LockListing {
   }
 
   async #send(response: ServerResponse, clusterMs: number): Promise<void> {
-    await nextTurn();
+    await nextIteration();
     if (response.destroyed) return;
     const listed = this.#list(Math.max(clusterMs, this.#replica.state.time));
     const locks = Array.isArray(listed) ? listed : await this.#gather(listed, response);

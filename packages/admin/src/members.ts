@@ -8,6 +8,7 @@ import {
   type MembershipChange,
   newEtcdId,
   type Replica,
+  readIndex,
 } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import { type Audit, auditOf, type RecordAct, reasonOf } from './audit.ts';
@@ -79,7 +80,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
 
 /** Lists the members and their roles. The read is linearizable. */
 export function showMembers(surroundings: Surroundings, answer: Answer): void {
-  surroundings.replica.barrier({
+  readIndex(surroundings.replica, {
     reached: () => answer(200, tableOf(surroundings)),
     failed: failed(answer),
   });
@@ -147,7 +148,7 @@ function transferLeader(
       else answer(503, TRANSFER_FAILED);
     });
   };
-  replica.barrier({ reached: transfer, failed: failed(answer) });
+  readIndex(replica, { reached: transfer, failed: failed(answer) });
 }
 
 const TRANSFER_FAILED = {

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { LockstepError } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import {
   acceptedValues,
   acceptsOption,
@@ -37,7 +37,7 @@ const failed = (answer: Answer) => (error: LockstepError) =>
 
 /** Every cluster option with its value, linearizable. */
 export function showOptions(replica: Replica, answer: Answer): void {
-  replica.barrier({
+  readIndex(replica, {
     reached: () => answer(200, { options: replica.state.options().map(rowOf) }),
     failed: failed(answer),
   });

@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import { send } from './send.ts';
 
 /** `/livez`: the process answers. A restart would not bring a quorum back, so none is needed. */
@@ -20,7 +20,7 @@ export function sendReadiness(
   // A read index would wait for the request timeout, which is longer than a probe's.
   else if (!replica.inContact) refuse('the member has no contact with a quorum');
   else {
-    replica.barrier({
+    readIndex(replica, {
       reached: () => {
         const { stalledMs = 0, health } = replica.status();
         if (isStopping()) refuse(STOPPING);

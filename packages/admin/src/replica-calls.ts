@@ -1,5 +1,5 @@
 import type { ClusterTimeMs, Sliced } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { type ApiCall, ApiError } from './route.ts';
 import { createSlicer } from './slicer.ts';
@@ -9,7 +9,7 @@ const slicer = createSlicer();
 /** Waits for a read index, and resolves to the cluster time. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
   return new Promise((resolve, failed) => {
-    replica.barrier({
+    readIndex(replica, {
       reached: ({ clusterMs }) => resolve(Math.max(clusterMs, replica.state.time)),
       failed,
     });

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { chunksOf, jsonPieces } from '@lockstep/model';
 
 /** A client that reads nothing for this long is disconnected, because others wait for it. */
@@ -27,7 +27,7 @@ export async function sendSliced(response: ServerResponse, body: object): Promis
   for (const chunk of chunksOf(jsonPieces(body))) {
     if (response.destroyed) return;
     if (!response.write(chunk)) await drained(response);
-    await nextTurn();
+    await nextIteration();
   }
   response.end('\n');
 }

@@ -123,21 +123,21 @@ describe('the admin port with a token', () => {
 });
 
 describe('the admin port over TLS, with a token and admin certificates', () => {
-  const [clients, admins, strangers] = [1, 2, 3].map(() => new TestAuthority());
+  const [clients, admins, outsiders] = [1, 2, 3].map(() => new TestAuthority());
   const as = {};
   let server: { cert: string; key: string };
   beforeAll(async () => {
     server = await clients.issueLocal('member');
     const ca = readFileSync(clients.ca);
     as.nobody = { ca };
-    for (const [group, authority] of Object.entries({ clients, admins, strangers })) {
+    for (const [group, authority] of Object.entries({ clients, admins, outsiders })) {
       for (const name of ['ada', 'app']) {
         const { cert, key } = await authority.issue(name);
         as[`${group} ${name}`] = { ca, cert: readFileSync(cert), key: readFileSync(key) };
       }
     }
   });
-  afterAll(() => [clients, admins, strangers].map((authority) => authority.remove()));
+  afterAll(() => [clients, admins, outsiders].map((authority) => authority.remove()));
 
   const openSecure = (more = {}) => {
     const files = { certFile: server.cert, keyFile: server.key, trustedCaFile: clients.ca };

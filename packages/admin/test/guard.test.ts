@@ -18,7 +18,7 @@ describe('the admin port while clients must log in', () => {
     ['GET', '/health', false],
     ['GET', '/status', false],
     ['GET', '/metrics', false],
-  ])('%s %s from a stranger elsewhere needs trust: %s', (method, path, needed) => {
+  ])('%s %s from a remote client needs trust: %s', (method, path, needed) => {
     for (const address of ['10.0.0.9', '::ffff:10.0.0.9', 'fe80::1']) {
       expect(needsTrust(asked(method, address), path)).toBe(needed);
     }

@@ -24,7 +24,7 @@ describe('who may ask the admin port', () => {
     },
   );
 
-  it('a web page whose name leads here is told nothing but what probes are', async () => {
+  it('serves only probes to a web page whose name resolves to this host', async () => {
     for (const path of ['/status', '/locks', '/snapshot', '/members']) {
       expect(await statusOf(path, 'evil.example:7070'), path).toBe(421);
     }

@@ -5,14 +5,14 @@ import { openAdmin } from './open-admin.ts';
 
 const ROWS = 30_000;
 
-it('gathers and writes long lists of locks over many turns, one list at a time', async () => {
-  let turn = 0;
+it('gathers and writes long lists of locks over many iterations, one list at a time', async () => {
+  let iteration = 0;
   let ticker = setImmediate(function tick() {
-    turn++;
+    iteration++;
     ticker = setImmediate(tick);
   });
   const work = new Map<number, number>();
-  const count = (): void => void work.set(turn, (work.get(turn) ?? 0) + 1);
+  const count = (): void => void work.set(iteration, (work.get(iteration) ?? 0) + 1);
   const row = (i: number) =>
     ({ door: 'redis', name: `lock-${i}`, holder: 'me', leaseMsLeft: 1, waiters: 0 }) as const;
   function* locks(): Sliced<LockRow[]> {

@@ -1,4 +1,4 @@
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import {
   nodeClock as clock,
@@ -16,7 +16,7 @@ export interface OpenAdmin {
 
 /** The admin listener on a real socket over a local replica of one member, n1. */
 export async function openAdmin(more: Partial<AdminOptions> = {}): Promise<OpenAdmin> {
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {} };
   const stateMachine = createStateMachine({ extensions: [], image, bootstrap });

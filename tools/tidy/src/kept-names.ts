@@ -9,6 +9,11 @@ export const KEPT_NAMES: KeptNames = {
   'packages/adapter-etcd/src/local/server.ts': ['barrier(...args'],
   'packages/adapter-etcd/src/services': ['viewImage'],
   'packages/adapter-etcd/src/state/locks': ['spotAt', 'spotAbove'],
+  'packages/admin/src/console-files.ts': ['image/svg'],
+  'packages/admin/src/instruments.ts': ['onImageCommit', 'imageCommitted'],
+  'packages/admin/src/locks/bridge-inspector.ts': ['spotAtKey', 'spotAt'],
+  'packages/admin/src/locks/lock-monitor.ts': ['row.door', "'door' || event.door"],
+  'packages/admin/src/snapshot.ts': ['viewImage'],
   'packages/replica': ['ImageSink'],
   'packages/replica/src': [
     'imageFlushIntervalsMax',

@@ -76,7 +76,7 @@ const sentence = (text: string): string => text.replace(/\.?$/, '.');
 const mayBeBridged = (state: StateView, lock: ByteString): boolean =>
   lock.length >= REFUSED_NAME_BYTES_MAX || bridgedLock(state, lock) !== undefined;
 
-/** The latest first. Removing a bridge ends its refusals. */
+/** Newest first. Omits the refusals of a bridge that has been removed. */
 export function refusalAlarms(state: StateView, withinMs: number, limit: number): Alarm[] {
   const describe = (refused: RefusedClaims): Alarm => {
     const { count, lastAt, cause } = refused;

@@ -19,7 +19,7 @@ import { surveyLocks } from './lock-survey.ts';
 import { eachBinding, isPattern, type PlaceKinds, placeKinds } from './places.ts';
 import { Nesting, spellingFaults } from './spelling.ts';
 
-/** Per finding id. */
+/** For each alarm id. */
 const FINDINGS_MAX = 20;
 /** Long enough that a refused nightly job is still reported in the morning. */
 const REFUSAL_FINDING_MS = 86_400_000;

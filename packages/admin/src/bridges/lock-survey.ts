@@ -9,7 +9,7 @@ import type { LockSource } from '../locks/lock-source.ts';
 import { warning } from './alarms.ts';
 import { eachBinding, excerpt, type PlaceKinds, placesText, quoted } from './places.ts';
 
-/** Limits the names kept for comparison. The protocol with the most locks needs none kept. */
+/** Limits the names kept for comparison. The largest protocol comes last, and adds none. */
 const NAMES_MAX = 200_000;
 /** A longer name cannot be bridged. */
 const NAME_BYTES_MAX = 1100;

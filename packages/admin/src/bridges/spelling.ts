@@ -36,7 +36,7 @@ const WILDCARD = /\?|\[[^[\]]*\]|\{[^{}]*(,|\.\.)[^{}]*\}|\$\{/;
 const INVISIBLE = /(?! )[\p{Cc}\p{Cf}\p{Z}\ufffd]/gu;
 const SEPARATOR = /[^A-Za-z0-9\x80-\xff]$/;
 
-/** The rules for every protocol. `written` has the final `*` of a pattern, and so has `instead`. */
+/** The rules for every protocol. `written` and `instead` include the final `*` of a pattern. */
 function misspelledText(written: ByteString): Misspelling | undefined {
   const text = keyText(written);
   const fault = (why: string, instead?: string): Misspelling => ({
@@ -109,7 +109,7 @@ export function spellingFaults(
   });
 }
 
-/** Finds places that lie below another. The clients of the upper one wait for all keys below it. */
+/** Finds nested places. Clients of the upper place would also wait for the lower place's keys. */
 export class Nesting {
   readonly #kinds: PlaceKinds;
   /** The name of the bridge, by keyspace and location. */

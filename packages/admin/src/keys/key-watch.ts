@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type ByteString, LIMITS, type Revision } from '@lockstep/model';
 import type { KeyStore, Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';
@@ -10,7 +10,7 @@ import { drained } from '../send.ts';
 import { checkRevision, readVersions, recordOf } from './key-records.ts';
 
 /** History is scanned in batches of about this many changes, and read in smaller ones. */
-const SCANNED_PER_TURN = 4096;
+const SCANNED_PER_ITERATION = 4096;
 const READ_AT_ONCE = 16;
 
 /** Streams key changes as JSON lines until the client disconnects or falls behind. */
@@ -65,7 +65,7 @@ export class KeyWatch {
     let scanned = 0;
     state.changesBetween(this.#store.keyspace, after + 1, last, (version) => {
       if (version.revision > last) return false;
-      if (++scanned === SCANNED_PER_TURN) last = version.revision;
+      if (++scanned === SCANNED_PER_ITERATION) last = version.revision;
       if (this.#matches(version.key)) versions.push(version);
       return true;
     });
@@ -79,7 +79,7 @@ export class KeyWatch {
       }
       if (this.#response.writableNeedDrain) await drained(this.#response);
     }
-    await nextTurn();
+    await nextIteration();
     return last;
   }
 

@@ -5,7 +5,7 @@ import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, requireSource } from './lock-query.ts';
-import { contenderOf } from './lock-source.ts';
+import { holderOrWaiterOf } from './lock-source.ts';
 import { unlock } from './unlock.ts';
 
 const WAITERS_SHOWN = 1000;
@@ -61,8 +61,8 @@ async function detail(monitor: LockMonitor, { query }: ApiCall): Promise<LockDet
   if (source.isHidden(key)) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
   return {
     ...lock,
-    holders: inspector.holders(key, clusterMs).map(contenderOf),
-    queue: inspector.queue(key, clusterMs, WAITERS_SHOWN).map(contenderOf),
+    holders: inspector.holders(key, clusterMs).map(holderOrWaiterOf),
+    queue: inspector.queue(key, clusterMs, WAITERS_SHOWN).map(holderOrWaiterOf),
     waiters: inspector.summary(key, clusterMs, true)?.waiters ?? 0,
     history: monitor.log.history(source.number, key).flatMap((entry) => source.event(entry) ?? []),
   };

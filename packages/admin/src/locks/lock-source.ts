@@ -8,7 +8,7 @@ import type {
 } from '@lockstep/replica';
 import { keyBytes, keyText } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
-import type { Contender, Lock, LockEvent } from '../api.ts';
+import type { HolderOrWaiter, Lock, LockEvent } from '../api.ts';
 import type { JournalEntry } from './journal.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
@@ -134,7 +134,13 @@ export class LockSource implements LockObserver {
   }
 }
 
-export function contenderOf({ owner, token, ageMs, lease, leaseMsLeft }: LockParty): Contender {
+export function holderOrWaiterOf({
+  owner,
+  token,
+  ageMs,
+  lease,
+  leaseMsLeft,
+}: LockParty): HolderOrWaiter {
   return {
     owner: ownerText(owner),
     ...(token !== undefined && { token }),

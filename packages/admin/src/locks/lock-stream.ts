@@ -22,7 +22,7 @@ const CLIENTS_MAX = 64;
 const BATCH_MS = 100;
 const TICK_MS = 1000;
 /** The approximate encoding time per iteration of the event loop. */
-const TURN_MS = 5;
+const SLICE_MS = 5;
 
 export interface LockStreamOptions {
   readonly monitor: LockMonitor;
@@ -131,7 +131,7 @@ export class LockStream implements ApiRoute {
   /** At most one message for each client. */
   #send(): void {
     const { log } = this.#monitor;
-    const endMs = performance.now() + TURN_MS;
+    const endMs = performance.now() + SLICE_MS;
     const batches = new Map<string, ChangeBatch>();
     for (const client of [...this.#clients]) {
       const { cursor, table, filter } = client;

@@ -5,7 +5,7 @@ import { caughtUp, submitted, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { requireSource } from './lock-query.ts';
-import { contenderOf, type LockSource } from './lock-source.ts';
+import { holderOrWaiterOf, type LockSource } from './lock-source.ts';
 
 const REASON_LENGTH_MAX = 2000;
 
@@ -27,7 +27,7 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
   }
   const { source, key, lock } = findHeld(sources, name, clusterMs);
-  const holders = source.inspector.holders(key, clusterMs).map(contenderOf);
+  const holders = source.inspector.holders(key, clusterMs).map(holderOrWaiterOf);
   // A closed lock has a token and no holder.
   const held = new Set([lock.token, ...holders.flatMap((holder) => holder.token ?? [])]);
   if (token !== undefined && !held.has(token)) {

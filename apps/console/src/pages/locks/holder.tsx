@@ -1,4 +1,4 @@
-import type { Contender } from '@lockstep/admin/api';
+import type { HolderOrWaiter } from '@lockstep/admin/api';
 import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { formatDuration } from '../../text/format.ts';
@@ -8,7 +8,7 @@ import { Text } from '../../widgets/text.tsx';
 
 interface Props {
   readonly protocol: string;
-  readonly holder: Contender;
+  readonly holder: HolderOrWaiter;
   readonly receivedAt: number;
   readonly children?: ComponentChildren;
 }

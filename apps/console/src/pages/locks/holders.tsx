@@ -1,4 +1,4 @@
-import type { Contender } from '@lockstep/admin/api';
+import type { HolderOrWaiter } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
 import { formatCount } from '../../text/format.ts';
 import { ChangeButton } from '../../widgets/change-button.tsx';
@@ -9,7 +9,7 @@ const SHOWN_MAX = 50;
 
 interface Props {
   readonly protocol: string;
-  readonly holders: readonly Contender[];
+  readonly holders: readonly HolderOrWaiter[];
   readonly receivedAt: number;
   readonly onRelease?: (token: number) => void;
 }
@@ -19,7 +19,7 @@ export function Holders({ protocol, holders, receivedAt, onRelease }: Props): VN
   const [first] = holders;
   if (first === undefined) return null;
   const shareToken = holders.every(({ token }) => token === first.token);
-  const releaseButton = ({ token }: Contender): VNode | undefined =>
+  const releaseButton = ({ token }: HolderOrWaiter): VNode | undefined =>
     onRelease === undefined || token === undefined ? undefined : (
       <ChangeButton onClick={() => onRelease(token)}>
         <Icon name="unlock" />
