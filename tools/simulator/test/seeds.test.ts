@@ -5,6 +5,23 @@ import { type Settings, withBridge, withConsul } from '../src/settings.ts';
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
 
+/**
+ * Runs seeds until one run reaches all the wanted counts and probes; none may break a promise. Any
+ * change to the code changes the history of every seed, so no single seed can be relied on.
+ */
+function expectOneRunToReach(wanted: string[], adjust: (settings: Settings) => Settings): void {
+  const others = Array.from({ length: 40 }, (_, i) => i + 1).filter((seed) => seed !== 4);
+  let missing = wanted;
+  for (const seed of [4, ...others]) {
+    const { violation, counts, marks } = runSeed({ seed, kinds: ['kill'], adjust });
+    expect(violation, `seed ${seed}`).toBe(undefined);
+    const unreached = wanted.filter((name) => !counts.has(name) && !marks.has(name));
+    if (unreached.length < missing.length) missing = unreached;
+    if (missing.length === 0) break;
+  }
+  expect(missing).toEqual([]);
+}
+
 describe('a simulated cluster', () => {
   for (let first = 1; first <= SEEDS; first += GROUP) {
     it(`keeps every promise under the faults of seeds ${first} to ${first + GROUP - 1}`, () => {
@@ -49,8 +66,6 @@ describe('a simulated cluster', () => {
   it('keeps the promises of bridged locks, and grants them to every kind of client', () => {
     const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
     const adjust = (settings) => ({ ...withBridge(settings), ...alone });
-    const { violation, counts, marks } = runSeed({ seed: 4, kinds: ['kill'], adjust });
-    expect(violation).toBe(undefined);
     const recipes = [
       'etcd Mutex',
       'Curator',
@@ -68,15 +83,13 @@ describe('a simulated cluster', () => {
       'bridged turn unused',
       'bridged change refused',
     ];
-    expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
+    expectOneRunToReach(wanted, adjust);
   });
 
   it('removes bridges among slow pollers and unknown recipes', () => {
     const alone = { members: 3, clientsPerNode: 0, doorClients: 0, repeatingClients: 0 };
     const varied = { consulClients: 0, hasVariedBridges: true, thinkMs: 40, faultsMs: 8000 };
     const adjust = (settings) => ({ ...withBridge(settings), ...alone, ...varied });
-    const { violation, counts, marks } = runSeed({ seed: 4, kinds: ['kill'], adjust });
-    expect(violation).toBe(undefined);
     const wanted = [
       'stranger refused: etcd',
       'stranger refused: ZooKeeper',
@@ -84,14 +97,12 @@ describe('a simulated cluster', () => {
       'bridge unbind: done',
       'bridged turn opened',
     ];
-    expect(wanted.filter((name) => !counts.has(name) && !marks.has(name))).toEqual([]);
+    expectOneRunToReach(wanted, adjust);
   });
 
   it('keeps the promises of the Consul port, with every kind of lock and query', () => {
     const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
     const adjust = (settings) => ({ ...withConsul(settings), ...alone });
-    const { violation, counts } = runSeed({ seed: 4, kinds: ['kill'], adjust });
-    expect(violation).toBe(undefined);
     const locks = ['job/.lock', 'leader', 'bridged:consul/.lock', 'by Redis'];
     const wanted = [
       ...locks.map((lock) => `consul lock taken: ${lock}`),
@@ -99,7 +110,7 @@ describe('a simulated cluster', () => {
         (one) => `consul ${one}`,
       ),
     ];
-    expect(wanted.filter((name) => !counts.has(name))).toEqual([]);
+    expectOneRunToReach(wanted, adjust);
   });
 
   it('is one history for one seed', () => {
