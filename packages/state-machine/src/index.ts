@@ -38,12 +38,12 @@ export {
 } from './bridge/refusals.ts';
 export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
 export { useLastsMs, useLeftMs } from './bridge/users.ts';
+export { readVersionRow, type VersionRow } from './checkpoint/version-row.ts';
 export * from './contract.ts';
-export { CHECK_BYTES, Table } from './image.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';
 export { closeLock, isClosed } from './lock/closed-lock.ts';
 export * from './lock/forced-release.ts';
-export { LATE_REQUESTS_LEVEL, outliveLease, type Sender } from './lock/lock-lifetimes.ts';
+export { outliveLease } from './lock/lock-lifetimes.ts';
 export {
   type AcquireOutcome,
   type AcquireRequest,
@@ -60,16 +60,27 @@ export {
   type ReleaseOutcome,
   releaseLock,
 } from './lock/lock-table.ts';
-export { LOCK_WAITER_KIND, type LockClaim, type LockGrant } from './lock/lock-waiter.ts';
+export type { LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
-export { MEMORY_LIMIT_LEVEL } from './memory-cost.ts';
-export { PartedMap } from './parted-map.ts';
-export { RECORD_OVERHEAD_BYTES, withValue } from './record.ts';
-export { IMAGE_FORMAT } from './store.ts';
-export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from './system/feature-level.ts';
+export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
+export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
+export { MEMORY_LIMIT_LEVEL } from './records/memory-cost.ts';
+export { PartedMap } from './records/parted-map.ts';
+export { RECORD_OVERHEAD_BYTES, withValue } from './records/record.ts';
+export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, LATE_REQUESTS_LEVEL } from './store/feature-level.ts';
+export { ENSEMBLE_LEVEL } from './store/member-table.ts';
+export { acceptedValues, acceptsOption } from './store/option-range.ts';
+export {
+  ELECTION_TIMEOUT_OPTION,
+  LOCK_BARGING_OPTION,
+  PREFERRED_LEADERS_OPTION,
+  QUOTA_OPTION,
+  TRANSACTION_STEPS_OPTION,
+} from './store/option-table.ts';
+export { IMAGE_FORMAT } from './store/store.ts';
+export { encodeRefound, type Refound } from './system/force-new-cluster.ts';
 export { encodeHello, type Hello, type HelloOutcome } from './system/hello.ts';
 export { encodeImport, type ImportedRecord } from './system/import.ts';
-export { ENSEMBLE_LEVEL } from './system/member-table.ts';
 export {
   type AddMember,
   encodeAddMember,
@@ -90,14 +101,6 @@ export {
   updateRefusal,
 } from './system/membership-rules.ts';
 export { encodeSetMemoryLimit } from './system/memory-limit.ts';
-export { acceptedValues, acceptsOption } from './system/option-range.ts';
-export {
-  ELECTION_TIMEOUT_OPTION,
-  LOCK_BARGING_OPTION,
-  PREFERRED_LEADERS_OPTION,
-  QUOTA_OPTION,
-  TRANSACTION_STEPS_OPTION,
-} from './system/option-table.ts';
 export { encodePeerAddressHint } from './system/peer-address-hint.ts';
 export {
   encodeAdvanceRevision,
@@ -110,7 +113,6 @@ export {
   INITIAL_LEVEL_SINCE,
   type SetOptionOutcome,
 } from './system/procedures.ts';
-export { encodeRefound, type Refound } from './system/refound.ts';
 export { encodeRestored, type RestoredCluster } from './system/restored.ts';
 export {
   FLOOR_REVISIONS_PER_SECOND,
@@ -119,4 +121,3 @@ export {
   type RevisionFloor,
   revisionFloor,
 } from './system/revision-floor.ts';
-export { readVersionRow, type VersionRow } from './version-row.ts';

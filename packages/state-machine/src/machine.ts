@@ -19,8 +19,11 @@ import {
   type Term,
 } from '@lockstep/model';
 import { bridgedLock } from './bridge/bindings.ts';
-import { BRIDGE_EXTENSION, unbind } from './bridge/procedures.ts';
+import { BridgeWrites } from './bridge/bridge-writes.ts';
+import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';
 import { BridgeRefusal, RefusalLog } from './bridge/refusals.ts';
+import { checkRow, ImageLoader } from './checkpoint/checkpoint-loader.ts';
+import { EntryTail } from './checkpoint/entry-tail.ts';
 import {
   type AnyProcedure,
   type ApplySink,
@@ -35,28 +38,29 @@ import {
   type UnservedClaim,
   type VoidReason,
 } from './contract.ts';
-import { EntryTail } from './entry-tail.ts';
-import { fitsWhenFull } from './growth.ts';
-import { CHECK_BYTES } from './image.ts';
-import { ImageLoader } from './image-load.ts';
-import { Slot } from './keyspace.ts';
-import { LeaseRow } from './lease/lease-table.ts';
+import { raiseFence, removeFence } from './fences/fence-writes.ts';
+import { LeaseWrites } from './lease/lease-writes.ts';
 import { liftAfterElection, renewGroups } from './lease/renewal.ts';
-import { LockNoteRow } from './lock/lock-note.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
-import { wakeQueue } from './lock/note-writes.ts';
-import { MEMORY_LIMIT_LEVEL } from './memory-cost.ts';
-import { MachineRegistry } from './procedure.ts';
-import { decodeRecord } from './record.ts';
-import { hashText } from './state-hash.ts';
-import { StoreReader } from './state-reader.ts';
-import { Store } from './store.ts';
+import { dropStaleNote, setLockNote, wakeQueue } from './lock/note-writes.ts';
+import { CHECK_BYTES } from './records/checkpoint-rows.ts';
+import { Slot } from './records/keyspace.ts';
+import { LockNoteRow } from './records/lock-note.ts';
+import { MEMORY_LIMIT_LEVEL } from './records/memory-cost.ts';
+import { decodeRecord } from './records/record.ts';
+import { hashText } from './records/state-hash.ts';
+import { LeaseRow } from './store/lease-table.ts';
+import { TRANSACTION_STEPS_OPTION } from './store/option-table.ts';
+import { MachineRegistry } from './store/registry.ts';
+import { StoreReader } from './store/state-reader.ts';
+import { Store } from './store/store.ts';
 import { HashRing } from './system/hash-ring.ts';
 import { HELLO } from './system/hello.ts';
 import { endIncarnation } from './system/incarnation.ts';
-import { TRANSACTION_STEPS_OPTION } from './system/option-table.ts';
 import { systemProcedures } from './system/procedures.ts';
-import { MachineTransaction, type TransactionHead } from './transaction.ts';
+import { fitsWhenFull } from './transaction/growth.ts';
+import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
+import { WaiterWrites } from './waiters/waiter-writes.ts';
 
 /** Limit on the expiries at the start of one entry. The rest wait for the next entry. */
 const EXPIRY_PER_ENTRY_MAX = 1000;
@@ -77,6 +81,7 @@ class Machine extends StoreReader implements StateMachine {
   readonly #ring: HashRing;
   readonly #tail: EntryTail;
   readonly #refusals = new RefusalLog();
+  readonly #foreseen = new RefusalLog();
   readonly #head: TransactionHead = {
     origin: 0,
     incarnation: 0,
@@ -110,10 +115,18 @@ class Machine extends StoreReader implements StateMachine {
     const ring = new HashRing();
     const system = { name: 'system', keyspaces: [], procedures: systemProcedures(ring) };
     const registry = new MachineRegistry([system, lock, BRIDGE_EXTENSION, ...options.extensions]);
-    super(new Store(options));
+    super(new Store(options, BRIDGE_STATE));
     this.#registry = registry;
     this.#ring = ring;
-    this.#tx = new MachineTransaction(this.store, registry);
+    this.#tx = new MachineTransaction(this.store, registry, {
+      leases: (tx) => new LeaseWrites(tx),
+      waiters: (tx) => new WaiterWrites(tx),
+      bridge: (tx) => new BridgeWrites(tx, this.#foreseen),
+      raiseFence,
+      removeFence,
+      setLockNote,
+      dropStaleNote,
+    });
     this.#tail = new EntryTail(this.store);
     this.#tail.sealMeta();
   }
@@ -135,12 +148,11 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   foreseenClaims(): readonly RefusedClaims[] {
-    return this.#tx.bridge.foreseen.list();
+    return this.#foreseen.list();
   }
 
   noteRefusal(claim: UnservedClaim): void {
-    const { isStrict, foreseen } = this.#tx.bridge;
-    (isStrict ? this.#refusals : foreseen).add(claim, this.time);
+    (this.#tx.bridge.isStrict ? this.#refusals : this.#foreseen).add(claim, this.time);
   }
 
   get memoryBytes(): number {
@@ -425,6 +437,10 @@ class Machine extends StoreReader implements StateMachine {
     this.#founded = true;
     this.store.measure();
     this.expiryPending = this.#dueSubject() !== undefined;
+  }
+
+  checkRow(key: Uint8Array, value: Uint8Array): void {
+    checkRow(this.store, key, value);
   }
 
   historyKey({ keyspace, revision, sub }: HistoryReference): ByteString {

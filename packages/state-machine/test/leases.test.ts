@@ -1,7 +1,7 @@
 import { EntryKind, LeaseKind } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { DeadlineEntry, DeadlineIndex } from '../src/lease/deadline-index.ts';
+import { DeadlineEntry, DeadlineIndex } from '../src/records/deadline-index.ts';
 import { Driver } from './driver.ts';
 import { STORE, TREE } from './toy.ts';
 

@@ -6,7 +6,7 @@ import {
   encodeUpdateMember,
   OBSERVERS_MAX,
 } from '../src/index.ts';
-import { REMOVED_MEMBERS_MAX } from '../src/system/removed-table.ts';
+import { REMOVED_MEMBERS_MAX } from '../src/store/removed-table.ts';
 import { Driver } from './driver.ts';
 import { dump } from './dump.ts';
 

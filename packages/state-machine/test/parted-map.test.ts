@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { PartedMap } from '../src/parted-map.ts';
+import { PartedMap } from '../src/records/parted-map.ts';
 
 it.each([0, 16_381])('holds what a Map would hold, with %i bytes behind each key', (bytes) => {
   const map = new PartedMap<number>();

@@ -12,6 +12,9 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/replica':
     'contract.ts options.ts key-store.ts locks adapter.ts checkpoint log requests membership ' +
     'leader recovery snapshot backup loop replica.ts node testing',
+  'packages/state-machine':
+    'contract contract.ts records store transaction lease waiters fences lock bridge system ' +
+    'checkpoint',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
 };

@@ -1,17 +1,17 @@
 import { type ByteString, NameMap, probe, type Token } from '@lockstep/model';
 import type {
   AnyKeyspace,
-  BridgeRequests,
   ChangeEvent,
   LiveRecord,
   PlaceKind,
   UnservedClaim,
   Waiter,
 } from '../contract.ts';
-import type { KeyspaceTable } from '../keyspace.ts';
 import { isClosed } from '../lock/closed-lock.ts';
-import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from '../records/lock-claim.ts';
+import type { BridgePart } from '../transaction/parts.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import {
   BINDINGS,
   type BridgedLock,
@@ -43,7 +43,7 @@ import {
   showHead,
   takeOver,
 } from './queue-writes.ts';
-import { BridgeRefusal, Cause, RefusalLog, unservedClaim } from './refusals.ts';
+import { BridgeRefusal, Cause, type RefusalLog, unservedClaim } from './refusals.ts';
 import {
   ANYONE,
   dropSilentTurns,
@@ -71,9 +71,9 @@ interface Touched extends Spot {
  * Brings the queues of bridged locks in line with what one transaction did to their places. See
  * docs/internals/bridge.md.
  */
-export class BridgeWrites implements BridgeRequests {
+export class BridgeWrites implements BridgePart {
   /** The claims that the strict rules would have refused. */
-  readonly foreseen = new RefusalLog();
+  readonly #foreseen: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
   /** Events before this one are dealt with, or are the bridge's own. */
@@ -91,8 +91,9 @@ export class BridgeWrites implements BridgeRequests {
   /** The keys that their holders renew in this transaction. */
   #renewed: NameMap<true> | undefined;
 
-  constructor(tx: MachineTransaction) {
+  constructor(tx: MachineTransaction, foreseen: RefusalLog) {
     this.#tx = tx;
+    this.#foreseen = foreseen;
     this.#bindings = tx.store.table(BINDINGS);
   }
 
@@ -150,7 +151,6 @@ export class BridgeWrites implements BridgeRequests {
     this.#renewed = (this.#renewed ?? new NameMap<true>()).set(`${keyspace.id}:${key}`, true);
   }
 
-  /** Whether a record keeps its token although it gets another owner's value. */
   keepsTicket(keyspace: AnyKeyspace, key: ByteString): boolean {
     if (!this.#renewed?.has(`${keyspace.id}:${key}`)) return false;
     return spotAtKey(this.#tx, keyspace, key) !== undefined && !isClosed(this.#tx, keyspace, key);
@@ -171,7 +171,7 @@ export class BridgeWrites implements BridgeRequests {
 
   rejectIfStrict(claim: UnservedClaim): void {
     if (this.isStrict) this.reject(claim);
-    this.foreseen.add(claim, this.#tx.time);
+    this.#foreseen.add(claim, this.#tx.time);
   }
 
   /** False unless that ticket is at the head of the lock's queue. */
@@ -182,14 +182,12 @@ export class BridgeWrites implements BridgeRequests {
     return true;
   }
 
-  /** A waiter was added to a key's queue, or has left it. */
   waiterChanged(waiter: Waiter): void {
     if (waiter.kind !== LOCK_WAITER_KIND) return;
     const spot = spotAtKey(this.#tx, waiter.keyspace, waiter.keys[0]!);
     if (spot !== undefined) this.#requests.push(() => this.#followWaiter(spot, waiter));
   }
 
-  /** The token of a record that is about to be created, if it stands for the head of a queue. */
   ticketFor(keyspace: AnyKeyspace, key: ByteString): Token | undefined {
     if (this.#tx.registry.placeKind(keyspace.id)?.form !== 'key') return undefined;
     const spot = spotAtKey(this.#tx, keyspace, key);
@@ -211,7 +209,6 @@ export class BridgeWrites implements BridgeRequests {
     this.#seen = this.#tx.events.length;
   }
 
-  /** Serves the lock table's waiters too, each only in its turn. Throws BridgeRefusal. */
   finish(mayRefuse: boolean): void {
     const tx = this.#tx;
     this.#mayRefuse = mayRefuse;

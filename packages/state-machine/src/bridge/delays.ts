@@ -2,7 +2,7 @@
 import { type ByteString, probe } from '@lockstep/model';
 import type { KeyPlace, PlaceKind, StateReader } from '../contract.ts';
 import { isClosed } from '../lock/closed-lock.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock } from './bindings.ts';
 import { type Contender, Role } from './queue.ts';
 import { kindOf, mirroredOwner, takeOver } from './queue-writes.ts';

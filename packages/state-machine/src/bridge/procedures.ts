@@ -1,8 +1,9 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Extension, PlaceKind, Procedure, StateReader, UnservedClaim } from '../contract.ts';
 import { forcedReleaseProcedure } from '../lock/forced-release.ts';
-import { LOCK_WAITER_KIND } from '../lock/lock-waiter.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { LOCK_WAITER_KIND } from '../records/lock-claim.ts';
+import type { BridgeState } from '../store/store.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import { ALLOWANCES, allow, allowancesOf } from './allowances.ts';
 import {
   BINDINGS,
@@ -17,8 +18,17 @@ import {
   STRICT_BRIDGE_LEVEL,
   writePlaces,
 } from './bindings.ts';
-import type { Contender } from './queue.ts';
-import { contendersOf, queuedNames, Role } from './queue.ts';
+import type { BridgeWrites } from './bridge-writes.ts';
+import {
+  type Contender,
+  contendersOf,
+  headAtKey,
+  POLLERS,
+  QUEUE,
+  queuedNames,
+  Role,
+  TICKETS,
+} from './queue.ts';
 import { dequeue, enqueue, kindOf, showHead, TURN_MS_OPTION } from './queue-writes.ts';
 import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
 import { placesInUse } from './users.ts';
@@ -196,7 +206,7 @@ const bind: Procedure<Binding, BindOutcome> = {
       }
       showHead(tx, lock);
     }
-    tx.bridge.acceptChanges();
+    (tx.bridge as BridgeWrites).acceptChanges();
     return { kind: 'done' };
   },
 };
@@ -230,7 +240,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
     for (const one of names) dissolve(tx, bridgedLock(tx, one)!);
     tx.delete(BINDINGS, name);
     if (allowancesOf(tx, name) !== 0) tx.delete(ALLOWANCES, name);
-    tx.bridge.acceptChanges();
+    (tx.bridge as BridgeWrites).acceptChanges();
     return { kind: 'done' };
   },
 };
@@ -252,12 +262,17 @@ function dissolve(tx: MachineTransaction, lock: BridgedLock): void {
 export const bridgeForcedRelease = forcedReleaseProcedure(
   ProcedureFamily.Lock + 3,
   'bridge.forcedRelease',
-  (tx, { key, token }) => (tx as MachineTransaction).bridge.evictHead(key, token),
+  (tx, { key, token }) => (tx.bridge as BridgeWrites).evictHead(key, token),
 );
+
+export const BRIDGE_STATE: BridgeState = {
+  keyspaces: [BINDINGS, QUEUE, TICKETS, POLLERS, ALLOWANCES],
+  headAtKey,
+};
 
 export const BRIDGE_EXTENSION: Extension = {
   name: 'bridge',
-  // The store has them from the start.
+  // The store gets them from `BRIDGE_STATE`, since their numbers are below those of extensions.
   keyspaces: [],
   procedures: [bind, unbind, bridgeForcedRelease, allow],
   options: [TURN_MS_OPTION],

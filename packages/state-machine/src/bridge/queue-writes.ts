@@ -1,8 +1,7 @@
 import type { ByteString, Token } from '@lockstep/model';
 import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
-import type { BridgedLock } from './bindings.ts';
-import { BRIDGE_LEVEL } from './bindings.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+import { BRIDGE_LEVEL, type BridgedLock } from './bindings.ts';
 import {
   belongsTo,
   type Claim,

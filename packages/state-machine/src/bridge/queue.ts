@@ -4,8 +4,8 @@ import {
   type Token,
   UnknownFormatError,
 } from '@lockstep/model';
-import type { AnyKeyspace, KeyspaceDefinition, StateReader } from '../contract.ts';
-import { u32Key } from '../image.ts';
+import type { AnyKeyspace, BridgeHead, KeyspaceDefinition, StateReader } from '../contract.ts';
+import { u32Key } from '../records/checkpoint-rows.ts';
 import { BRIDGE_LEVEL, bindingIndex, hasBindings, type Spot } from './bindings.ts';
 
 export const Role = {
@@ -174,23 +174,17 @@ export function isMirrorKey(reader: StateReader, keyspace: AnyKeyspace, key: Byt
   return head !== undefined && !belongsTo(head, spot!.place);
 }
 
-/**
- * Whether a free key may be taken: by the waiter with that claimant, or by a client that has not
- * queued. One that can queue leaves a turn to those who poll. Undefined if the key is not bridged.
- */
-export function mayTakeBridged(
+/** Implements `StateReader.bridgeHead`. */
+export function headAtKey(
   reader: StateReader,
   keyspace: AnyKeyspace,
   key: ByteString,
-  who: { readonly claimant: ByteString } | { readonly canQueue: boolean },
-): boolean | undefined {
+): BridgeHead | undefined {
   const spot = spotAtKey(reader, keyspace, key);
   if (spot === undefined) return undefined;
   const [head, next] = contendersOf(reader, spot.lock.name, 2);
-  if (head === undefined) return 'canQueue' in who;
-  if (!belongsTo(head, spot.place)) return false;
-  if ('claimant' in who) return head.role === Role.Waiter && head.key === who.claimant;
-  if (head.role === Role.Turn) return !who.canQueue;
-  // The record of a head that this transaction has deleted is still in the queue.
-  return head.role === Role.Record && next === undefined;
+  if (head === undefined) return { kind: 'none' };
+  if (!belongsTo(head, spot.place)) return { kind: 'elsewhere' };
+  if (head.role === Role.Waiter) return { kind: 'waiter', claimant: head.key };
+  return head.role === Role.Turn ? { kind: 'turn' } : { kind: 'holder', isAlone: !next };
 }

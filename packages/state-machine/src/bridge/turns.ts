@@ -1,7 +1,7 @@
 // Turns keep a place in the queue for clients that poll a key. See docs/internals/bridge.md.
 import { type ByteString, probe } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock, Spot } from './bindings.ts';
 import {
   type Claim,

@@ -1,7 +1,7 @@
 // Which places of a bridged lock have clients. A bridge that is removed sets them all free.
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock, Spot } from './bindings.ts';
 import { contendersOf, POLLERS, Role, ticketKey } from './queue.ts';
 import { kindOf, TURN_MS_OPTION } from './queue-writes.ts';

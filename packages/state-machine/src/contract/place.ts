@@ -151,6 +151,19 @@ export interface KeyPlace extends Place {
   };
 }
 
+/** The first contender of a bridged lock, as seen from one of the lock's keys. */
+export type BridgeHead =
+  /** The queue is empty. */
+  | { readonly kind: 'none' }
+  /** A contender of another place. The key shows its mirror. */
+  | { readonly kind: 'elsewhere' }
+  /** A turn of the clients that poll this key. */
+  | { readonly kind: 'turn' }
+  /** A request in the lock table's queue of this key. */
+  | { readonly kind: 'waiter'; readonly claimant: ByteString }
+  /** The owner of this key's record. */
+  | { readonly kind: 'holder'; readonly isAlone: boolean };
+
 /** What a procedure can ask of the bridge. It happens at the end of the transaction. */
 export interface BridgeRequests {
   /** Whether any name is bridged. */

@@ -5,11 +5,12 @@ import {
   type LeaseKind,
   type MemberId,
 } from '@lockstep/model';
-import type { MachineTransaction } from '../transaction.ts';
-import { LeaseRow } from './lease-table.ts';
+import { LeaseRow } from '../store/lease-table.ts';
+import type { LeasePart } from '../transaction/parts.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 /** Grants, renews and ends leases within a transaction. */
-export class LeaseWrites {
+export class LeaseWrites implements LeasePart {
   readonly #tx: MachineTransaction;
 
   constructor(tx: MachineTransaction) {

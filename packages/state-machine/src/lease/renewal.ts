@@ -1,8 +1,8 @@
 import type { LeaseKind, RenewalGroup } from '@lockstep/model';
 import type { ApplySink } from '../contract.ts';
-import type { Store } from '../store.ts';
-import { ELECTION_TIMEOUT_OPTION } from '../system/option-table.ts';
-import type { LeaseRow } from './lease-table.ts';
+import type { LeaseRow } from '../store/lease-table.ts';
+import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';
+import type { Store } from '../store/store.ts';
 
 /** Applies an entry's renewals before any expiry: each live lease's deadline becomes now + TTL. */
 export function renewGroups(store: Store, groups: readonly RenewalGroup[], sink: ApplySink): void {

@@ -1,6 +1,6 @@
 import { type ByteString, invariant, type MemberId } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, Transaction } from '../contract.ts';
-import type { LockClaim } from './lock-waiter.ts';
+import type { LockClaim } from '../records/lock-claim.ts';
 
 export function lockFacet(keyspace: AnyKeyspace): NonNullable<AnyKeyspace['lock']> {
   invariant(keyspace.lock !== undefined, () => `keyspace ${keyspace.name} holds no locks`);

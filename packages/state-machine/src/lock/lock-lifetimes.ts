@@ -1,5 +1,6 @@
 import { type ByteString, EMPTY_BYTES, type LeaseHandle, NO_LEASE } from '@lockstep/model';
 import type { AnyKeyspace, Lifetime, LiveRecord, StateReader, Transaction } from '../contract.ts';
+import type { Sender } from '../records/lock-claim.ts';
 
 /*
  * A client may give up on a request, close its connection and repeat the request at another member.
@@ -11,12 +12,6 @@ import type { AnyKeyspace, Lifetime, LiveRecord, StateReader, Transaction } from
  * deadline; the note keeps the others, in case the record's lease ends first. An expired lifetime
  * stays while its lease lasts: it may be the holder's own, which an extension renews.
  */
-
-/** From this feature level on, a late request cannot shorten a lock's lifetime. */
-export const LATE_REQUESTS_LEVEL = 3;
-
-/** Whether a request comes on the connection that the lock was granted to. */
-export type Sender = 'grantee' | 'other';
 
 /** False when the request is known to be newer than every other that was confirmed for the lock. */
 export function mayBeLate(

@@ -7,9 +7,10 @@ import type {
   StateReader,
   Transaction,
 } from '../contract.ts';
+import type { LockClaim } from '../records/lock-claim.ts';
+import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import { grantLock, lockFacet } from './lock-grant.ts';
-import { LATE_REQUESTS_LEVEL, mayBeLate } from './lock-lifetimes.ts';
-import type { LockClaim } from './lock-waiter.ts';
+import { mayBeLate } from './lock-lifetimes.ts';
 
 /**
  * Limits on a shared lock's holders and the bytes of their names. Further clients must wait. Each

@@ -6,27 +6,21 @@ import {
   type Token,
   type WallTimeMs,
 } from '@lockstep/model';
-import { hasStrictBindings } from '../bridge/bindings.ts';
-import { isMirrorKey, mayTakeBridged, spotAtKey } from '../bridge/queue.ts';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
-import { LOCK_BARGING_OPTION } from '../system/option-table.ts';
-import { closeLock, isClosed } from './closed-lock.ts';
-import { ASKING_AGAIN_LEVEL, grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
-import {
-  addLifetime,
-  extendLifetimes,
-  LATE_REQUESTS_LEVEL,
-  mayBeLate,
-  type Sender,
-} from './lock-lifetimes.ts';
-import { releaseShare, shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 import {
   claimantOf,
   decodeClaim,
   encodeClaim,
   LOCK_WAITER_KIND,
   type LockClaim,
-} from './lock-waiter.ts';
+  type Sender,
+} from '../records/lock-claim.ts';
+import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
+import { LOCK_BARGING_OPTION } from '../store/option-table.ts';
+import { closeLock, isClosed } from './closed-lock.ts';
+import { ASKING_AGAIN_LEVEL, grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
+import { addLifetime, extendLifetimes, mayBeLate } from './lock-lifetimes.ts';
+import { releaseShare, shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 
 /**
  * The lock table: the LOCK operations on a keyspace that defines `lock`. A lock is an ordinary
@@ -88,7 +82,7 @@ export function acquireLock(
   } else {
     const owner = facet.ownerOf(record.value);
     // Another library may keep the same bridged lock in another type.
-    if (owner === undefined && !spotAtKey(tx, keyspace, name)) return { kind: 'wrong-type' };
+    if (owner === undefined && !tx.bridgeHead?.(keyspace, name)) return { kind: 'wrong-type' };
     const sharers = sharersOf(tx, keyspace, name);
     if (sharers === undefined) {
       const isHeld = owner === request.owner && !isClosed(tx, keyspace, name);
@@ -201,8 +195,12 @@ export function mayTake(
   unfair = true,
   canQueue = false,
 ): boolean {
-  const bridged = mayTakeBridged(reader, keyspace, name, { canQueue });
-  if (bridged !== undefined) return bridged;
+  const head = reader.bridgeHead?.(keyspace, name);
+  // A client that can queue leaves a turn to the pollers.
+  if (head?.kind === 'turn') return !canQueue;
+  // A holder whose record this transaction has deleted is still in the queue.
+  if (head?.kind === 'holder') return head.isAlone;
+  if (head !== undefined) return head.kind === 'none';
   if (reader.waiterCount(keyspace, name) === 0) return true;
   // Waiters of other kinds, such as BLPOP, do not compete for the lock.
   const queue = reader.waiters(keyspace, name);
@@ -284,8 +282,9 @@ export function forceLock(
   if (record === undefined) return 0;
   // On a bridged key, a record of any type holds the lock.
   const isOtherType = facet.ownerOf(record.value) === undefined;
-  if (isOtherType && !(hasStrictBindings(tx) && spotAtKey(tx, keyspace, name))) return 0;
-  if (isOtherType || isMirrorKey(tx, keyspace, name)) tx.bridge?.evict(keyspace, name, delayMs);
+  const head = tx.bridgeHead?.(keyspace, name);
+  if (isOtherType && !(head && tx.bridge?.isStrict)) return 0;
+  if (isOtherType || head?.kind === 'elsewhere') tx.bridge?.evict(keyspace, name, delayMs);
   else if (delayMs === 0) tx.delete(keyspace, name);
   else closeLock(tx, keyspace, name, facet.valueOf(''), delayMs);
   return record.token;

@@ -1,8 +1,8 @@
 import { type ByteString, copyBytes, invariant } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, LockNote } from '../contract.ts';
-import type { KeyspaceTable } from '../keyspace.ts';
-import type { MachineTransaction } from '../transaction.ts';
-import { LockNoteRow, noteBytes } from './lock-note.ts';
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import { LockNoteRow, noteBytes } from '../records/lock-note.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 /** Sets or removes the note on a present record. */
 export function setLockNote(

@@ -1,5 +1,5 @@
 import type { Index } from '@lockstep/model';
-import { hashText } from '../state-hash.ts';
+import { hashText } from '../records/state-hash.ts';
 
 const SIZE = 4096;
 

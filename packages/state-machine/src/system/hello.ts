@@ -11,10 +11,10 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { decodeAddresses, encodeAddresses, type MemberRow } from '../store/member-table.ts';
+import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import { openIncarnation } from './incarnation.ts';
-import { decodeAddresses, encodeAddresses, type MemberRow } from './member-table.ts';
-import { ELECTION_TIMEOUT_OPTION } from './option-table.ts';
 
 export const HELLO = ProcedureFamily.System + 1;
 

@@ -7,8 +7,8 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { KeyspaceDefinition, LiveRecord, Procedure, Transaction } from '../contract.ts';
-import { decodeRecord, encodeRecord, makeRecord } from '../record.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { decodeRecord, encodeRecord, makeRecord } from '../records/record.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 const IMPORT = ProcedureFamily.System + 34;
 

@@ -1,5 +1,5 @@
 import { type Incarnation, type MemberId, probe } from '@lockstep/model';
-import type { MachineTransaction } from '../transaction.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 /** Ends a member's incarnation. Its waiters and its connections' locks are removed, and its later
  * commands are void. */

@@ -9,17 +9,17 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { AnyProcedure, Procedure, Transaction } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { ENSEMBLE_LEVEL, MemberRow, newMember, updatedMember } from '../store/member-table.ts';
+import { REMOVED_MEMBERS_MAX, RemovedRow } from '../store/removed-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
 import { endIncarnation } from './incarnation.ts';
-import { ENSEMBLE_LEVEL, MemberRow, newMember, updatedMember } from './member-table.ts';
 import {
   addRefusal,
   type MembershipRefusal,
   removeRefusal,
   updateRefusal,
 } from './membership-rules.ts';
-import { REMOVED_MEMBERS_MAX, RemovedRow } from './removed-table.ts';
 
 const ADD_MEMBER = ProcedureFamily.System + 6;
 const UPDATE_MEMBER = ProcedureFamily.System + 7;

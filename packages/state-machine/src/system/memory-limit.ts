@@ -1,7 +1,7 @@
 import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '../contract.ts';
-import { MEMORY_LIMIT_LEVEL } from '../memory-cost.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { MEMORY_LIMIT_LEVEL } from '../records/memory-cost.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
 
 const SET_MEMORY_LIMIT = ProcedureFamily.System + 15;

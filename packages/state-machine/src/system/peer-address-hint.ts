@@ -7,9 +7,9 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { ENSEMBLE_LEVEL } from '../store/member-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
-import { ENSEMBLE_LEVEL } from './member-table.ts';
 
 const HINT_PEER_ADDRESS = ProcedureFamily.System + 16;
 

@@ -11,16 +11,16 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { AnyProcedure, ClusterOption, Procedure, Transaction } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
+import { acceptsOption } from '../store/option-range.ts';
+import { decodeOptionValue, encodeOptionValue, type OptionValue } from '../store/option-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+import { refoundProcedure } from './force-new-cluster.ts';
 import type { HashRing } from './hash-ring.ts';
 import { helloProcedure } from './hello.ts';
 import { importProcedure } from './import.ts';
 import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
-import { acceptsOption } from './option-range.ts';
-import { decodeOptionValue, encodeOptionValue, type OptionValue } from './option-table.ts';
 import { hintPeerAddress } from './peer-address-hint.ts';
-import { refoundProcedure } from './refound.ts';
 import { restoredProcedure } from './restored.ts';
 
 const RELEASE_WAITER = ProcedureFamily.System + 2;

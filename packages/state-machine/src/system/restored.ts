@@ -9,9 +9,9 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Bootstrap, Procedure, Transaction } from '../contract.ts';
-import type { MachineTransaction } from '../transaction.ts';
-import { initialMember, MemberRow } from './member-table.ts';
-import { forgetMember, setCluster } from './refound.ts';
+import { initialMember, MemberRow } from '../store/member-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+import { forgetMember, setCluster } from './force-new-cluster.ts';
 import {
   type RevisionStep,
   readRevisionStep,

@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const DUPLICATES = 'packages/state-machine/src/duplicate-table.ts';
+const DUPLICATES = 'packages/state-machine/src/store/duplicate-table.ts';
 const FORWARDER = 'packages/replica/src/requests/forwarder.ts';
 
 /** Forwarding, deduplication and ordering of commands. */

@@ -31,7 +31,7 @@ export const DOORS: readonly Mutant[] = [
     title: 'what hangs on a lease goes in the order in which it came to memory',
     edits: [
       {
-        file: 'packages/state-machine/src/lease/lease-table.ts',
+        file: 'packages/state-machine/src/store/lease-table.ts',
         find: '[...this.#slots].sort(compareSlots);',
         replace: '[...this.#slots];',
       },

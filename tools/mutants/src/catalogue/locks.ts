@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const RECORDS = 'packages/state-machine/src/record-writes.ts';
+const RECORDS = 'packages/state-machine/src/transaction/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
 const LIFETIMES = 'packages/state-machine/src/lock/lock-lifetimes.ts';
 const TABLE = 'packages/state-machine/src/lock/lock-table.ts';

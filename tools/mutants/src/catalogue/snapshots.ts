@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const LOAD = 'packages/state-machine/src/image-load.ts';
+const LOAD = 'packages/state-machine/src/checkpoint/checkpoint-loader.ts';
 const WRITER = 'packages/replica/src/checkpoint/checkpoint-writer.ts';
 
 /** Snapshots and checkpoints. */
@@ -26,7 +26,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     title: 'a snapshot has lost which commands were applied',
     edits: [
       {
-        file: 'packages/state-machine/src/duplicate-table.ts',
+        file: 'packages/state-machine/src/store/duplicate-table.ts',
         find: 'row.lastSequence = reader.varint();',
         replace: 'reader.varint();',
       },

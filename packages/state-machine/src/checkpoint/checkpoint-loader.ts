@@ -1,0 +1,268 @@
+import {
+  BinaryReader,
+  type ByteString,
+  byteStringFrom,
+  InvariantError,
+  invariant,
+  toByteString,
+  UnknownFormatError,
+} from '@lockstep/model';
+import { CHECK_BYTES, type SystemRow, Table } from '../records/checkpoint-rows.ts';
+import { Generation, type KeyspaceTable } from '../records/keyspace.ts';
+import { decodeLockNote, LockNoteRow, noteBytes } from '../records/lock-note.ts';
+import { recordMemory } from '../records/memory-cost.ts';
+import { decodeRecord } from '../records/record.ts';
+import { hashText } from '../records/state-hash.ts';
+import { decodeWaiter } from '../records/wait-queue.ts';
+import { decodeDuplicate } from '../store/duplicate-table.ts';
+import { FenceRow } from '../store/fence-table.ts';
+import { decodeLease } from '../store/lease-table.ts';
+import { decodeMember } from '../store/member-table.ts';
+import { decodeOption } from '../store/option-table.ts';
+import { decodeRemoved } from '../store/removed-table.ts';
+import { IMAGE_FORMAT, type MetaRow, type Store } from '../store/store.ts';
+import { recordBytes, setSlotHash } from '../transaction/record-change.ts';
+
+/** The keyspace and generation numbers before a record's key. */
+const PREFIX_BYTES = 6;
+
+/** Verifies the checksum of a row of any table. */
+export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): void {
+  const text = toByteString(keyBytes);
+  invariant(text.length >= 2, () => `image key of ${text.length} bytes`);
+  const table = text.charCodeAt(0) * 256 + text.charCodeAt(1);
+  const space = store.tableById(table);
+  const key =
+    space?.history === undefined
+      ? // Skip the table and generation numbers.
+        text.slice(space === undefined ? 2 : 6)
+      : new BinaryReader(value, CHECK_BYTES).byteString();
+  store.image.open(table, key, value);
+}
+
+/**
+ * Rebuilds a store from checkpoint rows in key order. The meta and system tables have the lowest
+ * numbers, so a record's generation, lease and compaction progress are loaded before the record.
+ */
+export class ImageLoader {
+  readonly #store: Store;
+  /** Keys of cleared generations that were not fully freed, by prefix. */
+  readonly #stale = new Map<ByteString, ByteString[]>();
+  #meta = false;
+
+  constructor(store: Store) {
+    this.#store = store;
+    store.forgetBootstrap();
+  }
+
+  row(keyBytes: Uint8Array, value: Uint8Array): void {
+    invariant(keyBytes.length >= 2, () => `image key of ${keyBytes.length} bytes`);
+    const table = keyBytes[0]! * 256 + keyBytes[1]!;
+    if (table >= Table.FirstKeyspace || this.#store.tableById(table) !== undefined) {
+      this.#keyspaceRow(table, keyBytes, value);
+      return;
+    }
+    const key = byteStringFrom(keyBytes, 2);
+    this.#systemRow(table, key, this.#store.image.open(table, key, value));
+  }
+
+  #systemRow(table: number, key: ByteString, reader: BinaryReader): void {
+    const { image } = this.#store;
+    if (table === Table.Meta) {
+      this.#meta = true;
+      decodeMeta(this.#store.meta, reader);
+      this.#store.checkFeatureLevel(this.#store.meta.featureLevel);
+      this.#store.meta.a = image.hasher.a;
+      this.#store.meta.b = image.hasher.b;
+      return;
+    }
+    invariant(this.#meta, 'image has no meta row');
+    image.loadHash(this.#addSystemRow(table, key, reader));
+  }
+
+  #addSystemRow(table: number, key: ByteString, reader: BinaryReader): SystemRow {
+    const store = this.#store;
+    switch (table) {
+      case Table.Keyspaces:
+        return decodeKeyspaceRow(store, key, reader);
+      case Table.Options: {
+        const row = decodeOption(key, reader);
+        store.options.set(row.name, row);
+        return row;
+      }
+      case Table.Members: {
+        const row = decodeMember(numberOf(key), reader);
+        store.members.set(row.id, row);
+        return row;
+      }
+      case Table.Duplicates: {
+        const row = decodeDuplicate(numberOf(key), reader);
+        store.duplicates.rows.set(row.member, row);
+        return row;
+      }
+      case Table.Leases: {
+        const lease = decodeLease(numberOf(key), reader);
+        store.leases.add(lease);
+        return lease;
+      }
+      case Table.LeaseDeadlines: {
+        const lease = store.leases.get(numberOf(key));
+        invariant(lease !== undefined, () => `deadline of unknown lease ${numberOf(key)}`);
+        store.setLeaseDeadline(lease, reader.f64());
+        return lease.deadlineRow;
+      }
+      case Table.Waiters: {
+        const waiter = decodeWaiter(numberOf(key), reader, (id) => this.#space(id));
+        store.queues.add(waiter);
+        store.setWaiterDeadline(waiter, waiter.deadline);
+        return waiter;
+      }
+      case Table.LockNotes: {
+        const space = this.#space(key.charCodeAt(0) * 256 + key.charCodeAt(1));
+        const row = new LockNoteRow(space, key.slice(2), decodeLockNote(reader));
+        space.notes.set(row.key, row);
+        store.setNoteDeadline(row, row.note.wakeAt);
+        store.noteBytes += noteBytes(row);
+        return row;
+      }
+      case Table.Fences: {
+        const row = new FenceRow(key, reader.f64());
+        store.fences.add(row);
+        return row;
+      }
+      case Table.RemovedMembers: {
+        const row = decodeRemoved(numberOf(key), reader);
+        store.removed.set(row.id, row);
+        return row;
+      }
+      default:
+        throw new UnknownFormatError(`checkpoint table ${table} is unknown`);
+    }
+  }
+
+  #space(id: number): KeyspaceTable {
+    const space = this.#store.tableById(id);
+    invariant(space !== undefined, () => `keyspace ${id} of the image is unknown here`);
+    return space;
+  }
+
+  #keyspaceRow(table: number, keyBytes: Uint8Array, value: Uint8Array): void {
+    const space = this.#space(table);
+    if (space.history !== undefined) {
+      this.#version(space, byteStringFrom(keyBytes, 2), value);
+      return;
+    }
+    const { generation } = space;
+    // Build a new string: a slice would keep the whole longer string in memory.
+    const name = byteStringFrom(keyBytes, PREFIX_BYTES);
+    if (!startsWith(keyBytes, generation.prefix)) {
+      const prefix = toByteString(keyBytes.subarray(0, PREFIX_BYTES));
+      const keys = this.#stale.get(prefix);
+      if (keys === undefined) this.#stale.set(prefix, [name]);
+      else keys.push(name);
+      return;
+    }
+    const { image } = this.#store;
+    const reader = image.open(table, name, value);
+    const { a, b } = image.hasher;
+    const slot = space.addSlot(name);
+    setSlotHash(slot, a, b);
+    slot.record = decodeRecord(reader, space.definition.codec);
+    generation.liveBytes += recordBytes(slot, slot.record);
+  }
+
+  /** A version of a keyspace with history; the newest live one of a key becomes its record. */
+  #version(space: KeyspaceTable, place: ByteString, value: Uint8Array): void {
+    const { image } = this.#store;
+    const history = space.history!;
+    const { generation } = space;
+    const revision = numberOf(place);
+    const sub = numberOf(place.slice(8), 4);
+    const reader = new BinaryReader(value, CHECK_BYTES);
+    const key = reader.byteString();
+    image.open(space.definition.id, key, value);
+    const { a, b } = image.hasher;
+    const live = reader.u8() === 1;
+    const size = reader.varint();
+    history.load(history.ofKey(key), revision, sub, live, size);
+    generation.liveBytes += size;
+    const present = generation.slots.get(key);
+    if (present !== undefined) generation.sum.subtract(present.a, present.b);
+    if (!live) {
+      if (present !== undefined) space.dropSlot(present);
+      return;
+    }
+    const slot = present ?? space.addSlot(key);
+    setSlotHash(slot, a, b);
+    slot.record = decodeRecord(reader, space.definition.codec);
+  }
+
+  /** Attaches records to their leases, deadlines and indexes, and verifies the state hash. */
+  finish(): void {
+    const store = this.#store;
+    invariant(this.#meta, 'image has no meta row');
+    for (const table of store.tables) {
+      for (const slot of table.generation.slots.values()) {
+        const record = slot.record!;
+        table.generation.memoryBytes += recordMemory(table.definition, slot.key, record);
+        store.moveLease(slot, 0, record.lease);
+        store.setSlotDeadline(slot, record.deadline);
+        table.index?.changed(slot.key, undefined, record);
+      }
+    }
+    for (const [prefix, keys] of this.#stale) {
+      store.garbage.push({ keys: keys.values(), prefix, generation: undefined });
+    }
+    const { a, b } = store.sums();
+    const { sumA, sumB } = store.meta;
+    if (a === sumA && b === sumB) return;
+    throw new InvariantError(
+      `checkpoint at index ${store.meta.appliedIndex} adds up to ${hashText(a, b)}, ` +
+        `its hash is ${hashText(sumA, sumB)}`,
+    );
+  }
+}
+
+function startsWith(bytes: Uint8Array, prefix: ByteString): boolean {
+  for (let i = 0; i < prefix.length; i++) if (bytes[i] !== prefix.charCodeAt(i)) return false;
+  return true;
+}
+
+/** Reads `width` big-endian bytes from the front of a key. */
+function numberOf(key: ByteString, width = 8): number {
+  let value = 0;
+  for (let i = 0; i < width; i++) value = value * 256 + key.charCodeAt(i);
+  return value;
+}
+
+function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader): SystemRow {
+  const id = numberOf(key, 2);
+  const table = store.tableById(id);
+  invariant(table !== undefined, () => `keyspace ${id} of the image is unknown here`);
+  table.generation = new Generation(table, reader.varint());
+  table.lastRevision = reader.f64();
+  table.history?.decodeProgress(reader);
+  table.row.seen = table.lastRevision;
+  table.row.number = table.generation.number;
+  return table.row;
+}
+
+function decodeMeta(meta: MetaRow, reader: BinaryReader): void {
+  const format = reader.u8();
+  if (format !== IMAGE_FORMAT)
+    throw new UnknownFormatError(`checkpoint format ${format} is unknown`);
+  meta.clusterId = BigInt.asUintN(64, reader.i64());
+  meta.appliedIndex = reader.f64();
+  meta.appliedTerm = reader.f64();
+  meta.time = reader.f64();
+  meta.wall = reader.f64();
+  meta.revision = reader.f64();
+  meta.lastLease = reader.f64();
+  meta.lastWaiter = reader.f64();
+  meta.lastMember = reader.f64();
+  meta.featureLevel = reader.varint();
+  const kinds = reader.u8();
+  for (let kind = 0; kind < kinds; kind++) meta.sessionRevisions[kind] = reader.f64();
+  meta.sumA = reader.u32() | 0;
+  meta.sumB = reader.u32() | 0;
+}

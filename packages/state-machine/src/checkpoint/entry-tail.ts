@@ -1,0 +1,101 @@
+import type { Index, Term } from '@lockstep/model';
+import type { SystemRow } from '../records/checkpoint-rows.ts';
+import type { CompactionSink, HistoryTable } from '../records/history.ts';
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import type { Store } from '../store/store.ts';
+
+/** Limits per entry on the versions that compaction visits, and on rows freed after a clear. */
+const COMPACTION_STEPS_MAX = 1000;
+const FREED_ROWS_MAX = 1000;
+
+/**
+ * Finishes an entry: does bounded background work, then writes the per-entry rows and the meta row.
+ * Compaction is replicated state, because the quota depends on it. Freeing cleared rows is not.
+ */
+export class EntryTail {
+  readonly #store: Store;
+  readonly #rows: SystemRow[] = [];
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Marks a row to be written at the end of the entry. */
+  touch(row: SystemRow): void {
+    if (row.dirty) return;
+    row.dirty = true;
+    this.#rows.push(row);
+  }
+
+  finish(index: Index, term: Term): void {
+    const { image, meta, tables } = this.#store;
+    for (const table of tables) this.#finishKeyspace(table);
+    this.#free();
+    for (const row of this.#rows) image.flush(row);
+    this.#rows.length = 0;
+    meta.appliedIndex = index;
+    meta.appliedTerm = term;
+    image.set(META_KEY, this.sealMeta());
+    this.#store.measure();
+  }
+
+  /** Encodes the meta row with the current sums. The row's own hash is not part of those sums. */
+  sealMeta(): Uint8Array {
+    const { image, meta } = this.#store;
+    const { a, b } = this.#store.sums();
+    meta.sumA = a;
+    meta.sumB = b;
+    meta.encode(image.begin());
+    const bytes = image.seal(meta.table, '');
+    meta.a = image.hasher.a;
+    meta.b = image.hasher.b;
+    return bytes;
+  }
+
+  #finishKeyspace(table: KeyspaceTable): void {
+    const { history, row } = table;
+    const compacting = history !== undefined && !history.scanned;
+    if (compacting) history.step(COMPACTION_STEPS_MAX, this.#dropper(table, history));
+    if (compacting || row.seen !== table.lastRevision || row.number !== table.generation.number) {
+      row.seen = table.lastRevision;
+      row.number = table.generation.number;
+      this.touch(row);
+    }
+  }
+
+  #dropper(table: KeyspaceTable, history: HistoryTable): CompactionSink {
+    const { image } = this.#store;
+    return {
+      dropped: (revision, sub, sizeBytes) => {
+        image.set(history.imageKey(revision, sub), undefined);
+        table.generation.liveBytes -= sizeBytes;
+      },
+    };
+  }
+
+  /** Deletes some rows of cleared generations, and releases their slots. */
+  #free(): void {
+    const { garbage, image } = this.#store;
+    // Cleared records no longer count as memory in use, so freeing must outpace new writes.
+    const rows = FREED_ROWS_MAX + 2 * this.#store.changesInEntry;
+    this.#store.changesInEntry = 0;
+    for (let left = rows; left > 0; left--) {
+      const first = garbage[0];
+      if (first === undefined) return;
+      const next = first.keys.next();
+      if (next.done === true) {
+        garbage.shift();
+        continue;
+      }
+      const slot = first.generation?.slots.get(next.value);
+      if (slot !== undefined) {
+        this.#store.setSlotDeadline(slot, 0);
+        first.generation?.slots.delete(next.value);
+      }
+      image.setRecord(first.prefix, next.value, undefined);
+    }
+  }
+}
+
+/** The number of table 0, with an empty key. */
+const META_KEY = '\0\0';

@@ -1,0 +1,50 @@
+import {
+  BinaryReader,
+  BinaryWriter,
+  type ByteString,
+  copyBytes,
+  type LeaseHandle,
+} from '@lockstep/model';
+
+/** Whether a request comes on the connection that the lock was granted to. */
+export type Sender = 'grantee' | 'other';
+
+/** A request for a lock. It is stored with its waiter until the waiter is served. */
+export interface LockClaim {
+  readonly owner: ByteString;
+  /** The lifetime from the grant; 0 means no expiry. */
+  readonly ttlMs: number;
+  /** The lease of a SESSION lock, or 0. */
+  readonly lease: LeaseHandle;
+  readonly meta: Uint8Array;
+  /** Other owners that also request a shared lock may hold it at the same time. */
+  readonly shared?: boolean;
+  /** Given when requests can arrive late; not kept with a waiter. Needs feature level 3. */
+  readonly sender?: Sender | undefined;
+}
+
+export function encodeClaim(claim: LockClaim): Uint8Array {
+  const writer = new BinaryWriter(64);
+  writer.byteString(claim.owner).f64(claim.ttlMs).varint(claim.lease).bytes(claim.meta);
+  // Feature level 2: shared locks.
+  if (claim.shared === true) writer.u8(1);
+  return writer.take();
+}
+
+export function decodeClaim(args: Uint8Array): LockClaim {
+  const reader = new BinaryReader(args);
+  const claim = {
+    owner: reader.byteString(),
+    ttlMs: reader.f64(),
+    lease: reader.varint(),
+    meta: copyBytes(reader.bytes()),
+  };
+  return reader.remaining === 0 ? claim : { ...claim, shared: true };
+}
+
+/** Identifies a position in a queue. An owner's shared and exclusive requests queue separately. */
+export function claimantOf({ owner, shared }: LockClaim): string {
+  return (shared === true ? 's' : 'x') + owner;
+}
+
+export const LOCK_WAITER_KIND = 'lock';

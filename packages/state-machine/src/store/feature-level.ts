@@ -1,0 +1,27 @@
+/**
+ * The feature level says what a cluster may write. It is replicated and never lowered.
+ * The leader raises it once every member, including learners, has announced a higher one.
+ * Until then nothing newer is written, so a member can still roll back to older software.
+ * A new cluster does not wait for members that have not started: its first entry sets the level.
+ *
+ * 1. The first release.
+ * 2. Adding members, tombstones of removed ones, joint configurations; the procedures and options
+ *    for users and quotas; Redis's collection commands.
+ * 3. Lifetimes and wake times in lock notes, shared positions in lock queues, LOCK
+ *    FENCES, KEEP and FORCE TOKEN, the option redis-future-tokens; members' memory limits and the
+ *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
+ *    subscriber counts; free scans in etcd transactions; observers, peer address hints and
+ *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
+ * 4. Not released yet. Bridged locks queue or refuse whatever could be a claim.
+ *
+ * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
+ * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
+ * checks `StateView.featureLevel` first.
+ */
+export const FEATURE_LEVEL = 4;
+
+/** Oldest level at which this software can take part. */
+export const FEATURE_LEVEL_OLDEST = 1;
+
+/** From this feature level on, a late request cannot shorten a lock's lifetime. */
+export const LATE_REQUESTS_LEVEL = 3;

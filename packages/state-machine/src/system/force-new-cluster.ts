@@ -1,0 +1,95 @@
+import {
+  type BinaryReader,
+  BinaryWriter,
+  LeaseKind,
+  type MemberId,
+  ProcedureFamily,
+  type Revision,
+  utf8Bytes,
+  utf8Text,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { Procedure, Transaction } from '../contract.ts';
+import { updatedMember } from '../store/member-table.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+import { setMember } from './hello.ts';
+import { endIncarnation } from './incarnation.ts';
+import {
+  type RevisionStep,
+  readRevisionStep,
+  steppedRevision,
+  writeRevisionStep,
+} from './revision-floor.ts';
+
+const REFOUND = ProcedureFamily.System + 32;
+
+export interface Refound extends RevisionStep {
+  /** The surviving member, which becomes the new cluster's only voter. */
+  readonly member: MemberId;
+  readonly clusterId: bigint;
+  /** The address at which later members reach it. '' keeps the recorded address. */
+  readonly peerAddress: string;
+}
+
+/**
+ * Turns the state into that of a new cluster of one member, after a majority is permanently lost.
+ * Never proposed: `lockstep recover` applies it to a stopped member's state, outside the log.
+ */
+export function encodeRefound({ member, clusterId, peerAddress, ...step }: Refound): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(64), REFOUND, 1).varint(member).i64(clusterId);
+  return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step).take();
+}
+
+/** Result: the new cluster's first revision, or 0 if the member is unknown. */
+export const refoundProcedure: Procedure<Refound, Revision> = {
+  id: REFOUND,
+  version: 1,
+  name: 'system.refound',
+  offline: true,
+  readOnly: false,
+  decode: (reader: BinaryReader) => ({
+    member: reader.varint(),
+    clusterId: BigInt.asUintN(64, reader.i64()),
+    peerAddress: utf8Text(reader.bytes()),
+    ...readRevisionStep(reader),
+  }),
+  run(transaction: Transaction, { member, clusterId, peerAddress, ...step }: Refound): Revision {
+    const tx = transaction as MachineTransaction;
+    const { members, meta } = tx.store;
+    const own = members.get(member);
+    if (own === undefined) return 0;
+    const others = [...members.keys()].filter((id) => id !== member).sort((a, b) => a - b);
+    for (const id of others) forgetMember(tx, id);
+    const changes = { learner: false, ...(peerAddress !== '' && { peerAddress }) };
+    setMember(tx, own, updatedMember(own.record, changes));
+    setCluster(tx, clusterId);
+    const revision = steppedRevision(meta.revision, step);
+    tx.jumpRevision(revision);
+    return revision;
+  },
+};
+
+/** Leaves no tombstone, because the new cluster id already keeps that member out. */
+export function forgetMember(tx: MachineTransaction, member: MemberId): void {
+  const { members, leases } = tx.store;
+  const row = members.get(member)!;
+  const lease = leases.byId(LeaseKind.Member, BigInt(member));
+  if (lease !== undefined) tx.endLease(lease, 'revoked');
+  endIncarnation(tx, member);
+  members.delete(member);
+  row.removed = true;
+  tx.touchRow(row);
+  tx.undoWith(() => {
+    row.removed = false;
+    members.set(member, row);
+  });
+}
+
+export function setCluster(tx: MachineTransaction, clusterId: bigint): void {
+  const { meta } = tx.store;
+  const former = meta.clusterId;
+  meta.clusterId = clusterId;
+  tx.undoWith(() => {
+    meta.clusterId = former;
+  });
+}

@@ -1,0 +1,128 @@
+import type { ByteString, Revision } from '@lockstep/model';
+import type { AnyKeyspace, ChangeEvent, LiveRecord, LockNote } from '../contract.ts';
+import type { HistoryTable } from '../records/history.ts';
+import type { Slot, VersionedSlot } from '../records/keyspace.ts';
+import { recordMemory } from '../records/memory-cost.ts';
+import { encodeRecord, RECORD_OVERHEAD_BYTES } from '../records/record.ts';
+import type { Store } from '../store/store.ts';
+
+/** A change of a record: the event that subscribers see, and what commit and undo need. */
+export class RecordChange implements ChangeEvent {
+  readonly kind = 'change';
+  readonly keyspace: AnyKeyspace;
+  readonly key: ByteString;
+  readonly revision: Revision;
+  readonly sub: number;
+  readonly record: LiveRecord | undefined;
+  readonly previous: LiveRecord | undefined;
+  previousNote: LockNote | undefined = undefined;
+  readonly slot: Slot;
+
+  constructor(
+    slot: Slot,
+    revision: Revision,
+    sub: number,
+    record: LiveRecord | undefined,
+    previous: LiveRecord | undefined,
+  ) {
+    this.keyspace = slot.generation.table.definition;
+    this.key = slot.key;
+    this.revision = revision;
+    this.sub = sub;
+    this.record = record;
+    this.previous = previous;
+    this.slot = slot;
+  }
+}
+
+/**
+ * Commits a change to the size accounting, the state hash, the checkpoint and the history. Without
+ * history, only a record's last change in a transaction is encoded.
+ */
+export function commitChange(store: Store, change: RecordChange): void {
+  const { slot, record, previous } = change;
+  const { generation } = slot;
+  const { table } = generation;
+  table.lastRevision = change.revision;
+  const memory = recordMemory(change.keyspace, slot.key, record);
+  generation.memoryBytes += memory - recordMemory(change.keyspace, slot.key, previous);
+  store.uncheckedBytes += memory;
+  store.changesInEntry++;
+  if (table.history !== undefined) {
+    commitVersion(store, table.history, change);
+    return;
+  }
+  if (previous !== undefined) generation.liveBytes -= recordBytes(slot, previous);
+  if (record !== undefined) generation.liveBytes += recordBytes(slot, record);
+  if (record === slot.record) commitSlot(store, slot);
+}
+
+/** What a record counts against the quota, in a keyspace without history. */
+export function recordBytes({ generation, key }: Slot, { value }: LiveRecord): number {
+  return RECORD_OVERHEAD_BYTES + key.length + generation.table.definition.codec.sizeBytes(value);
+}
+
+function commitSlot(store: Store, slot: Slot): void {
+  const { generation, record, key } = slot;
+  const { codec } = generation.table.definition;
+  const { image } = store;
+  generation.sum.subtract(slot.a, slot.b);
+  if (record === undefined) {
+    slot.a = 0;
+    slot.b = 0;
+    image.setRecord(generation.prefix, key, undefined);
+    return;
+  }
+  encodeRecord(image.begin(), codec, record);
+  const bytes = image.seal(slot.table, key);
+  setSlotHash(slot, image.hasher.a, image.hasher.b);
+  image.setRecord(generation.prefix, key, bytes);
+}
+
+/** Sets a slot's hash and adds it to the sum. The old hash must already be subtracted. */
+export function setSlotHash(slot: Slot, a: number, b: number): void {
+  slot.a = a;
+  slot.b = b;
+  slot.generation.sum.add(a, b);
+}
+
+const TOMBSTONE = 0;
+const LIVE = 1;
+
+/**
+ * The newest version's row is also the live record, so a value is written only once. The state hash
+ * includes a row only while it is the newest version and not a tombstone.
+ */
+function commitVersion(store: Store, history: HistoryTable, change: RecordChange): void {
+  const { slot, record, key, revision } = change;
+  const { generation } = slot;
+  const { codec } = generation.table.definition;
+  const { image } = store;
+  const versions = (slot as VersionedSlot).history;
+  let { sub } = change;
+  let row = revision;
+  generation.sum.subtract(slot.a, slot.b);
+  slot.a = 0;
+  slot.b = 0;
+  let size = RECORD_OVERHEAD_BYTES + key.length;
+  if (record !== undefined) size += codec.sizeBytes(record.value);
+  if (record !== undefined && record.modRevision !== revision) {
+    // Only the lease or deadline changed, so overwrite the newest version's row.
+    const newest = versions.count - 1;
+    row = versions.revision(newest);
+    sub = versions.sub(newest);
+    size = versions.sizeBytes(newest);
+  } else {
+    history.append(versions, row, sub, record !== undefined, size);
+    generation.liveBytes += size;
+  }
+  const writer = image.begin();
+  writer
+    .byteString(key)
+    .u8(record === undefined ? TOMBSTONE : LIVE)
+    .varint(size);
+  if (record !== undefined) encodeRecord(writer, codec, record);
+  const bytes = image.seal(slot.table, key);
+  if (record !== undefined) setSlotHash(slot, image.hasher.a, image.hasher.b);
+  image.set(history.imageKey(row, sub), bytes);
+}

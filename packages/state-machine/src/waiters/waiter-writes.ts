@@ -1,0 +1,216 @@
+import {
+  type ByteString,
+  type ClusterTimeMs,
+  distinctNames,
+  invariant,
+  NameMap,
+  probe,
+} from '@lockstep/model';
+import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import { WaiterRow } from '../records/wait-queue.ts';
+import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
+import type { WaiterPart } from '../transaction/parts.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+
+type TouchedKeys = Map<KeyspaceTable, NameMap<true>>;
+
+export class WaiterWrites implements WaiterPart {
+  readonly #tx: MachineTransaction;
+  #touched: TouchedKeys = new Map();
+
+  constructor(tx: MachineTransaction) {
+    this.#tx = tx;
+  }
+
+  /** Takes ownership of `args`. */
+  enqueue(
+    kind: string,
+    keyspace: AnyKeyspace,
+    keys: readonly ByteString[],
+    deadline: ClusterTimeMs,
+    args: Uint8Array,
+  ): WaiterRow {
+    const tx = this.#tx;
+    const { store } = tx;
+    tx.writing();
+    tx.registry.waiterKind(kind);
+    const waiter = new WaiterRow(store.table(keyspace), {
+      id: ++store.meta.lastWaiter,
+      kind,
+      keys: distinctNames(keys),
+      origin: tx.origin,
+      incarnation: tx.incarnation,
+      request: tx.sequence,
+      deadline,
+      since: store.meta.time,
+      args,
+    });
+    store.queues.add(waiter);
+    store.setWaiterDeadline(waiter, deadline);
+    tx.touchRow(waiter);
+    tx.undoWith(() => {
+      store.queues.remove(waiter);
+      store.setWaiterDeadline(waiter, 0);
+      store.meta.lastWaiter--;
+    });
+    tx.bridge.waiterChanged(waiter);
+    return waiter;
+  }
+
+  /** Does not serve the queue again, since a replacement cannot make a waiter servable. */
+  replace(id: number, deadline: ClusterTimeMs, args: Uint8Array): WaiterRow {
+    const tx = this.#tx;
+    const { store, origin, incarnation, sequence: request } = tx;
+    const former = store.queues.byId.get(id);
+    invariant(former !== undefined, () => `unknown waiter ${id} is replaced`);
+    tx.writing();
+    const fields = { ...former, origin, incarnation, request, deadline, args };
+    const waiter = new WaiterRow(former.space, fields);
+    this.#exchange(former, waiter);
+    tx.tell({ kind: 'waiter', waiter: former, outcome: 'replaced', result: undefined });
+    return waiter;
+  }
+
+  #exchange(former: WaiterRow, waiter: WaiterRow): void {
+    const tx = this.#tx;
+    const { store } = tx;
+    const exchange = (from: WaiterRow, to: WaiterRow) => {
+      store.queues.exchange(from, to);
+      store.setWaiterDeadline(from, 0);
+      store.setWaiterDeadline(to, to.deadline);
+      from.removed = true;
+      to.removed = false;
+    };
+    exchange(former, waiter);
+    // Both rows have the same checkpoint key, so the one that stays must be written last.
+    tx.touchRow(former);
+    tx.touchRow(waiter);
+    tx.undoWith(() => exchange(waiter, former));
+  }
+
+  remove(waiter: WaiterRow, outcome: 'served' | 'timed-out' | 'cancelled', result: unknown): void {
+    const tx = this.#tx;
+    tx.writing();
+    // An owner keeps its position while any of its requests waits.
+    const heir = outcome === 'served' ? undefined : this.#repeatOf(waiter, waiter.id);
+    this.#drop(heir ?? waiter);
+    if (heir !== undefined) {
+      const { id, since } = waiter;
+      this.#exchange(waiter, new WaiterRow(heir.space, { ...heir, id, since }));
+    }
+    tx.tell({ kind: 'waiter', waiter, outcome, result });
+    tx.bridge.waiterChanged(waiter);
+    // This waiter may have been all that blocked the next one, so serve its queues again.
+    if (tx.registry.waiterKind(waiter.kind).strict === true) {
+      for (const key of waiter.keys) this.touch(waiter.space, key);
+    }
+  }
+
+  #drop(waiter: WaiterRow): void {
+    const tx = this.#tx;
+    const { store } = tx;
+    store.queues.remove(waiter);
+    store.setWaiterDeadline(waiter, 0);
+    waiter.removed = true;
+    tx.touchRow(waiter);
+    tx.undoWith(() => {
+      waiter.removed = false;
+      store.queues.restore(waiter);
+      store.setWaiterDeadline(waiter, waiter.deadline);
+    });
+  }
+
+  /** The oldest request of the same owner for the same lock, with an id above `after`. */
+  #repeatOf({ claimant, space, keys }: WaiterRow, after: number): WaiterRow | undefined {
+    if (claimant === undefined || this.#tx.featureLevel < LATE_REQUESTS_LEVEL) return undefined;
+    return space.queues.get(keys[0]!)?.oldestOf(claimant, after);
+  }
+
+  expire(waiter: WaiterRow): void {
+    probe('waiter expired');
+    this.remove(waiter, 'timed-out', undefined);
+  }
+
+  /** Schedules a changed key's queue to be served at the end of the transaction. */
+  touch(table: KeyspaceTable, key: ByteString): void {
+    if (!table.queues.has(key)) return;
+    const keys = this.#touched.get(table);
+    if (keys === undefined) this.#touched.set(table, new NameMap<true>().set(key, true));
+    else keys.set(key, true);
+  }
+
+  forget(): void {
+    this.#touched.clear();
+  }
+
+  /**
+   * Serves the queues of changed keys, oldest waiter first. It repeats until no key changes,
+   * because serving one waiter may write what another waits for.
+   */
+  serve(): void {
+    while (this.#touched.size > 0) {
+      const touched = this.#touched;
+      this.#touched = new Map();
+      for (const waiter of this.#candidates(touched)) this.#offer(waiter, touched);
+    }
+  }
+
+  /**
+   * The waiters of the touched keys, each once, oldest first. If a queue has only one strict kind,
+   * only its head is a candidate. Serving the head touches the key, so the next round tries the
+   * next waiter. Passing a lock on therefore costs the same for any queue length.
+   */
+  #candidates(touched: TouchedKeys): WaiterRow[] {
+    const { registry } = this.#tx;
+    const found = new Set<WaiterRow>();
+    for (const [table, keys] of touched) {
+      for (const key of keys.keys()) {
+        const queue = table.queues.get(key);
+        if (queue === undefined) continue;
+        const { onlyKind } = queue;
+        if (onlyKind !== undefined && registry.waiterKind(onlyKind).strict === true) {
+          found.add(queue.head!);
+        } else {
+          for (const waiter of queue.values()) found.add(waiter);
+        }
+      }
+    }
+    return [...found].sort((x, y) => x.id - y.id);
+  }
+
+  #offer(waiter: WaiterRow, touched: TouchedKeys): void {
+    const tx = this.#tx;
+    if (waiter.removed) return;
+    const kind = tx.registry.waiterKind(waiter.kind);
+    if (kind.strict === true && !isAhead(waiter, touched)) return;
+    const changed = touched.get(waiter.space)!;
+    // The owner's other requests are served with it, wherever they are in the queue.
+    let next: WaiterRow | undefined = waiter;
+    while (next !== undefined && this.#ask(next, changed)) next = this.#repeatOf(waiter, 0);
+  }
+
+  /** False when the waiter stays queued. */
+  #ask(waiter: WaiterRow, changed: NameMap<true>): boolean {
+    const tx = this.#tx;
+    const result = tx.registry.waiterKind(waiter.kind).serve(tx, waiter, changed);
+    if (result === undefined) return false;
+    invariant(!waiter.removed, () => `waiter ${waiter.id} removed itself`);
+    const cancelled = result === WAITER_CANCELLED;
+    this.remove(waiter, cancelled ? 'cancelled' : 'served', cancelled ? undefined : result);
+    return true;
+  }
+}
+
+/** Whether the waiter is the first of its kind in the queue of one of its touched keys. */
+function isAhead(waiter: WaiterRow, touched: TouchedKeys): boolean {
+  const keys = touched.get(waiter.space);
+  for (const key of waiter.keys) {
+    if (keys?.has(key) !== true) continue;
+    for (const other of waiter.space.queues.get(key)!.values()) {
+      if (other === waiter) return true;
+      if (other.kind === waiter.kind) break;
+    }
+  }
+  return false;
+}
