@@ -1,4 +1,4 @@
-import { LocalImage } from '@lockstep/replica';
+import { LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { unprotectedPorts } from '../src/adapters/authentication.ts';
@@ -8,7 +8,7 @@ import { resolveSettings } from '../src/settings/settings.ts';
 it('names every port that asks nobody for a password or a certificate', () => {
   const state = createStateMachine({
     extensions: EXTENSIONS,
-    image: new LocalImage(),
+    image: new LocalCheckpoint(),
     bootstrap: { clusterId: 1n, members: [], options: {}, electionTimeoutMs: 1000 },
   });
   const flags = {

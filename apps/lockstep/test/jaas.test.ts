@@ -25,13 +25,13 @@ describe('a JAAS file', () => {
   const zooCfg = [`${KEY}=DIR/users`, ...properties].join('\n');
 
   it.each(JAAS_FILES)('with %s', (_, users, result) => {
-    const door = () => read({ 'zoo.cfg': zooCfg, users }).zoo!.door;
+    const server = () => read({ 'zoo.cfg': zooCfg, users }).zoo!.server;
     if (result instanceof RegExp) {
-      expect(door).toThrow(new RegExp(`zoo.cfg:1: .*/users.*${result.source}`));
-      expect(door).not.toThrow('hush');
+      expect(server).toThrow(new RegExp(`zoo.cfg:1: .*/users.*${result.source}`));
+      expect(server).not.toThrow('hush');
     } else {
-      expect(Object.fromEntries(door().authentication!.saslUsers!)).toEqual(result);
-      expect(door().initialConfiguration).not.toContain('hush');
+      expect(Object.fromEntries(server().authentication!.saslUsers!)).toEqual(result);
+      expect(server().initialConfiguration).not.toContain('hush');
     }
   });
 
@@ -63,9 +63,9 @@ describe('a JVM option of ZooKeeper', () => {
     ['java.env:2', { 'java.env': `export SERVER_JVMFLAGS="-Da=b \\\r\n  ${JAAS}"` }, {}],
     ['zookeeper-env.sh:1', { 'zookeeper-env.sh': `JVMFLAGS='-D${KEY}=$CONF/users'` }, {}],
     ['environment:1', { environment: `JAVA_OPTS="${JAAS}"` }, {}],
-  ])('that names a JAAS file is found in %s', (place, files, environment) => {
+  ])('that names a JAAS file is found in %s', (origin, files, environment) => {
     expect(read(files, {}, environment).zoo!.mistakes).toEqual([
-      expect.stringMatching(new RegExp(`${place} gives .*--zookeeper-jaas-file`)),
+      expect.stringMatching(new RegExp(`${origin} gives .*--zookeeper-jaas-file`)),
     ]);
     expect(read(files, { 'zookeeper-jaas-file': '/own' }, environment).warnings).toEqual([]);
     expect(read({ ...files, 'zoo.cfg': `${KEY}=` }, {}, environment).zoo!.mistakes).toEqual([]);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { formationOf, hex64 } from '../src/member/formation.ts';
+import { hex64, initialClusterOf } from '../src/member/initial-cluster.ts';
 import type { ClusterDescription } from '../src/member/introduction.ts';
-import { formingRefusal, joiningFrom, standingRefusal } from '../src/member/joining.ts';
+import { bootstrapRefusal, joiningFrom, membershipRefusal } from '../src/member/joining.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
 
 const CLUSTER = '00000000000000cc';
@@ -24,13 +24,13 @@ const settingsOf = (name: string, cluster: string, state = 'existing') =>
 describe('a member that joins', () => {
   const settings = settingsOf('new', 'n1=10.0.0.1:2380,new=10.0.0.5:2380');
   const join = (parts: Partial<ClusterDescription> = {}) =>
-    joiningFrom(settings, formationOf(settings), description(parts));
+    joiningFrom(settings, initialClusterOf(settings), description(parts));
 
   it('takes the id and the cluster of the place that was made at its peer address', () => {
-    const formation = join();
-    expect([formation.self.id, formation.self.name]).toEqual([5, 'new']);
-    expect([hex64(formation.clusterId), formation.token]).toEqual([CLUSTER, 'token']);
-    expect(formation.members.map(({ id, name }) => `${id} ${name}`)).toEqual([
+    const initial = join();
+    expect([initial.self.id, initial.self.name]).toEqual([5, 'new']);
+    expect([hex64(initial.clusterId), initial.token]).toEqual([CLUSTER, 'token']);
+    expect(initial.members.map(({ id, name }) => `${id} ${name}`)).toEqual([
       ...['1 n1', '2 n2', '5 new'],
     ]);
   });
@@ -53,10 +53,10 @@ describe('a member that joins', () => {
 });
 
 describe('a new cluster', () => {
-  const formation = formationOf(settingsOf('n2', 'n1=10.0.0.1:2380,n2=10.0.0.2:2380', 'new'));
-  const cluster = hex64(formation.clusterId);
+  const initial = initialClusterOf(settingsOf('n2', 'n1=10.0.0.1:2380,n2=10.0.0.2:2380', 'new'));
+  const cluster = hex64(initial.clusterId);
   const refusal = (...descriptions: ClusterDescription[]) =>
-    formingRefusal(formation, descriptions)?.code;
+    bootstrapRefusal(initial, descriptions)?.code;
 
   it('is formed when nobody answers, or the others form the same one', () => {
     expect(refusal()).toBeUndefined();
@@ -73,14 +73,14 @@ describe('a new cluster', () => {
 });
 
 describe('a member that hears no leader', () => {
-  const standing = (id: number, directory: string, removed: number[] = []) =>
-    standingRefusal(description({ removed }), id, directory)?.code;
+  const refusal = (id: number, directory: string, removed: number[] = []) =>
+    membershipRefusal(description({ removed }), id, directory)?.code;
 
   it('stops only when another says that it is none any more', () => {
-    expect(standing(2, 'of n2')).toBeUndefined();
-    expect(standing(5, 'its own')).toBeUndefined();
-    expect(standing(7, 'joined after that one looked')).toBeUndefined();
-    expect(standing(2, 'another')).toBe('MEMBER_HAS_OTHER_DIRECTORY');
-    expect(standing(3, 'any', [3])).toBe('MEMBER_REMOVED');
+    expect(refusal(2, 'of n2')).toBeUndefined();
+    expect(refusal(5, 'its own')).toBeUndefined();
+    expect(refusal(7, 'joined after that one looked')).toBeUndefined();
+    expect(refusal(2, 'another')).toBe('MEMBER_HAS_OTHER_DIRECTORY');
+    expect(refusal(3, 'any', [3])).toBe('MEMBER_REMOVED');
   });
 });

@@ -1,8 +1,8 @@
 // What a member knows, and tells, about the hosts that peer certificates must name.
 import { expect, it } from 'vitest';
-import { formationOf, hex64 } from '../src/member/formation.ts';
-import { describeToStranger } from '../src/member/introduction.ts';
-import { placeInEnsemble, standingRefusal } from '../src/member/joining.ts';
+import { hex64, initialClusterOf } from '../src/member/initial-cluster.ts';
+import { describeToNonMember } from '../src/member/introduction.ts';
+import { entryIntoEnsemble, membershipRefusal } from '../src/member/joining.ts';
 import { KnownAddresses } from '../src/member/known-addresses.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
 
@@ -18,7 +18,7 @@ function listed(known: KnownAddresses, records: Record<number, string>, removed:
 }
 
 it('a host is known from the list, the records and the peers, until it is out of date', () => {
-  const known = new KnownAddresses(formationOf(settingsOf('n1=a:1,n2=b:1')));
+  const known = new KnownAddresses(initialClusterOf(settingsOf('n1=a:1,n2=b:1')));
   expect(listed(known, {})).toEqual(['1=a:1', '2=b:1']);
   known.heard([{ id: 3, peerAddress: 'c:1' }]);
   expect(listed(known, { 1: 'a:1', 2: 'moved:1' })).toEqual(['1=a:1', '2=moved:1', '3=c:1']);
@@ -27,19 +27,19 @@ it('a host is known from the list, the records and the peers, until it is out of
 });
 
 it("in an ensemble, the server's own list counts beside the records", () => {
-  const known = new KnownAddresses(formationOf(ENSEMBLE));
+  const known = new KnownAddresses(initialClusterOf(ENSEMBLE));
   expect(listed(known, { 1: '', 2: 'alias:1' })).toEqual(['1=a:1', '2=alias:1', '2=b:1']);
 });
 
-it('a stranger learns only that the cluster exists, and who was removed', () => {
-  const formation = formationOf(ENSEMBLE);
+it('a non-member learns only that the cluster exists, and who was removed', () => {
+  const initial = initialClusterOf(ENSEMBLE);
   const members = [{ id: 1, name: 'n1', peerAddress: '', learner: false, dataDirectory: '' }];
-  const cluster = hex64(formation.clusterId);
-  const told = describeToStranger(
+  const cluster = hex64(initial.clusterId);
+  const told = describeToNonMember(
     { cluster, token: 't', members, removed: [3], voters: [1] },
     'no',
   );
   expect(JSON.stringify(told)).not.toMatch(/"t"|n1/);
-  expect(placeInEnsemble(ENSEMBLE, formation, told!)).toBeUndefined();
-  expect(standingRefusal(told!, 3, 'uuid')?.code).toBe('MEMBER_REMOVED');
+  expect(entryIntoEnsemble(ENSEMBLE, initial, told!)).toBeUndefined();
+  expect(membershipRefusal(told!, 3, 'uuid')?.code).toBe('MEMBER_REMOVED');
 });

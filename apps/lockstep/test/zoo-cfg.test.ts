@@ -31,12 +31,12 @@ describe('zoo.cfg', () => {
       'data-dir': '/var/lib/zookeeper/lockstep',
       'listen-zookeeper': '0.0.0.0:2191',
     });
-    expect(zoo.door.tickMs).toBe(500);
-    expect(zoo.door.connectionsPerAddressMax).toBe(7);
-    expect(zoo.door.outstandingMax).toBe(500);
-    expect(zoo.door.throttledWaitMs).toBe(3000);
-    expect(zoo.door.connectionThrottle).toEqual({ tokens: 20, refillMs: 1, refillTokens: 1 });
-    expect([...(zoo.door.words ?? [])]).toEqual(['srvr', 'ruok']);
+    expect(zoo.server.tickMs).toBe(500);
+    expect(zoo.server.connectionsPerAddressMax).toBe(7);
+    expect(zoo.server.outstandingMax).toBe(500);
+    expect(zoo.server.throttledWaitMs).toBe(3000);
+    expect(zoo.server.connectionThrottle).toEqual({ tokens: 20, refillMs: 1, refillTokens: 1 });
+    expect([...(zoo.server.words ?? [])]).toEqual(['srvr', 'ruok']);
     expect(zoo.notes).toEqual([]);
   });
 
@@ -100,15 +100,15 @@ describe('zoo.cfg', () => {
     const jaas = join(directory, 'jaas.conf');
     const login = 'org.apache.zookeeper.server.auth.DigestLoginModule required';
     writeFileSync(jaas, `Server {\n ${login}\n user_super="s" user_bob="b";\n};\nClient { };\n`);
-    const { door, seeds, notes } = read(
+    const { server, seeds, notes } = read(
       ...['zookeeper.sessionRequireClientSASLAuth=true', 'readonlymode.enabled=true'],
       ...[`java.security.auth.login.config=${jaas}`, 'reconfigEnabled=true', 'enforceQuota=true'],
       ...['admin.serverPort=8081', 'admin.serverAddress=127.0.0.1', 'multiAddress.enabled=true'],
     );
-    expect(door.readOnlyMode && door.reconfigEnabled).toBe(true);
-    expect(door.authentication?.requiredSchemes).toEqual(['sasl']);
-    expect(door.authentication?.saslUsers?.get('bob')).toBe('b');
-    expect(door.adminAddresses).toEqual([{ host: '127.0.0.1', port: 8081 }]);
+    expect(server.readOnlyMode && server.reconfigEnabled).toBe(true);
+    expect(server.authentication?.requiredSchemes).toEqual(['sasl']);
+    expect(server.authentication?.saslUsers?.get('bob')).toBe('b');
+    expect(server.adminAddresses).toEqual([{ host: '127.0.0.1', port: 8081 }]);
     expect([...seeds]).toEqual([['zookeeper-enforce-quota', true]]);
     expect(notes).toHaveLength(1);
     expect(notes[0]).toMatch(/zoo.cfg: these keys have no effect: multiAddress\.enabled$/);
@@ -122,7 +122,7 @@ describe('zoo.cfg', () => {
       'vendor.token=xyz',
       'DigestAuthenticationProvider.superDigest=s:xyz',
     ];
-    const { initialConfiguration } = read(...secrets, 'tickTime=500').door;
+    const { initialConfiguration } = read(...secrets, 'tickTime=500').server;
     expect(initialConfiguration).toContain('\ntickTime=500');
     expect(initialConfiguration).not.toContain('xyz');
   });
@@ -143,14 +143,14 @@ describe('zoo.cfg, as ZooKeeper reads it', () => {
   };
 
   it.each(['true', 'YES'])('skips ACLs for skipACL=yes only, not for %s', (value) => {
-    expect(read('skipACL=yes').door.authentication?.everybodyIsSuper).toBe(true);
-    const { door, notes } = read(`skipACL=${value}`);
-    expect(door.authentication?.everybodyIsSuper).toBe(false);
+    expect(read('skipACL=yes').server.authentication?.everybodyIsSuper).toBe(true);
+    const { server, notes } = read(`skipACL=${value}`);
+    expect(server.authentication?.everybodyIsSuper).toBe(false);
     expect(notes).toEqual([expect.stringMatching(/:2: skipACL: .*'yes'/)]);
   });
 
   it('takes numbers in system properties as Integer.getInteger does', () => {
-    const connectionsMax = (value: string) => read(`maxCnxns=${value}`).door.connectionsMax;
+    const connectionsMax = (value: string) => read(`maxCnxns=${value}`).server.connectionsMax;
     expect(['0x10', '#10', '020', '+16'].map(connectionsMax)).toEqual([16, 16, 16, 16]);
     expect(connectionsMax('16k')).toBeUndefined();
     expect(read('maxCnxns=16k').notes).toEqual([expect.stringContaining('maxCnxns: ')]);
@@ -206,7 +206,7 @@ describe('zoo.cfg, as ZooKeeper reads it', () => {
   });
 
   it('raises the limit on watches', () => {
-    expect(read('lockstep.maxWatchBytes=1000000000').door.watchBytesMax).toBe(1e9);
+    expect(read('lockstep.maxWatchBytes=1000000000').server.watchBytesMax).toBe(1e9);
   });
 
   it('names a server id that is no number', () => {

@@ -1,10 +1,10 @@
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { FenceStore } from './fenced-resource.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
 import { lockFile } from './lock-file.ts';
 import { hashedName, resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
-import { Turns } from './turns.ts';
 
 /** File names are limited to 255 bytes, and the longest suffix here is `.lock.` plus a UUID. */
 const NAME_MAX = 255 - 42;
@@ -14,7 +14,7 @@ export class FileFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #directory: string;
   readonly #waitMs: number;
-  readonly #turns = new Turns();
+  readonly #mutex = new KeyedMutex();
   /** The latest mark that is known to be durable. */
   #synced = '';
 
@@ -31,7 +31,7 @@ export class FileFenceStore implements FenceStore {
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
     const path = this.#pathOf(name);
-    return this.#turns.run(name, async () => {
+    return this.#mutex.run(name, async () => {
       await makeDirectory(this.#directory);
       const unlock = await lockFile(`${path}.lock`, this.#waitMs);
       try {

@@ -1,13 +1,13 @@
 import type { FenceStore } from './fenced-resource.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
 import { resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
-import { Turns } from './turns.ts';
 
 /** Keeps high-water marks in memory, for a resource that lives and ends with this process. */
 export class MemoryFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #marks = new Map<string, number>();
-  readonly #turns = new Turns();
+  readonly #mutex = new KeyedMutex();
 
   async guard<Result>(
     resource: string,
@@ -15,7 +15,7 @@ export class MemoryFenceStore implements FenceStore {
     work: () => Promise<Result>,
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
-    return this.#turns.run(name, () => {
+    return this.#mutex.run(name, () => {
       checkToken(name, checked, this.#marks.get(name) ?? 0);
       this.#marks.set(name, checked);
       return work();

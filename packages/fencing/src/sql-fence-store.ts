@@ -1,8 +1,8 @@
 import type { FenceStore } from './fenced-resource.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
 import { resourceName } from './resource-name.ts';
 import { createFences, type Dialect, raiseMark, type SqlValue, selectMark } from './sql.ts';
 import { checkToken, parseToken, type TokenLike } from './token.ts';
-import { Turns } from './turns.ts';
 
 /** Runs one statement and returns its rows. It must always use the same connection. */
 export type Query = (
@@ -17,7 +17,7 @@ export type Query = (
 export class SqlFenceStore implements FenceStore {
   readonly #dialect: Dialect;
   readonly #query: Query;
-  readonly #turns = new Turns();
+  readonly #mutex = new KeyedMutex();
 
   constructor(dialect: Dialect, query: Query) {
     this.#dialect = dialect;
@@ -26,7 +26,7 @@ export class SqlFenceStore implements FenceStore {
 
   async create(): Promise<void> {
     const { text, values } = createFences(this.#dialect);
-    await this.#turns.run('connection', () => this.#query(text, values));
+    await this.#mutex.run('connection', () => this.#query(text, values));
   }
 
   async guard<Result>(
@@ -35,7 +35,7 @@ export class SqlFenceStore implements FenceStore {
     work: () => Promise<Result>,
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
-    return this.#turns.run('connection', async () => {
+    return this.#mutex.run('connection', async () => {
       // Commit a new mark in its own transaction. A deadlock, a failed commit or a lost connection
       // rolls back the work's transaction, and must not undo the mark.
       if ((await this.#read(name)) < checked)
@@ -48,7 +48,7 @@ export class SqlFenceStore implements FenceStore {
   }
 
   async highest(resource: string): Promise<number> {
-    return this.#turns.run('connection', () => this.#read(resourceName(resource)));
+    return this.#mutex.run('connection', () => this.#read(resourceName(resource)));
   }
 
   async #read(resource: string): Promise<number> {

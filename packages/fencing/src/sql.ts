@@ -87,8 +87,8 @@ export function guardedUpdate(
   const values: SqlValue[] = [];
   const put = (column: string, comparison: string, value: SqlValue): string => {
     values.push(value);
-    const place = dialect === 'postgresql' ? `$${values.length}` : '?';
-    return `${quote(dialect, column)} ${comparison} ${place}`;
+    const placeholder = dialect === 'postgresql' ? `$${values.length}` : '?';
+    return `${quote(dialect, column)} ${comparison} ${placeholder}`;
   };
   const changes = Object.entries({ ...set, [tokenColumn]: token });
   const assignments = changes.map(([column, value]) => put(column, '=', value));

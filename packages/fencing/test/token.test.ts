@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { guardedCommand, guardedUpdate, parseToken, raiseMark, TokenSigner } from '../src/index.ts';
 import { NOT_TOKENS } from './suite.ts';
 
-it('takes tokens as the clients of all doors give them', () => {
+it('takes tokens as the clients of all protocols give them', () => {
   expect(parseToken(42)).toBe(42);
   expect(parseToken(42n)).toBe(42);
   expect(parseToken('9007199254740991')).toBe(Number.MAX_SAFE_INTEGER);

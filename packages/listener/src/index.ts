@@ -10,11 +10,11 @@ export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer } from './http-server.ts';
 export {
   bind,
+  endpointOf,
   type Listener,
   type ListenOptions,
   listen,
   listenAll,
-  placeOf as listenPlaceOf,
   type SecureAddress,
 } from './listener.ts';
 export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';
@@ -32,7 +32,7 @@ export {
 } from './tls-files.ts';
 export {
   ADMINISTRATION_REFUSED,
-  type ClientStanding,
+  type ClientTrust,
   describeSocket,
   type IsProtected,
   isAdministratorSocket,

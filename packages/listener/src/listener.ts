@@ -64,31 +64,31 @@ export function bind(
     if (error.code === 'EADDRINUSE') done(new LockstepError('ADDRESS_IN_USE', address, flag));
     else done(new LockstepError('INVALID_OPTION', flag, address, error.message));
   };
-  const place = placeOf(address);
-  if (place instanceof Error) {
-    failed(place);
+  const endpoint = endpointOf(address);
+  if (endpoint instanceof Error) {
+    failed(endpoint);
     return;
   }
-  if ('path' in place) trustUnixServer(server);
+  if ('path' in endpoint) trustUnixServer(server);
   const start = (): void => {
     server.once('error', failed);
-    server.listen({ ...place, backlog: BACKLOG }, () => {
+    server.listen({ ...endpoint, backlog: BACKLOG }, () => {
       server.off('error', failed);
       const bound = server.address();
       const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
       done(undefined, {
         port,
-        address: 'path' in place ? address : address.replace(/[^:]*$/, String(port)),
+        address: 'path' in endpoint ? address : address.replace(/[^:]*$/, String(port)),
         close: (closed) => void server.close(() => closed()),
       });
     });
   };
-  if ('path' in place) removeStaleSocket(place.path, start);
+  if ('path' in endpoint) removeStaleSocket(endpoint.path, start);
   else start();
 }
 
 /** Parses an address into options for `server.listen`, or returns the error. */
-export function placeOf(
+export function endpointOf(
   address: string,
 ): { path: string } | { host: string; port: number } | Error {
   const path = socketPathOf(address);
@@ -108,7 +108,7 @@ export function listenAll(
   [first, ...others]: readonly (ListenOptions & { onSocket(socket: Socket): void })[],
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  invariant(first !== undefined, 'a door has an address');
+  invariant(first !== undefined, 'a port has an address');
   listen(first, first.onSocket, (error, listener) => {
     if (listener === undefined || others.length === 0) {
       done(error, listener);

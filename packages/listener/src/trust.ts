@@ -9,7 +9,7 @@ const LOOPBACK = /^(?:::ffff:)?127\.|^::1$/;
 /** Whether the clients of any protocol must authenticate at present. */
 export type IsProtected = () => boolean;
 
-export interface ClientStanding {
+export interface ClientTrust {
   /** See `isTrustedSocket`. Left out: not trusted. */
   readonly trusted?: boolean | undefined;
   /** The client proved a secret by its protocol's own means, which also decide what it may do. */
@@ -17,7 +17,7 @@ export interface ClientStanding {
 }
 
 /** Once any protocol requires authentication, unauthenticated remote clients may not administer. */
-export function mayAdminister(client: ClientStanding, isProtected?: IsProtected): boolean {
+export function mayAdminister(client: ClientTrust, isProtected?: IsProtected): boolean {
   if (client.trusted === true || client.authenticated === true) return true;
   return !isRestricted && isProtected?.() !== true;
 }

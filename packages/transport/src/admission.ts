@@ -11,7 +11,7 @@ const RESET_REST_MS = 1000;
 export type Verify = (theirs: Handshake, isPeer: boolean) => string | undefined;
 
 /** What the mesh knows about the other member when its handshake arrives. */
-export interface Standing {
+export interface PeerContext {
   /** `setPeers` named the member. */
   readonly isPeer: boolean;
   /** This side opened the socket. */
@@ -38,7 +38,7 @@ export class Admission {
   }
 
   /** Why the handshake is refused; undefined if it is accepted. */
-  refusal(theirs: Handshake, { isPeer, dialled, holdsOwn }: Standing): string | undefined {
+  refusal(theirs: Handshake, { isPeer, dialled, holdsOwn }: PeerContext): string | undefined {
     const { member, incarnation, link } = theirs;
     // A peer that was removed during its handshake must not return as a guest.
     const gone = dialled && !isPeer;

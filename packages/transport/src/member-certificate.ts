@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { PeerCertificate } from 'node:tls';
 import { type Credentials, commonNameOf, namesAnyHost, namesHost } from '@lockstep/listener';
 import type { MemberId, PeerAddress } from '@lockstep/model';
-import { originOf } from './places.ts';
+import { originOf } from './connection-limiter.ts';
 
 /** The refusal sent to the other side. It must fit into a WebSocket close frame. */
 export const NOT_A_MEMBER =

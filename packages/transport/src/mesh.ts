@@ -14,11 +14,11 @@ import {
 import { type WebSocket, WebSocketServer } from 'ws';
 import { Admission, type Verify } from './admission.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
+import { ConnectionLimiter, limitConnections, originOf } from './connection-limiter.ts';
 import { Dialler } from './dialler.ts';
 import { type FeatureLevels, type Handshake, PEER_PROTOCOL } from './handshake.ts';
 import { MemberCertificates, NOT_A_MEMBER } from './member-certificate.ts';
 import { type Channel, guestsAmong, newPeer, type Peer, type PeerTraffic } from './peer.ts';
-import { limitConnections, originOf, Places } from './places.ts';
 
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
@@ -26,10 +26,10 @@ const ALIVE_CHECK_MS = 3000;
 /** A handshake needs a few hundred bytes. A connection that sends far more is not a member's. */
 const HANDSHAKE_BYTES_MAX = 16 * 1024;
 /** Limit on incoming connections without a handshake. Each may stay for a few seconds. */
-const STRANGERS_MAX = 64;
+const HANDSHAKES_MAX = 64;
 const SOCKETS_MAX = 512;
 /** Limits per address. They are high because all members may share one machine or address. */
-const STRANGERS_MAX_EACH = 16;
+const HANDSHAKES_MAX_EACH = 16;
 const SOCKETS_MAX_EACH = 256;
 /** Limit on connected members that `setPeers` has not named, such as recently added ones. */
 const GUESTS_MAX = 16;
@@ -71,7 +71,7 @@ export interface MeshOptions {
   /** The body of GET /members, from which a joining member learns the membership. */
   readonly describe?: () => unknown;
   /** The body of the 403 for a caller whose certificate is not a known member's. */
-  readonly describeToStranger?: (refusal: string) => unknown;
+  readonly describeToNonMember?: (refusal: string) => unknown;
   /** Member addresses beyond those of `setPeers`, for the host check of certificates. */
   readonly addresses?: () => readonly PeerAddress[];
   readonly unsentBytesMax?: number;
@@ -110,7 +110,7 @@ class WebSocketMesh implements Mesh {
   #aliveTimer: NodeJS.Timeout | undefined;
   #links = 0;
   /** Limits incoming connections that have not finished the handshake. */
-  readonly #strangers = new Places(STRANGERS_MAX, STRANGERS_MAX_EACH);
+  readonly #handshakes = new ConnectionLimiter(HANDSHAKES_MAX, HANDSHAKES_MAX_EACH);
   #address = '';
   #closed = false;
 
@@ -134,8 +134,8 @@ class WebSocketMesh implements Mesh {
       (socket, certificate) =>
         this.#certificates.presented(socket, certificate, options.credentials!),
     );
-    const places = new Places(SOCKETS_MAX, SOCKETS_MAX_EACH);
-    limitConnections(this.#server, places, (reason) => this.#refusals.add(reason));
+    const limiter = new ConnectionLimiter(SOCKETS_MAX, SOCKETS_MAX_EACH);
+    limitConnections(this.#server, limiter, (reason) => this.#refusals.add(reason));
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
       this.#refusals.add(`no peer connection with ${originOf(socket)}: no request: ${error.code}`);
       if (socket.writable) socket.write('HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n');
@@ -249,12 +249,12 @@ class WebSocketMesh implements Mesh {
   }
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
-    const { describe, describeToStranger } = this.#options;
+    const { describe, describeToNonMember } = this.#options;
     if (request.method === 'GET' && request.url === '/members' && describe !== undefined) {
       response.setHeader('content-type', 'application/json');
       const isMember = this.#certificates.admits(request.socket);
       response.statusCode = isMember ? 200 : 403;
-      response.end(JSON.stringify(isMember ? describe() : describeToStranger?.(NOT_A_MEMBER)));
+      response.end(JSON.stringify(isMember ? describe() : describeToNonMember?.(NOT_A_MEMBER)));
       return;
     }
     response.statusCode = 404;
@@ -298,15 +298,15 @@ class WebSocketMesh implements Mesh {
       return;
     }
     const from = originOf(tcp);
-    const place = this.#strangers.take(from);
-    if (place === undefined) {
+    const slot = this.#handshakes.take(from);
+    if (slot === undefined) {
       this.#refusals.add(`no peer connection with ${from}: too many pending handshakes`);
       socket.terminate();
       return;
     }
     const begunBytes = tcp.bytesRead;
     const connection = this.#attach(socket, tcp, 'control', undefined, from, undefined, () => {
-      place.leave();
+      slot.leave();
       tcp.off('data', look);
     });
     const look = (): void => {

@@ -125,7 +125,7 @@ describe('where the peer CA also signs clients', () => {
   });
 
   it('only a member is told who the members are', async () => {
-    const { mesh } = await startFirst({}, { describe: () => 'all', describeToStranger: () => '' });
+    const { mesh } = await startFirst({}, { describe: () => 'all', describeToNonMember: () => '' });
     const ask = async (shape: Shape): Promise<string> => {
       const { cert, key } = await issue('asker', { issuer: root, ...shape });
       return new Promise((resolve) => {

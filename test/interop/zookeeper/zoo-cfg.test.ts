@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { formationOf } from '../../../apps/lockstep/src/member/formation.ts';
+import { initialClusterOf } from '../../../apps/lockstep/src/member/initial-cluster.ts';
 import { readServeSettings } from '../../../apps/lockstep/src/settings/sources.ts';
 import { configText } from '../../../packages/adapter-zookeeper/src/state/cluster-config.ts';
 import { createStateMachine } from '../../../packages/state-machine/src/index.ts';
@@ -95,7 +95,7 @@ describe.runIf(isLong && hasJavaClients)("ZooKeeper's own parser", () => {
   function ours(path: string): { facts: string; node: string } {
     const { settings, zoo } = readServeSettings({ 'zoo-cfg': path }, {});
     const { tickMs = 2000, sessionTimeoutMinMs, sessionTimeoutMaxMs, ensemble } = zoo!.door;
-    const bootstrap = { ...formationOf(settings), options: {} };
+    const bootstrap = { ...initialClusterOf(settings), options: {} };
     const state = createStateMachine({ extensions: [], image: { set() {} }, bootstrap });
     const node = configText(state, ensemble);
     const listensEverywhere = settings['listen-peer'].startsWith('0.0.0.0');

@@ -3,6 +3,24 @@ export type KeptNames = Readonly<Record<string, readonly string[]>>;
 
 /** Released, wire and stored names that have a retired word. */
 export const KEPT_NAMES: KeptNames = {
+  'apps/lockstep/src': ["'images'", 'directory.image'],
+  'apps/lockstep/src/adapters/zookeeper.ts': ['imageWrites', 'onImageCommit'],
+  'apps/lockstep/src/commands': ['formation:', 'images:', 'image:'],
+  'apps/lockstep/src/commands/locks.ts': ['row.door'],
+  'apps/lockstep/src/commands/recover.ts': [
+    'identity.formation',
+    'directory.refound',
+    'encodeRefound',
+    'formerImage',
+    "'formation'",
+    'image-6',
+    'image-7',
+    'image-$',
+  ],
+  'apps/lockstep/src/commands/restore.ts': ['image-1', 'founders(state'],
+  'apps/lockstep/src/member': ['formation:', 'found.image', 'formation?.ids', 'imageCommitted'],
+  'apps/lockstep/src/member/ownership.ts': ['images|lock'],
+  'apps/lockstep/src/settings': ['ZooKeeperDoorOptions'],
   'packages/adapter-consul': ['spotAtKey'],
   'packages/adapter-etcd/src': ['imageBytes'],
   'packages/adapter-etcd/src/backup/view-buckets.ts': ['image: {'],
@@ -86,4 +104,5 @@ export const KEPT_NAMES: KeptNames = {
     'runImageStoreSuite',
   ],
   'packages/storage/src/testing/memory-checkpoint-store.ts': ['images', 'image $'],
+  'packages/transport/src': ['readonly door', 'm.door', 'door:'],
 };

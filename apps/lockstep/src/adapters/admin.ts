@@ -14,7 +14,7 @@ import type { Sliced } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress } from '../settings/option-value.ts';
-import { placesOf, speaksTls } from '../settings/security.ts';
+import { listenAddressesOf, speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { VERSION } from '../version.ts';
 import { consoleDirectory } from './console-directory.ts';
@@ -30,11 +30,11 @@ export async function openAdmin(
   adapters: readonly Registration[],
 ): Promise<Closable | undefined> {
   const { settings, security, replica, metrics, isProtected } = member;
-  const [place] = placesOf(settings, 'listen-admin', security);
-  if (place === undefined) return undefined;
-  const { host, port } = parseAddress(place.address)!;
+  const [listenAddress] = listenAddressesOf(settings, 'listen-admin', security);
+  if (listenAddress === undefined) return undefined;
+  const { host, port } = parseAddress(listenAddress.address)!;
   const locks = (clusterMs: number): Sliced<LockRow[]> => monitor.rows(clusterMs);
-  const { credentials } = place;
+  const { credentials } = listenAddress;
   const known = [
     ...addressesOf(settings['listen-admin']),
     ...addressesOf(settings['advertise-admin']),

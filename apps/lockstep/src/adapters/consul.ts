@@ -1,6 +1,6 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
 import { followTokenFile } from '../settings/admin-token.ts';
-import { placesOf, speaksTls } from '../settings/security.ts';
+import { listenAddressesOf, speaksTls } from '../settings/security.ts';
 import { publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 
@@ -15,11 +15,11 @@ export const consul: Registration = {
     const token = path === '' ? undefined : followTokenFile('--consul-token-file', path, log);
     return {
       async open({ security, replica }) {
-        const [place] = placesOf(settings, 'listen-consul', security);
-        if (place === undefined) return undefined;
+        const [listenAddress] = listenAddressesOf(settings, 'listen-consul', security);
+        if (listenAddress === undefined) return undefined;
         return openWith(consulAdapter, {
           ...ADAPTER_PORTS,
-          ...place,
+          ...listenAddress,
           replica,
           meter,
           token,

@@ -8,7 +8,7 @@ import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
-import { placesOf, speaksTls } from '../settings/security.ts';
+import { listenAddressesOf, speaksTls } from '../settings/security.ts';
 import { portOf, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
@@ -54,7 +54,7 @@ async function open(
   meter: RequestMeter,
   jwt: Jwt,
 ): Promise<OpenAdapter | undefined> {
-  const [first, ...others] = placesOf(settings, 'listen-etcd', security);
+  const [first, ...others] = listenAddressesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
   const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
   if (grpc === 'grpc-js' && Number.parseInt(process.versions.node, 10) < 22) {
@@ -70,7 +70,7 @@ async function open(
     ...first,
     others,
     jwt,
-    metricsAddresses: placesOf(settings, 'listen-metrics', security),
+    metricsAddresses: listenAddressesOf(settings, 'listen-metrics', security),
     settings: {
       isProtected,
       audit,

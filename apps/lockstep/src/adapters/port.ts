@@ -1,4 +1,4 @@
-import { isUnspecified } from '../member/formation.ts';
+import { isUnspecified } from '../member/initial-cluster.ts';
 import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 

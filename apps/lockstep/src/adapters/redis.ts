@@ -36,18 +36,18 @@ async function open(
   requirepass: string | Secrets,
   instances: readonly string[],
 ): Promise<OpenAdapter | undefined> {
-  const places = {
+  const ports = {
     address: plainAddress(settings['listen-redis']),
     secure: secureAddress(settings, 'listen-redis-tls', security),
     sentinelAddress: plainAddress(settings['listen-redis-sentinel']),
     clusterAddress: plainAddress(settings['listen-redis-cluster']),
   };
-  if (instances.length === 0 && Object.values(places).every((place) => place === undefined)) {
+  if (instances.length === 0 && Object.values(ports).every((port) => port === undefined)) {
     return undefined;
   }
   return openWith(redisAdapter, {
     replica,
-    ...places,
+    ...ports,
     redlockAddresses: instances,
     ...ADAPTER_PORTS,
     clientsMax: Number(settings['redis-max-clients']),

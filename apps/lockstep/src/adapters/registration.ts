@@ -9,7 +9,7 @@ import type {
 } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
-import { doorScheduler, nodeClock, nodeRandom } from '../member/node-ports.ts';
+import { adapterScheduler, nodeClock, nodeRandom } from '../member/node-ports.ts';
 import type { Closable } from '../member/shutdown.ts';
 import type { SettingsLog } from '../settings/secret-file.ts';
 import type { Security } from '../settings/security.ts';
@@ -67,7 +67,7 @@ export interface MemberContext {
   readonly loadMs: number;
 }
 
-export const ADAPTER_PORTS = { clock: nodeClock, random: nodeRandom, scheduler: doorScheduler };
+export const ADAPTER_PORTS = { clock: nodeClock, random: nodeRandom, scheduler: adapterScheduler };
 
 export function openWith<Options>(
   adapter: Adapter<Options>,

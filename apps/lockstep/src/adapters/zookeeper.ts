@@ -20,7 +20,7 @@ export const zookeeper: Registration = {
   adapter: zookeeperAdapter,
   ports: (settings) => [publishedPortOf(settings, 'zookeeper'), securePort(settings)],
   requiresAuthentication: (_settings, _state, zoo) =>
-    zoo?.door.authentication?.requiredSchemes !== undefined,
+    zoo?.server.authentication?.requiredSchemes !== undefined,
   routes: ({ replica }) => importRoutes(replica),
   prepare,
 };
@@ -34,7 +34,10 @@ function securePort(settings: Settings): Port {
 function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationOptions {
   const warn = (text: string): void => log.warn(text);
   const failures = new RefusalLog(warn, () => performance.now());
-  const options = { ...zoo?.door.authentication, onFailure: (text: string) => failures.add(text) };
+  const options = {
+    ...zoo?.server.authentication,
+    onFailure: (text: string) => failures.add(text),
+  };
   const [flag, path] = ['--zookeeper-jaas-file', settings['zookeeper-jaas-file']];
   if (path === '') return options;
   const users = followFiles(
@@ -72,7 +75,7 @@ function prepare(start: StartContext): PreparedAdapter {
       const loads = new Distribution();
       loads.add(Math.round(loadMs));
       return openWith(zookeeperAdapter, {
-        ...zoo?.door,
+        ...zoo?.server,
         ...ADAPTER_PORTS,
         authentication,
         replica,

@@ -41,9 +41,9 @@ export function declareImportConsul(importing: Command): void {
 }
 
 /** Parses an address in the format of CONSUL_HTTP_ADDR. */
-function consulOf(place: string, text: string): ConsulAddress {
+function consulOf(origin: string, text: string): ConsulAddress {
   const invalid = (why: string, shown = `'${text}'`): LockstepError =>
-    new LockstepError('INVALID_OPTION', place, shown, why);
+    new LockstepError('INVALID_OPTION', origin, shown, why);
   if (/@|token=/.test(text)) {
     throw invalid('use --source-token-file or --consul-token-file', 'with credentials');
   }

@@ -33,8 +33,8 @@ export function useAdminToken(given: Credentials, addresses: readonly string[]):
   token = text?.trim();
   tokenNeedsTls = addresses.every((address) => address.startsWith('https://'));
   if (token === undefined || /^[ -~]+$/.test(token)) return;
-  const place = file === undefined ? 'LOCKSTEP_ADMIN_TOKEN' : `--admin-token-file ${file}`;
-  throw new LockstepError('INVALID_OPTION', place, 'the token', 'it must be one line of ASCII');
+  const origin = file === undefined ? 'LOCKSTEP_ADMIN_TOKEN' : `--admin-token-file ${file}`;
+  throw new LockstepError('INVALID_OPTION', origin, 'the token', 'it must be one line of ASCII');
 }
 
 /** If the user named only TLS addresses, the token is never sent over plain HTTP. */

@@ -210,8 +210,8 @@ export class LockLease {
     const members = this.#options.addresses.map((one) => new RedisMember(one, this.#options));
     const done = new AbortController();
     const releases = members.map(async (member, index) => {
-      const turn = (index - this.#current + members.length) % members.length;
-      if (turn > 0) await sleep(turn * RETRY_MS, undefined, { signal: done.signal });
+      const position = (index - this.#current + members.length) % members.length;
+      if (position > 0) await sleep(position * RETRY_MS, undefined, { signal: done.signal });
       if (this.#token === 0) await member.call(['LOCK', 'CANCEL', ...lock], ANSWER_MS_MAX);
       await member.call(['LOCK', 'RELEASE', ...lock, ...token], ANSWER_MS_MAX);
     });

@@ -57,8 +57,8 @@ export async function runDemo(
   const cluster = allPorts.map((ports, i) => `n${i + 1}=127.0.0.1:${ports.peer}`).join(',');
   const members = allPorts.map((ports, i): DemoMember => {
     const name = `n${i + 1}`;
-    const listeners = Object.entries(ports).flatMap(([door, port]) => [
-      `--listen-${door}`,
+    const listeners = Object.entries(ports).flatMap(([protocol, port]) => [
+      `--listen-${protocol}`,
       `127.0.0.1:${port}`,
     ]);
     const where = ['--name', name, '--data-dir', join(dir, name), '--initial-cluster', cluster];

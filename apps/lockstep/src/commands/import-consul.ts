@@ -117,7 +117,7 @@ function clientsOf(
 const readToken = (flag: string, file: string | undefined): string | undefined =>
   file === undefined ? undefined : checkedToken(`${flag} ${file}`, readSecretLines(flag, file)[0]!);
 
-function checkedToken(place: string, text: string): string {
+function checkedToken(origin: string, text: string): string {
   if (/^[ -~]+$/.test(text.trim())) return text.trim();
-  throw new LockstepError('INVALID_OPTION', place, 'the token', 'it must be one line of ASCII');
+  throw new LockstepError('INVALID_OPTION', origin, 'the token', 'it must be one line of ASCII');
 }

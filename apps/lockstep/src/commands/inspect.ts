@@ -51,8 +51,8 @@ function printDetail(lock: LockDetail, index: number): void {
   const state = holders.length === 0 ? 'has no holder' : 'is held';
   console.log(printable(`${protocol} lock '${name}' ${state}; ${waiters} waiting`));
   const rows = [
-    ...holders.map((one) => contenderRow('holds', one)),
-    ...queue.map((one, i) => contenderRow(`waits (${i + 1})`, one)),
+    ...holders.map((one) => partyRow('holds', one)),
+    ...queue.map((one, i) => partyRow(`waits (${i + 1})`, one)),
   ];
   if (rows.length > 0) printTable(['state', 'owner', 'token', 'for', 'lease', 'lease left'], rows);
   if (history.length > 0)
@@ -64,10 +64,7 @@ function printDetail(lock: LockDetail, index: number): void {
   console.log(printable(`To release it: ${unlock}`));
 }
 
-function contenderRow(
-  state: string,
-  { owner, token, ageMs, lease, leaseMsLeft }: Contender,
-): string[] {
+function partyRow(state: string, { owner, token, ageMs, lease, leaseMsLeft }: Contender): string[] {
   const age = ageMs === undefined ? '-' : formatMs(ageMs);
   return [state, owner, String(token ?? '-'), age, lease ?? '-', formatLeft(leaseMsLeft)];
 }

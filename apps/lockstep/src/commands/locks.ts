@@ -28,7 +28,7 @@ export async function printLocks(
   if (json) printJson({ locks: await readRows(addresses, filter) });
   else {
     const locks = await readLocks(addresses, filter);
-    console.log(renderLocks(await withContenders(addresses, locks), filter));
+    console.log(renderLocks(await withHoldersAndWaiters(addresses, locks), filter));
   }
 }
 
@@ -36,7 +36,7 @@ export async function printLocks(
 const DETAILED_LOCKS_MAX = 20;
 
 /** Adds the other holders and the waiters. */
-async function withContenders(
+async function withHoldersAndWaiters(
   addresses: readonly string[],
   locks: readonly ListedLock[],
 ): Promise<ListedLock[]> {

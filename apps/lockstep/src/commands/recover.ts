@@ -3,12 +3,12 @@ import { copyFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { LockstepError } from '@lockstep/model';
-import { isPeerAddress, type Refounded, refound } from '@lockstep/replica';
+import { type ForcedCluster, forceNewCluster, isPeerAddress } from '@lockstep/replica';
 import { createStateMachine, encodeRefound } from '@lockstep/state-machine';
 import {
   DataDirectory,
   type DataIdentity,
-  LevelImageDirectory,
+  LevelCheckpointDirectory,
   NodeFileSystem,
   openWal,
 } from '@lockstep/storage';
@@ -16,12 +16,12 @@ import { EXTENSIONS } from '../adapters/registry.ts';
 import { printJson } from '../client/output.ts';
 import {
   configurationOf,
-  formationFrom,
   hex64,
   isEnsemble,
   isUnspecified,
+  parseInitialCluster,
   RECOVERED_TOKEN,
-} from '../member/formation.ts';
+} from '../member/initial-cluster.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { formerIdentityFile } from '../member/retired-clusters.ts';
@@ -37,7 +37,7 @@ export interface RecoverFlags {
   readonly bumpRevision?: number | undefined;
 }
 
-type Recovery = Refounded & { readonly cluster: string; readonly address: string };
+type Recovery = ForcedCluster & { readonly cluster: string; readonly address: string };
 
 /**
  * `lockstep recover`: after the permanent loss of a majority, turns a stopped member into a new
@@ -81,24 +81,24 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', "''", what);
   }
   const token = `${RECOVERED_TOKEN}${randomUUID()}`;
-  const formation = formationFrom(`${identity.name}=${address}`, token, identity.name);
-  const cluster = hex64(formation.clusterId);
-  const [log, image] = [`wal-${cluster}`, nextImage(directory.image)];
+  const initial = parseInitialCluster(`${identity.name}=${address}`, token, identity.name);
+  const cluster = hex64(initial.clusterId);
+  const [log, checkpoint] = [`wal-${cluster}`, nextCheckpoint(directory.image)];
   rmSync(join(dataDir, log), { recursive: true, force: true });
   const { members: first, token: firstToken, ids: firstIds } = identity.formation ?? UNKNOWN;
-  const bootstrap = formationFrom(first, firstToken, identity.name, firstIds);
+  const bootstrap = parseInitialCluster(first, firstToken, identity.name, firstIds);
   const keepsAddress = flags.advertisePeer === undefined && !isEnsemble(first);
   const ports = { scheduler: nodeScheduler, clock: nodeClock };
-  const made = await refound({
+  const made = await forceNewCluster({
     member: identity.member,
     formerCluster: identity.cluster,
     cluster,
     openFormerLog: openWal(fileSystem, { ...ports, directory: identity.log ?? 'wal' }),
     openLog: openWal(fileSystem, { ...ports, directory: log }),
-    images: new LevelImageDirectory(join(dataDir, 'images')),
+    images: new LevelCheckpointDirectory(join(dataDir, 'images')),
     formerImage: directory.image,
     joined: firstIds !== undefined,
-    image,
+    image: checkpoint,
     createStateMachine: (sink) =>
       createStateMachine({
         extensions: EXTENSIONS,
@@ -112,8 +112,8 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     bootstrap: configurationOf(bootstrap.members),
     command: encodeRefound({
       member: identity.member,
-      clusterId: formation.clusterId,
-      peerAddress: keepsAddress ? '' : (formation.self?.peerAddress ?? ''),
+      clusterId: initial.clusterId,
+      peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),
       bump: flags.bumpRevision ?? 0,
       floorFollows: true,
     }),
@@ -124,9 +124,9 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   const restoredIndex = made.lastIndex + 1;
   const to = {
     cluster,
-    formation: { members: formation.text, token, ids },
+    formation: { members: initial.text, token, ids },
     log,
-    image,
+    image: checkpoint,
     restoredIndex,
   };
   await new Promise<void>((resolve, reject) =>
@@ -138,7 +138,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
 }
 
 /** `image-7` follows `image-6`. */
-function nextImage(name: string | undefined): string {
+function nextCheckpoint(name: string | undefined): string {
   const number = name === undefined ? 0 : Number(name.slice(name.lastIndexOf('-') + 1));
   return `image-${number + 1}`;
 }
@@ -151,8 +151,8 @@ interface FirstMembers {
 /** For a directory that does not record its cluster's initial members. */
 const UNKNOWN: NonNullable<DataIdentity['formation']> = { members: '', token: '' };
 
-function firstMembers(formation: DataIdentity['formation'], name: string): FirstMembers {
-  const { members, self } = formationFrom(formation?.members ?? '', formation?.token ?? '', name);
+function firstMembers(stored: DataIdentity['formation'], name: string): FirstMembers {
+  const { members, self } = parseInitialCluster(stored?.members ?? '', stored?.token ?? '', name);
   const names = members.filter((member) => member !== self).map((member) => member.name);
   return { own: self?.dialAddress, names };
 }
@@ -163,28 +163,28 @@ function introduction(
   dataDir: string,
   { names }: FirstMembers,
 ): string {
-  const formed = names.length === 0 ? 'alone' : `together with ${names.join(', ')}`;
+  const company = names.length === 0 ? 'alone' : `with ${names.join(', ')}`;
   return [
-    `${name} of cluster ${cluster} in ${dataDir}, formed ${formed},`,
+    `${name} of cluster ${cluster} in ${dataDir}, bootstrapped ${company},`,
     'is to become a cluster of its own.',
     'Do this only when a majority of the members is lost for ever, on the one survivor whose log',
     'reaches furthest. What the others had acknowledged and this member never received is lost.',
-    '  - Every entry of its log counts, also those that were not known to be committed.',
+    '  - Every entry of its log takes effect, including those that were not known to be committed.',
     '  - The cluster gets a new id: members of the former one can no longer join it.',
     '  - Revisions and tokens jump to a floor derived from the clock; leases keep what was left.',
-    '  - Nothing is deleted: the former identity, log and image stay in the directory.',
+    '  - Nothing is deleted: the former identity, log and checkpoint stay in the directory.',
   ].join('\n');
 }
 
 function conclusion(
   { name, member }: { readonly name: string; readonly member: number },
   made: Recovery,
-  image: string | undefined,
+  checkpoint: string | undefined,
 ): string {
   const gone = made.members.filter(({ id }) => id !== member).map((record) => record.name);
   return [
     `${name} is the only member of cluster ${made.cluster}, at ${made.address}.`,
-    `  its log was applied up to entry ${made.lastIndex}, into ${image}`,
+    `  its log was applied up to entry ${made.lastIndex}, into ${checkpoint}`,
     ...describeFloor(made, nodeClock.wallMs()),
     `  no longer members: ${gone.join(', ') || 'none'}`,
     'Start it as before; its --initial-cluster is ignored now. Then add the other members with',

@@ -1,4 +1,4 @@
-import type { Founding } from '@lockstep/replica';
+import type { BootstrapCheckpoint } from '@lockstep/replica';
 import type { Progress } from '../client/progress.ts';
 
 /** What `snapshot restore` builds a member's state from. */
@@ -7,7 +7,7 @@ export interface RestoreSource {
   readonly fingerprint: string;
   /** The total that `fill` reports progress against. */
   readonly sizeBytes: number;
-  fill(founding: Founding, progress: Progress): Promise<void>;
+  fill(checkpoint: BootstrapCheckpoint, progress: Progress): Promise<void>;
   close(): void;
   /** Further lines for the command's output, and further fields for its JSON. */
   readonly summary?: readonly string[];

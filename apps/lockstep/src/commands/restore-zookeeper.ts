@@ -7,7 +7,7 @@ import {
   type ZooKeeperData,
 } from '@lockstep/adapter-zookeeper';
 import { printable } from '@lockstep/model';
-import type { Founding } from '@lockstep/replica';
+import type { BootstrapCheckpoint } from '@lockstep/replica';
 import { printJson, shellWord } from '../client/output.ts';
 import type { Progress } from '../client/progress.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -34,7 +34,7 @@ export async function openZooKeeperData(
   return {
     fingerprint: data.fingerprint,
     sizeBytes: data.commands.reduce((bytes, { length }) => bytes + length, 0),
-    fill: (founding, progress) => fill(founding, data, progress),
+    fill: (checkpoint, progress) => fill(checkpoint, data, progress),
     close: () => undefined,
     summary: describe(data, zoo?.options['zookeeper-jaas-file'] !== undefined).map(
       (line) => `  ${line}`,
@@ -54,17 +54,21 @@ function logDirectoryOf(path: string, zoo: ZooCfg | undefined): string | undefin
     : undefined;
 }
 
-async function fill(founding: Founding, data: ZooKeeperData, progress: Progress): Promise<void> {
+async function fill(
+  checkpoint: BootstrapCheckpoint,
+  data: ZooKeeperData,
+  progress: Progress,
+): Promise<void> {
   for (const command of data.commands) {
-    const outcome = founding.command(command);
+    const outcome = checkpoint.command(command);
     if (outcome?.kind !== 'done') {
       const isFull = outcome?.reason === 'no-space';
       throw new Error(isFull ? TOO_LARGE : `the data cannot be restored: ${outcome?.reason}`);
     }
     progress.add(command.length);
-    await founding.room();
+    await checkpoint.room();
   }
-  const missing = data.nodes - nodeCount(founding.machine);
+  const missing = data.nodes - nodeCount(checkpoint.machine);
   if (missing > 0) throw new Error(`the data cannot be restored: ${missing} znodes did not fit in`);
 }
 

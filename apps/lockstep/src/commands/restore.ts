@@ -3,20 +3,25 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
 import { LockstepError } from '@lockstep/model';
-import { type Founding, type Restored, readBackup, restore } from '@lockstep/replica';
+import { type BootstrapCheckpoint, type Restored, readBackup, restore } from '@lockstep/replica';
 import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
-import { DataDirectory, LevelImageDirectory, NodeFileSystem, openWal } from '@lockstep/storage';
+import {
+  DataDirectory,
+  LevelCheckpointDirectory,
+  NodeFileSystem,
+  openWal,
+} from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson, shellWord } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
 import {
   configurationOf,
-  type Formation,
-  formationFrom,
-  formationOf,
   hex64,
-} from '../member/formation.ts';
+  type InitialCluster,
+  initialClusterOf,
+  parseInitialCluster,
+} from '../member/initial-cluster.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { inheritOwner } from '../member/ownership.ts';
@@ -26,7 +31,7 @@ import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
-const IMAGE = 'image-1';
+const CHECKPOINT = 'image-1';
 const LOG = 'wal';
 
 /**
@@ -49,7 +54,7 @@ export async function restoreSnapshot(
     const why = 'it holds a member already; restore into an empty directory';
     throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
   }
-  const given = formationOf(settings);
+  const given = initialClusterOf(settings);
   const file = isDirectory(path)
     ? await openZooKeeperData(path, zookeeper, skipHashCheck)
     : openFile(path, skipHashCheck);
@@ -73,12 +78,13 @@ export async function restoreSnapshot(
 /** Removes what an unfinished restore wrote. `created` is the topmost directory that it made. */
 function removePartial(directory: string, created: string | undefined): void {
   if (existsSync(join(directory, 'identity.json'))) return;
-  const images = join(directory, 'images');
+  const checkpoints = join(directory, 'images');
   const remove = (path: string): void =>
     rmSync(path, { recursive: true, force: true, maxRetries: 5 });
-  for (const path of [join(directory, LOG), join(images, IMAGE)]) remove(path);
+  for (const path of [join(directory, LOG), join(checkpoints, CHECKPOINT)]) remove(path);
   // A parent that this restore made may hold the directory of another member by now.
-  if (created !== undefined) remove(resolve(created) === resolve(images) ? images : directory);
+  if (created !== undefined)
+    remove(resolve(created) === resolve(checkpoints) ? checkpoints : directory);
 }
 
 function openFile(path: string, skipHashCheck: boolean): RestoreSource {
@@ -87,7 +93,7 @@ function openFile(path: string, skipHashCheck: boolean): RestoreSource {
   return {
     fingerprint: file.fingerprint,
     sizeBytes: file.sizeBytes,
-    fill: (founding, progress) => fill(founding, file, path, progress),
+    fill: (checkpoint, progress) => fill(checkpoint, file, path, progress),
     close: () => file.close(),
   };
 }
@@ -102,7 +108,7 @@ function checkHash(file: SnapshotFile, path: string): void {
 async function restoreLocked(
   file: RestoreSource,
   directory: string,
-  given: Formation,
+  given: InitialCluster,
   bump: number,
   json: boolean,
   configPath: string | undefined,
@@ -112,29 +118,29 @@ async function restoreLocked(
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
   const origin = createHash('sha256').update(source).digest('hex');
   const token = `restored-${origin.slice(0, 32)}`;
-  const { clusterId, members } = formationFrom(given.text, token, name);
+  const { clusterId, members } = parseInitialCluster(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
   const ids: number[] = [];
   const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
   const made = await restore({
-    images: new LevelImageDirectory(join(directory, 'images')),
-    image: IMAGE,
-    createStateMachine: (image) =>
+    images: new LevelCheckpointDirectory(join(directory, 'images')),
+    image: CHECKPOINT,
+    createStateMachine: (sink) =>
       createStateMachine({
         extensions: EXTENSIONS,
-        image,
+        image: sink,
         bootstrap: { clusterId, members: [], options: {} },
       }),
     clock: nodeClock,
     cluster: hex64(clusterId),
     openLog: openWal(fileSystem, { scheduler: nodeScheduler, clock: nodeClock, directory: LOG }),
-    fill: (founding) => file.fill(founding, progress).finally(() => progress.finish()),
+    fill: (checkpoint) => file.fill(checkpoint, progress).finally(() => progress.finish()),
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
-      const founders = members.map((member, i) => ({ ...member, id: ids[i]! }));
-      const command = encodeRestored({ clusterId, members: founders, bump, floorFollows: true });
-      const own = founders.find((member) => member.name === name)!;
-      return { member: own.id, ...configurationOf(founders), command };
+      const numbered = members.map((member, i) => ({ ...member, id: ids[i]! }));
+      const command = encodeRestored({ clusterId, members: numbered, bump, floorFollows: true });
+      const own = numbered.find((member) => member.name === name)!;
+      return { member: own.id, ...configurationOf(numbered), command };
     },
   });
   const identity = {
@@ -143,7 +149,7 @@ async function restoreLocked(
     member: made.member,
     cluster: hex64(clusterId),
     formation: { members: given.text, token, ids },
-    image: IMAGE,
+    image: CHECKPOINT,
     restoredIndex: made.index,
   };
   await new Promise<void>((resolve, reject) =>
@@ -157,26 +163,26 @@ async function restoreLocked(
 }
 
 async function fill(
-  founding: Founding,
+  checkpoint: BootstrapCheckpoint,
   file: SnapshotFile,
   path: string,
   progress: Progress,
 ): Promise<void> {
   const read = file.readWith(progress);
   if (file.isOwn) {
-    const position = await founding.copy(readBackup(read), path);
+    const position = await checkpoint.copy(readBackup(read), path);
     if (position === undefined) throw new Error(`${path} holds nothing`);
     return;
   }
-  for (const command of importCommands(new BoltReader(read), founding.machine)) {
-    const outcome = founding.command(command);
+  for (const command of importCommands(new BoltReader(read), checkpoint.machine)) {
+    const outcome = checkpoint.command(command);
     if (outcome?.kind !== 'done') throw new Error(`${path} contains data that cannot be imported`);
-    await founding.room();
+    await checkpoint.room();
   }
 }
 
 function conclusion(
-  { self, members }: Formation,
+  { self, members }: InitialCluster,
   directory: string,
   cluster: string,
   made: Restored,

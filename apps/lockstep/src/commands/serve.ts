@@ -19,6 +19,7 @@ import {
   openReplica,
   peerRefusal,
   type ReplicaOptions,
+  readIndex,
 } from '@lockstep/replica';
 import { memberDirectoryOf } from '@lockstep/replica/node';
 import {
@@ -44,23 +45,28 @@ import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
-import { configurationOf, type Formation, hex64, overruledFlags } from '../member/formation.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
-import { describeCluster, describeToStranger } from '../member/introduction.ts';
+import {
+  configurationOf,
+  hex64,
+  type InitialCluster,
+  overruledFlags,
+} from '../member/initial-cluster.ts';
+import { describeCluster, describeToNonMember } from '../member/introduction.ts';
 import { KnownAddresses } from '../member/known-addresses.ts';
 import { openMemberLog } from '../member/member-log.ts';
+import { watchMembership } from '../member/membership-check.ts';
 import { startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
 import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
-import type { Door } from '../member/shutdown.ts';
+import type { Server } from '../member/shutdown.ts';
 import { stopOnSignal } from '../member/shutdown.ts';
 import { memoryLimitOf, SpaceMonitor } from '../member/space-monitor.ts';
-import { watchStanding } from '../member/standing.ts';
 import { checkZooCfg } from '../member/zoo-mistakes.ts';
 import { OptionSeeding, optionSeeds } from '../settings/option-seeds.ts';
 import { formatAddress, parseAddress, parseDuration } from '../settings/option-value.ts';
-import { openSecurity, placesOf } from '../settings/security.ts';
+import { listenAddressesOf, openSecurity } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import { VERSION } from '../version.ts';
@@ -85,7 +91,7 @@ export async function serve(
   checkForForeignData(settings, zoo, (text) => log.warn(text));
   const security = openSecurity(settings, log);
   restrictTrust(security.namesAdministrators === true);
-  const [admin] = placesOf(settings, 'listen-admin', security);
+  const [admin] = listenAddressesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
   const instruments = new Instruments();
   const prepared = adapters.map((one) =>
@@ -93,7 +99,7 @@ export async function serve(
   );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments);
-  const { formation } = data;
+  const { initial } = data;
   let member: MemberReplica | undefined;
   const refusal: Refusal = (theirs, isPeer) =>
     member === undefined
@@ -103,15 +109,13 @@ export async function serve(
       : (levelRefusal(member.state.featureLevel, theirs, memberName(member.state, theirs.member)) ??
         peerRefusal(member.state, theirs, isPeer, isLedByAnother(member, theirs.member)));
   const describe = () =>
-    member === undefined
-      ? null
-      : describeCluster(member, hex64(formation.clusterId), formation.token);
-  const known = new KnownAddresses(formation);
-  const mesh = await openMemberMesh(settings, formation, data, log, {
+    member === undefined ? null : describeCluster(member, hex64(initial.clusterId), initial.token);
+  const known = new KnownAddresses(initial);
+  const mesh = await openMemberMesh(settings, initial, data, log, {
     verify: refusal,
     nameOf: (id) => member && memberName(member.state, id),
     describe,
-    describeToStranger: (why) => describeToStranger(describe(), why),
+    describeToNonMember: (why) => describeToNonMember(describe(), why),
     addresses: () => known.all(member?.state.members() ?? [], member?.state.removedMembers() ?? []),
     credentials: security.peers,
     traffic: instruments,
@@ -119,7 +123,7 @@ export async function serve(
   let events: ClusterMonitor | undefined;
   const loadingAtMs = nodeClock.monotonicMs();
   const observer = prepared.find((one) => one.observer !== undefined)?.observer;
-  const replica = await openMember(settings, formation, data, mesh, log, adapters, {
+  const replica = await openMember(settings, initial, data, mesh, log, adapters, {
     observer,
     log: (text, topic) => (topic && events ? events.record(topic, 'info', text) : log.info(text)),
   });
@@ -130,7 +134,7 @@ export async function serve(
     return record === undefined ? String(peer) : record.etcdId.toString(16);
   };
   const own = replica.state.members().find(({ id }) => id === replica.member);
-  for (const line of overruledFlags(settings, formation, own?.peerAddress)) log.warn(line);
+  for (const line of overruledFlags(settings, initial, own?.peerAddress)) log.warn(line);
   const monitor = startMonitor(replica, instruments, security, log, {
     extensions: adapters.map(({ adapter }) => adapter.extension),
     access: () => memberAccess(adapters, settings, replica.state, zoo),
@@ -160,17 +164,17 @@ export async function serve(
     protocols.push({ adapter, meter, open: await prepared[i]!.open(context) });
   }
   metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
-  const open: Door[] = [
+  const open: Server[] = [
     ...protocols.map((one) => one.open),
     await openAdmin(context, adapters),
   ].filter((one) => one !== undefined);
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
-  background.push(hintPeerAddresses(replica, formation));
+  background.push(hintPeerAddresses(replica, initial));
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
   const { uuid } = data.directory.identity;
-  const standing = watchStanding(
+  const membership = watchMembership(
     replica,
-    formation,
+    initial,
     uuid,
     electionMsOf(settings),
     security.peers,
@@ -182,8 +186,8 @@ export async function serve(
   const release = (): Promise<void> => data.release();
   stopOnSignal(
     {
-      doors: open,
-      duties: [...background, seeding, standing, openness, space, monitor],
+      servers: open,
+      duties: [...background, seeding, membership, openness, space, monitor],
       replica,
       release,
     },
@@ -192,21 +196,21 @@ export async function serve(
   process.on('uncaughtException', (error) => {
     if (!isLateGrpcJsResponse(error)) die(error, log);
   });
-  announceWhenReady(settings, formation, portsOf(settings, adapters), replica, log);
+  announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log);
 }
 
 type Refusal = NonNullable<MeshOptions['verify']>;
 
 function openMemberMesh(
   settings: Settings,
-  formation: Formation,
+  initial: InitialCluster,
   data: MemberData,
   log: Logger,
   identity: Pick<
     MeshOptions,
     | 'verify'
     | 'describe'
-    | 'describeToStranger'
+    | 'describeToNonMember'
     | 'addresses'
     | 'credentials'
     | 'traffic'
@@ -217,8 +221,8 @@ function openMemberMesh(
     openMesh(
       {
         listen: formatAddress(parseAddress(settings['listen-peer'])!),
-        cluster: hex64(formation.clusterId),
-        member: formation.self.id,
+        cluster: hex64(initial.clusterId),
+        member: initial.self.id,
         incarnation: data.incarnation,
         dataDirectory: data.directory.identity.uuid,
         levels: { oldest: FEATURE_LEVEL_OLDEST, newest: FEATURE_LEVEL },
@@ -234,14 +238,14 @@ function openMemberMesh(
 
 function openMember(
   settings: Settings,
-  formation: Formation,
+  initial: InitialCluster,
   data: MemberData,
   mesh: Mesh,
   log: Logger,
   adapters: readonly Registration[],
   reporting: Pick<ReplicaOptions, 'observer' | 'log'>,
 ): Promise<MemberReplica> {
-  const { self, members, clusterId, ids } = formation;
+  const { self, members, clusterId, ids } = initial;
   const electionMs = electionMsOf(settings);
   const bootstrap = { clusterId, members, options: {} };
   const others = members.filter((member) => member.id !== self.id);
@@ -266,9 +270,9 @@ function openMember(
           clock: nodeClock,
           directory: data.directory.identity.log ?? 'wal',
         }),
-        images: data.images,
+        images: data.checkpoints,
         directory: memberDirectoryOf(data.directory),
-        createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),
+        createStateMachine: (sink) => createStateMachine({ extensions, image: sink, bootstrap }),
         hello: (incarnation) =>
           encodeHello({
             member: self.id,
@@ -302,7 +306,7 @@ const describe = (error: Error | FileError): Error =>
 
 function announceWhenReady(
   settings: Settings,
-  { members }: Formation,
+  { members }: InitialCluster,
   ports: readonly Port[],
   replica: MemberReplica,
   log: Logger,
@@ -316,7 +320,7 @@ function announceWhenReady(
   }
   let hasFailed = false;
   const ask = (): void =>
-    replica.barrier({
+    readIndex(replica, {
       reached: () => {
         const open = ports
           .filter(({ listen }) => listen !== 'none')

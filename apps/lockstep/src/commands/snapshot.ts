@@ -2,7 +2,7 @@ import { createWriteStream, renameSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
-import type { ImageSnapshot } from '@lockstep/model';
+import type { CheckpointSnapshot } from '@lockstep/model';
 import { printable } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
@@ -83,7 +83,7 @@ export function printSnapshot(path: string, json: boolean): void {
 }
 
 function describe({ format, revision, keys, sizeBytes }: Contents): string {
-  const counts = Object.entries(keys).map(([door, count]) => `${door} ${count}`);
+  const counts = Object.entries(keys).map(([protocol, count]) => `${protocol} ${count}`);
   const size = sizeBytes < 100_000 ? `${sizeBytes} bytes` : `${(sizeBytes / 1e6).toFixed(1)} MB`;
   return `snapshot of ${format} at revision ${revision}, ${size}; keys: ${counts.join(', ')}`;
 }
@@ -100,14 +100,14 @@ function readContents(path: string): Contents {
       return { format: 'etcd', revision, keys: { etcd: keys }, sizeBytes };
     }
     const state = loadState(readBackup(file.readWith(progress)));
-    const doors = EXTENSIONS.map(({ name, keyspaces }): [string, number] => [
+    const keys = EXTENSIONS.map(({ name, keyspaces }): [string, number] => [
       name,
       keyspaces.reduce((sum, keyspace) => sum + state.size(keyspace), 0),
     ]);
     return {
       format: 'lockstep',
       revision: state.revision,
-      keys: Object.fromEntries(doors),
+      keys: Object.fromEntries(keys),
       sizeBytes,
     };
   } finally {
@@ -116,7 +116,7 @@ function readContents(path: string): Contents {
   }
 }
 
-function loadState(records: ImageSnapshot): StateMachine {
+function loadState(records: CheckpointSnapshot): StateMachine {
   const state = createStateMachine({
     extensions: EXTENSIONS,
     image: { set: () => {} },

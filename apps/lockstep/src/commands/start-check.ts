@@ -3,19 +3,19 @@ import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 import { Instruments } from '@lockstep/admin';
-import { bind, listenPlaceOf } from '@lockstep/listener';
+import { bind, endpointOf } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { portOf } from '../adapters/port.ts';
 import { ADAPTERS, portsOf } from '../adapters/registry.ts';
 import { checkMemberData } from '../member/data.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
-import { isUnspecified } from '../member/formation.ts';
+import { isUnspecified } from '../member/initial-cluster.ts';
 import { checkOverriddenData } from '../member/overridden-data.ts';
 import { refuseZooMistakes } from '../member/zoo-mistakes.ts';
 import { optionSeeds } from '../settings/option-seeds.ts';
 import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
 import type { SettingsLog } from '../settings/secret-file.ts';
-import { openSecurity, placesOf, secureAddress } from '../settings/security.ts';
+import { listenAddressesOf, openSecurity, secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -27,7 +27,7 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
   optionSeeds(settings);
   const security = openSecurity(settings, log);
   for (const name of ['etcd', 'consul', 'metrics', 'admin'] as const) {
-    placesOf(settings, `listen-${name}`, security);
+    listenAddressesOf(settings, `listen-${name}`, security);
   }
   for (const name of ['zookeeper', 'redis'] as const) {
     secureAddress(settings, `listen-${name}-tls`, security);
@@ -56,7 +56,7 @@ function listenersOf(settings: Settings, zoo: ZooCfg | undefined): Listener[] {
     })),
   );
   const servesZooKeeper = own.some(({ flag }) => flag.startsWith('--listen-zookeeper'));
-  const http = (servesZooKeeper && zoo?.door.adminAddresses) || [];
+  const http = (servesZooKeeper && zoo?.server.adminAddresses) || [];
   return [...own, ...http.map((one) => ({ flag: '--zoo-cfg', address: formatAddress(one) }))];
 }
 
@@ -64,14 +64,14 @@ function listenersOf(settings: Settings, zoo: ZooCfg | undefined): Listener[] {
 async function checkAddresses(listeners: readonly Listener[]): Promise<void> {
   for (const [at, { flag, address }] of listeners.entries()) {
     const refusal = (why: string) => new LockstepError('INVALID_OPTION', flag, address, why);
-    const rival = listeners.slice(0, at).find((other) => collide(other.address, address));
-    if (rival !== undefined) throw refusal(`${rival.flag} listens at ${rival.address} too`);
-    const place = listenPlaceOf(address);
-    if (place instanceof Error) throw refusal(place.message);
-    if ('path' in place) {
-      if (!existsSync(dirname(place.path))) throw refusal('its directory does not exist');
-    } else if (!isUnspecified(address) && !(await isOwnHost(place.host))) {
-      throw refusal(`${place.host} is not an address of this machine`);
+    const earlier = listeners.slice(0, at).find((other) => collide(other.address, address));
+    if (earlier !== undefined) throw refusal(`${earlier.flag} listens at ${earlier.address} too`);
+    const endpoint = endpointOf(address);
+    if (endpoint instanceof Error) throw refusal(endpoint.message);
+    if ('path' in endpoint) {
+      if (!existsSync(dirname(endpoint.path))) throw refusal('its directory does not exist');
+    } else if (!isUnspecified(address) && !(await isOwnHost(endpoint.host))) {
+      throw refusal(`${endpoint.host} is not an address of this machine`);
     }
   }
 }
@@ -87,9 +87,9 @@ function collide(a: string, b: string): boolean {
 }
 
 function isOwnHost(host: string): Promise<boolean> {
-  const place = { address: formatAddress({ host, port: 0 }), flag: '' };
+  const endpoint = { address: formatAddress({ host, port: 0 }), flag: '' };
   return new Promise((resolve) => {
-    bind(createServer(), place, (_, listener) =>
+    bind(createServer(), endpoint, (_, listener) =>
       listener === undefined ? resolve(false) : listener.close(() => resolve(true)),
     );
   });

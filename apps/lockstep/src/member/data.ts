@@ -7,22 +7,22 @@ import { type FileError, type Incarnation, LockstepError } from '@lockstep/model
 import {
   DataDirectory,
   type DataIdentity,
-  type LevelImageDirectory,
+  type LevelCheckpointDirectory,
   lockDirectory,
   NodeFileSystem,
 } from '@lockstep/storage';
 import type { Settings } from '../settings/settings.ts';
 import {
-  type Formation,
-  formationFrom,
-  formationOf,
   hex64,
+  type InitialCluster,
+  initialClusterOf,
   isEnsemble,
+  parseInitialCluster,
   withOwnAddresses,
   withoutRoles,
-} from './formation.ts';
-import { formOrJoin, joinedFormation } from './joining.ts';
-import { MeasuredFileSystem, MeasuredImages } from './measured-files.ts';
+} from './initial-cluster.ts';
+import { bootstrapOrJoin, joinedCluster } from './joining.ts';
+import { MeasuredCheckpoints, MeasuredFileSystem } from './measured-files.ts';
 import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
@@ -35,10 +35,10 @@ class DataError extends Error {
 export interface MemberData {
   readonly path: string;
   readonly fileSystem: NodeFileSystem;
-  readonly images: LevelImageDirectory;
+  readonly checkpoints: LevelCheckpointDirectory;
   readonly directory: DataDirectory;
   /** The cluster's initial members as stored, regardless of the flags of this start. */
-  readonly formation: Formation;
+  readonly initial: InitialCluster;
   readonly incarnation: Incarnation;
   release(): Promise<void>;
 }
@@ -46,7 +46,7 @@ export interface MemberData {
 /**
  * Opens or creates a member's data directory, locks it against other processes, and stores the next
  * incarnation before anything else happens. Throws DATA_DIRECTORY_MISMATCH if the flags name
- * another member or cluster than the directory does. For a new directory, `formOrJoin` may throw.
+ * another member or cluster than the directory does. For a new one, `bootstrapOrJoin` may throw.
  */
 export async function openMemberData(
   settings: Settings,
@@ -56,7 +56,7 @@ export async function openMemberData(
 ): Promise<MemberData> {
   const path = settings['data-dir'];
   // Bad flags leave no directory behind.
-  if (!existsSync(path)) formationOf(settings);
+  if (!existsSync(path)) initialClusterOf(settings);
   // The error suggests `chown -R`, so only check a directory that Lockstep has used.
   if (existsSync(join(path, 'lock'))) checkAccess(path, ['lock', 'identity.json']);
   if (isRootAsGuest(path)) {
@@ -72,16 +72,16 @@ export async function openMemberData(
     returnToOwner(path);
   };
   try {
-    const { directory, formation } = await openOrCreate(fileSystem, path, settings, (fresh) =>
-      formOrJoin(fresh, say, peers),
+    const { directory, initial } = await openOrCreate(fileSystem, path, settings, (fresh) =>
+      bootstrapOrJoin(fresh, say, peers),
     );
-    const { identity, image } = directory;
-    checkAccess(path, [identity.log ?? 'wal', join('images', image ?? '')]);
+    const { identity } = directory;
+    checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
     refuseRejected(path, identity);
     retireFormerClusters(path, identity.cluster);
     const incarnation = await call<Incarnation>(path, (done) => directory.nextIncarnation(done));
-    const images = new MeasuredImages(join(path, 'images'), instruments);
-    return { path, fileSystem, images, directory, formation, incarnation, release: unlock };
+    const checkpoints = new MeasuredCheckpoints(join(path, 'images'), instruments);
+    return { path, fileSystem, checkpoints, directory, initial, incarnation, release: unlock };
   } catch (error) {
     await unlock();
     throw error;
@@ -103,11 +103,11 @@ export async function checkMemberData(settings: Settings): Promise<void> {
   }
   const found = await readDirectory(new NodeFileSystem(path));
   if (found instanceof DataDirectory) {
-    knownFormation(path, found.identity, settings);
+    storedCluster(path, found.identity, settings);
     checkAccess(path, [found.identity.log ?? 'wal', join('images', found.image ?? '')]);
     refuseRejected(path, found.identity);
     refuseRetired(path, found.identity.cluster);
-  } else if (found.code === 'ENOENT') formationOf(settings);
+  } else if (found.code === 'ENOENT') initialClusterOf(settings);
   else throw new DataError(`${path}: ${found.message}`);
 }
 
@@ -161,51 +161,51 @@ async function openOrCreate(
   fileSystem: NodeFileSystem,
   path: string,
   settings: Settings,
-  begin: (settings: Settings) => Promise<Formation>,
-): Promise<{ directory: DataDirectory; formation: Formation }> {
+  begin: (settings: Settings) => Promise<InitialCluster>,
+): Promise<{ directory: DataDirectory; initial: InitialCluster }> {
   const found = await readDirectory(fileSystem);
   if (found instanceof DataDirectory) {
-    const known = knownFormation(path, found.identity, settings);
-    return { directory: found, formation: withOwnAddresses(known, settings) };
+    const known = storedCluster(path, found.identity, settings);
+    return { directory: found, initial: withOwnAddresses(known, settings) };
   }
   if (found.code !== 'ENOENT') throw new DataError(`${path}: ${found.message}`);
-  const formation = await begin(settings);
-  const { ids } = formation;
+  const initial = await begin(settings);
+  const { ids } = initial;
   const identity = {
     uuid: randomUUID(),
-    name: formation.self.name,
-    member: formation.self.id,
-    cluster: hex64(formation.clusterId),
+    name: initial.self.name,
+    member: initial.self.id,
+    cluster: hex64(initial.clusterId),
     formation: {
-      members: formation.text,
-      token: formation.token,
+      members: initial.text,
+      token: initial.token,
       ...(ids === undefined ? {} : { ids }),
     },
   };
   const directory = await call<DataDirectory>(path, (done) =>
     DataDirectory.create(fileSystem, identity, done),
   );
-  return { directory, formation };
+  return { directory, initial };
 }
 
 /** The initial members of an existing directory, checked against --initial-cluster if given. */
-function knownFormation(path: string, identity: DataIdentity, settings: Settings): Formation {
-  const { name, member, cluster, formation } = identity;
+function storedCluster(path: string, identity: DataIdentity, settings: Settings): InitialCluster {
+  const { name, member, cluster, formation: stored } = identity;
   const own = `member ${member} (${name}) of cluster ${cluster}`;
   // Flags of a member that joined, or was recovered, do not list the initial members.
-  const joins = settings['initial-cluster-state'] === 'existing' || formation?.ids !== undefined;
+  const joins = settings['initial-cluster-state'] === 'existing' || stored?.ids !== undefined;
   // A zoo.cfg is edited as servers come and go, so it need not list the initial members either.
   const ensemble = isEnsemble(settings['initial-cluster']);
-  if (formation !== undefined && (joins || ensemble || settings['initial-cluster'] === '')) {
-    const { members, token, ids } = formation;
+  if (stored !== undefined && (joins || ensemble || settings['initial-cluster'] === '')) {
+    const { members, token, ids } = stored;
     if (settings.name === name) {
-      if (ids !== undefined) return joinedFormation(members, token, name, ids, cluster);
-      const { self, ...known } = formationFrom(members, token, name);
+      if (ids !== undefined) return joinedCluster(members, token, name, ids, cluster);
+      const { self, ...known } = parseInitialCluster(members, token, name);
       if (self !== undefined) return { ...known, self };
     }
     throw new LockstepError('DATA_DIRECTORY_MISMATCH', path, own, `a member '${settings.name}'`);
   }
-  const expected = ensemble ? withoutRoles(formationOf(settings)) : formationOf(settings);
+  const expected = ensemble ? withoutRoles(initialClusterOf(settings)) : initialClusterOf(settings);
   const [id, expectedCluster] = [expected.self.id, hex64(expected.clusterId)];
   if (member === id && cluster === expectedCluster) return expected;
   const other = `member ${id} (${expected.self.name}) of cluster ${expectedCluster}`;

@@ -3,7 +3,7 @@ import { ENSEMBLE_LEVEL, encodePeerAddressHint, type MemberRecord } from '@locks
 import type { Logger } from 'pino';
 import { type ListedMember, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import { type Formation, isEnsemble, isUnspecified } from './formation.ts';
+import { type InitialCluster, isEnsemble, isUnspecified } from './initial-cluster.ts';
 import type { Closable } from './shutdown.ts';
 
 const INTERVAL_MS = 250;
@@ -13,7 +13,7 @@ const INTERVAL_MS = 250;
  * each member records the addresses at which it reaches the others. It records its own only when it
  * is alone, because the others may know it by another name.
  */
-export function hintPeerAddresses(replica: Replica, { members }: Formation): Closable {
+export function hintPeerAddresses(replica: Replica, { members }: InitialCluster): Closable {
   let pending = 0;
   const done = (): void => {
     pending--;

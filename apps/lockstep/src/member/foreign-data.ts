@@ -53,17 +53,17 @@ export function checkForForeignData(
 ): void {
   const own = settings['data-dir'];
   if (cameWithData(own)) return;
-  const places = [ETCD, ZOOKEEPER, REDIS].map((server) => ({ server, directory: own }));
+  const candidates = [ETCD, ZOOKEEPER, REDIS].map((server) => ({ server, directory: own }));
   // A member that joins gets ZooKeeper's data from the cluster.
   if (own === zoo?.options['data-dir'] && settings['initial-cluster-state'] === 'new') {
-    places.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
+    candidates.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
   }
   if (own === OPTIONS.find(({ name }) => name === 'data-dir')?.default) {
     // etcd's default data directories.
-    places.push({ server: ETCD, directory: `${settings.name}.etcd` });
-    places.push({ server: ETCD, directory: 'default.etcd' });
+    candidates.push({ server: ETCD, directory: `${settings.name}.etcd` });
+    candidates.push({ server: ETCD, directory: 'default.etcd' });
   }
-  for (const { server, directory } of places) {
+  for (const { server, directory } of candidates) {
     const entry = entriesOf(directory).find((name) => server.entry.test(name));
     if (entry === undefined) continue;
     const path = join(directory, entry);

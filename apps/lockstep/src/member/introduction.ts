@@ -61,7 +61,7 @@ export function describeCluster(
 }
 
 /** Reveals just enough for a caller to learn that it was removed or is not yet added. */
-export function describeToStranger(
+export function describeToNonMember(
   description: ClusterDescription | null,
   refusal: string,
 ): ClusterDescription | null {

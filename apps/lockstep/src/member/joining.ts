@@ -3,15 +3,15 @@ import { LockstepError, type MemberId } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import {
-  type Formation,
-  type FoundingMember,
-  formationFrom,
-  formationOf,
   hex64,
+  type InitialCluster,
+  type InitialMember,
+  initialClusterOf,
   isEnsemble,
+  parseInitialCluster,
   withOwnAddresses,
   withoutRoles,
-} from './formation.ts';
+} from './initial-cluster.ts';
 import { askPeers, type ClusterDescription, type DescribedMember } from './introduction.ts';
 
 /** A joining member asks this many times, once a second, before it gives up. */
@@ -20,35 +20,35 @@ const ASKS_MAX = 30;
 /**
  * Decides whether a new data directory bootstraps a cluster or joins one. It bootstraps only if no
  * reachable peer contradicts that. Throws INVALID_OPTION and the errors of `joiningFrom` and
- * `formingRefusal`.
+ * `bootstrapRefusal`.
  */
-export async function formOrJoin(
+export async function bootstrapOrJoin(
   settings: Settings,
   say: (text: string) => void,
   credentials?: Credentials,
-): Promise<Formation> {
-  const formation = formationOf(settings);
-  const { members, self } = formation;
+): Promise<InitialCluster> {
+  const initial = initialClusterOf(settings);
+  const { members, self } = initial;
   const others = members.filter(({ id }) => id !== self.id).map((member) => member.dialAddress);
-  if (isEnsemble(formation.text)) {
-    return enterEnsemble(settings, formation, say, () => askPeers(others, credentials));
+  if (isEnsemble(initial.text)) {
+    return enterEnsemble(settings, initial, say, () => askPeers(others, credentials));
   }
   if (settings['initial-cluster-state'] === 'new') {
-    const refusal = formingRefusal(formation, await askPeers(others, credentials));
+    const refusal = bootstrapRefusal(initial, await askPeers(others, credentials));
     if (refusal !== undefined) throw refusal;
-    return formation;
+    return initial;
   }
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     const [description] = newestFirst(await askPeers(others, credentials));
     if (description?.refusal !== undefined) say(refusedText(self, description.refusal));
-    if (description !== undefined) return joiningFrom(settings, formation, description);
+    if (description !== undefined) return joiningFrom(settings, initial, description);
     if (asked === 0) say(`${self.name} is joining a cluster: waiting for ${others.join(' or ')}`);
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
   throw new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
 }
 
-const refusedText = ({ name }: FoundingMember, refusal: string): string =>
+const refusedText = ({ name }: InitialMember, refusal: string): string =>
   `The cluster does not take ${name} for a member. Once it is added, ${refusal}.`;
 
 /**
@@ -57,22 +57,22 @@ const refusedText = ({ name }: FoundingMember, refusal: string): string =>
  */
 async function enterEnsemble(
   settings: Settings,
-  formation: Formation,
+  initial: InitialCluster,
   say: (text: string) => void,
   ask: () => Promise<ClusterDescription[]>,
-): Promise<Formation> {
+): Promise<InitialCluster> {
   let exists = settings['initial-cluster-state'] === 'existing';
   for (let asked = 0; ; asked++) {
     const descriptions = newestFirst(await ask());
     const [newest] = descriptions;
-    if (newest === undefined && !exists) return formation;
+    if (newest === undefined && !exists) return initial;
     exists = true;
-    const entered = newest && placeInEnsemble(settings, formation, newest, descriptions);
+    const entered = newest && entryIntoEnsemble(settings, initial, newest, descriptions);
     if (entered !== undefined) return entered;
     if (asked % ASKS_MAX === 0) {
-      if (newest?.refusal !== undefined) say(refusedText(formation.self, newest.refusal));
+      if (newest?.refusal !== undefined) say(refusedText(initial.self, newest.refusal));
       const cluster = newest?.members.map(({ name }) => name).join(', ') || othersOf(settings);
-      const { name } = formation.self;
+      const { name } = initial.self;
       const waits = `${name} waits until reconfig adds it to ${cluster}`;
       say(`${waits}. Initial members must all list the same server ids and roles.`);
     }
@@ -81,27 +81,27 @@ async function enterEnsemble(
 }
 
 /** Undefined until this member has been added to the cluster. */
-export function placeInEnsemble(
+export function entryIntoEnsemble(
   settings: Settings,
-  formation: Formation,
+  initial: InitialCluster,
   newest: ClusterDescription,
   descriptions: readonly ClusterDescription[] = [newest],
-): Formation | undefined {
-  const place = placeOf(formation.self, newest);
-  if (place === undefined) return undefined;
+): InitialCluster | undefined {
+  const record = recordOf(initial.self, newest);
+  if (record === undefined) return undefined;
   const isBound = ({ cluster, members }: ClusterDescription): boolean =>
     cluster === newest.cluster &&
-    members.some(({ id, dataDirectory }) => id === place.id && dataDirectory !== '');
+    members.some(({ id, dataDirectory }) => id === record.id && dataDirectory !== '');
   if (descriptions.some(isBound)) throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
-  const initial = [formation, withoutRoles(formation)].find(
-    ({ clusterId, self }) => hex64(clusterId) === newest.cluster && self.id === place.id,
+  const own = [initial, withoutRoles(initial)].find(
+    ({ clusterId, self }) => hex64(clusterId) === newest.cluster && self.id === record.id,
   );
-  return initial ?? withOwnAddresses(joiningFrom(settings, formation, newest), settings);
+  return own ?? withOwnAddresses(joiningFrom(settings, initial, newest), settings);
 }
 
 /** `reconfig` adds a member under its name, and `member add` by its address only. */
-function placeOf(
-  self: FoundingMember,
+function recordOf(
+  self: InitialMember,
   { members }: ClusterDescription,
 ): DescribedMember | undefined {
   const named =
@@ -119,8 +119,8 @@ function newestFirst(descriptions: readonly ClusterDescription[]): ClusterDescri
 }
 
 /** Refuses a bootstrap if a peer's description shows that the cluster already exists. */
-export function formingRefusal(
-  { clusterId, self, members }: Formation,
+export function bootstrapRefusal(
+  { clusterId, self, members }: InitialCluster,
   descriptions: readonly ClusterDescription[],
 ): LockstepError | undefined {
   const cluster = hex64(clusterId);
@@ -129,7 +129,7 @@ export function formingRefusal(
       const others = members.filter(({ id }) => id !== self.id).map(({ name }) => name);
       return new LockstepError('CLUSTER_EXISTS', others.join(' or '), description.cluster);
     }
-    const verdict = standingRefusal(description, self.id, '');
+    const verdict = membershipRefusal(description, self.id, '');
     if (verdict !== undefined) return verdict;
   }
   return undefined;
@@ -139,7 +139,7 @@ export function formingRefusal(
  * Refuses a member that, according to a peer, was removed or is bound to another data directory.
  * The latter means that its original directory was lost.
  */
-export function standingRefusal(
+export function membershipRefusal(
   { members, removed }: ClusterDescription,
   member: MemberId,
   dataDirectory: string,
@@ -154,39 +154,39 @@ export function standingRefusal(
 /** Joins as the member that `member add` created, found by its peer address. */
 export function joiningFrom(
   settings: Settings,
-  { self, members: listed }: Formation,
+  { self, members: listed }: InitialCluster,
   description: ClusterDescription,
-): Formation {
+): InitialCluster {
   const { cluster, token, members } = description;
-  const place = placeOf(self, description);
-  if (place === undefined) {
+  const record = recordOf(self, description);
+  if (record === undefined) {
     const [name, address] = [self.name, self.dialAddress];
     throw new LockstepError('NOT_ADDED', othersOf(settings), address, name, address);
   }
-  if (place.dataDirectory !== '') throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
+  if (record.dataDirectory !== '') throw new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
   const listedAt = (name: string): string =>
     listed.find((member) => member.name === name)?.dialAddress ?? '';
   // Skip other members that have not started yet: they have no name.
   const named = members
-    .map(({ id, name, peerAddress }) => ({ id, peerAddress, name: id === place.id ? '' : name }))
-    .map((member) => (member.id === place.id ? { ...member, name: self.name } : member))
+    .map(({ id, name, peerAddress }) => ({ id, peerAddress, name: id === record.id ? '' : name }))
+    .map((member) => (member.id === record.id ? { ...member, name: self.name } : member))
     .map((member) => ({ ...member, peerAddress: member.peerAddress || listedAt(member.name) }))
     .filter(({ name, peerAddress }) => name !== '' && peerAddress !== '')
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const text = named.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(',');
   const ids = named.map(({ id }) => id);
-  return joinedFormation(text, token, self.name, ids, cluster);
+  return joinedCluster(text, token, self.name, ids, cluster);
 }
 
-/** Rebuilds the `Formation` of a joined member from what its data directory stores. */
-export function joinedFormation(
+/** Rebuilds the `InitialCluster` of a joined member from what its data directory stores. */
+export function joinedCluster(
   text: string,
   token: string,
   name: string,
   ids: readonly MemberId[],
   cluster: string,
-): Formation {
-  const { self, ...known } = formationFrom(text, token, name, ids);
+): InitialCluster {
+  const { self, ...known } = parseInitialCluster(text, token, name, ids);
   if (self === undefined) {
     throw new LockstepError('INVALID_OPTION', '--name', `'${name}'`, `another member has it`);
   }

@@ -1,5 +1,5 @@
 import type { MemberId, PeerAddress } from '@lockstep/model';
-import type { Formation } from './formation.ts';
+import type { InitialCluster } from './initial-cluster.ts';
 
 interface Addressed {
   readonly id: MemberId;
@@ -8,12 +8,12 @@ interface Addressed {
 
 /** The members' peer addresses, which the peer port compares with the hosts in certificates. */
 export class KnownAddresses {
-  readonly #formation: Formation;
+  readonly #initial: InitialCluster;
   /** Addresses that peers report, for members that joined or moved while this one was away. */
   readonly #heard = new Map<MemberId, string>();
 
-  constructor(formation: Formation) {
-    this.#formation = formation;
+  constructor(initial: InitialCluster) {
+    this.#initial = initial;
   }
 
   readonly heard = (members: readonly Addressed[]): void => {
@@ -27,7 +27,7 @@ export class KnownAddresses {
     for (const { id, peerAddress } of records) {
       if (this.#heard.get(id) === peerAddress) this.#heard.delete(id);
     }
-    const listed = this.#formation.members.filter(
+    const listed = this.#initial.members.filter(
       ({ id, peerAddress }) => peerAddress === '' || !records.some((record) => record.id === id),
     );
     return [

@@ -1,6 +1,6 @@
 import type { Instruments } from '@lockstep/admin';
-import type { Done, FileError, FileHandle, ImageStore } from '@lockstep/model';
-import { LevelImageDirectory, NodeFileSystem } from '@lockstep/storage';
+import type { CheckpointStore, Done, FileError, FileHandle } from '@lockstep/model';
+import { LevelCheckpointDirectory, NodeFileSystem } from '@lockstep/storage';
 
 const since = (ms: number): number => (performance.now() - ms) / 1000;
 
@@ -28,7 +28,7 @@ export class MeasuredFileSystem extends NodeFileSystem {
 }
 
 /** Measures how long checkpoint batches take to write. */
-export class MeasuredImages extends LevelImageDirectory {
+export class MeasuredCheckpoints extends LevelCheckpointDirectory {
   readonly #instruments: Instruments;
 
   constructor(root: string, instruments: Instruments) {
@@ -39,7 +39,7 @@ export class MeasuredImages extends LevelImageDirectory {
   override open(
     name: string,
     create: boolean,
-    done: (error: FileError | undefined, store: ImageStore) => void,
+    done: (error: FileError | undefined, store: CheckpointStore) => void,
   ): void {
     super.open(name, create, (error, store) => {
       if (error === undefined) this.#measure(store);
@@ -47,7 +47,7 @@ export class MeasuredImages extends LevelImageDirectory {
     });
   }
 
-  #measure(store: ImageStore): void {
+  #measure(store: CheckpointStore): void {
     const write = store.write.bind(store);
     store.write = (changes, sync, done) => {
       const begun = performance.now();

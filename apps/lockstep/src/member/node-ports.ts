@@ -10,7 +10,7 @@ let isRunning = false;
  * sent before the event loop polls sockets again. Anything that callback posts waits for the next
  * iteration, so sliced work cannot starve I/O.
  */
-export const doorScheduler: Scheduler = {
+export const adapterScheduler: Scheduler = {
   post: (callback) => {
     if (isRunning) setImmediate(callback);
     else if (soon.push(callback) === 1) process.nextTick(runSoon);

@@ -5,7 +5,7 @@ export interface Closable {
   close(done: () => void): void;
 }
 
-export interface Door extends Closable {
+export interface Server extends Closable {
   /** Accepts nothing new and answers requests in flight. A blocked client can delay `done`. */
   drain?(done: () => void): void;
   /** Called first in a shutdown, so that readiness probes fail while requests are still served. */
@@ -13,7 +13,7 @@ export interface Door extends Closable {
 }
 
 export interface Stoppable {
-  readonly doors: readonly Door[];
+  readonly servers: readonly Server[];
   /** Background work, stopped before the replica. */
   readonly duties: readonly Closable[];
   readonly replica: Closable & { handOver(done: () => void): void };
@@ -50,19 +50,19 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
   onStop(stop);
 }
 
-async function shutDown({ doors, duties, replica, release }: Stoppable): Promise<void> {
-  for (const door of doors) door.markStopping?.();
+async function shutDown({ servers, duties, replica, release }: Stoppable): Promise<void> {
+  for (const server of servers) server.markStopping?.();
   await new Promise<void>((done) => replica.handOver(done));
   const late = new Promise<void>((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
-  await Promise.race([Promise.all(doors.map(drain)), late]);
-  for (const part of [...doors, ...duties, replica]) {
+  await Promise.race([Promise.all(servers.map(drain)), late]);
+  for (const part of [...servers, ...duties, replica]) {
     await new Promise<void>((done) => part.close(done));
   }
   await release();
 }
 
-const drain = (door: Door): Promise<void> =>
+const drain = (server: Server): Promise<void> =>
   new Promise((done) => {
-    if (door.drain === undefined) done();
-    else door.drain(done);
+    if (server.drain === undefined) done();
+    else server.drain(done);
   });

@@ -36,10 +36,10 @@ export function followTokenFile(flag: string, path: string, log: SettingsLog): S
   return followSecrets(flag, path, read, log);
 }
 
-function checked(place: string, token: string): string {
+function checked(origin: string, token: string): string {
   if (/^[ -~]+$/.test(token) && token.length >= LENGTH_MIN) return token;
   const why =
     `it must be one line of at least ${LENGTH_MIN} ASCII characters; ` +
     'create one with: openssl rand -hex 32';
-  throw new LockstepError('INVALID_OPTION', place, 'the token', why);
+  throw new LockstepError('INVALID_OPTION', origin, 'the token', why);
 }

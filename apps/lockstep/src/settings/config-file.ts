@@ -20,7 +20,7 @@ export interface ConfigFile {
   /** Each value as it was typed: `007123` is not the number 7123. */
   readonly values: Readonly<Record<string, string>>;
   /** `file:line: key`, for errors. */
-  readonly places: Readonly<Record<string, string>>;
+  readonly origins: Readonly<Record<string, string>>;
   readonly warnings: readonly string[];
 }
 
@@ -63,34 +63,34 @@ export function readConfigFile(path: string): ConfigFile {
     throw refusal(`line ${line}${key ? ` (${key})` : ''} is not valid YAML: ${cause}; ${hint}`);
   }
   const values: Record<string, string> = {};
-  const places: Record<string, string> = {};
+  const origins: Record<string, string> = {};
   const warnings: string[] = [];
   const { contents } = document;
-  if (contents === null || isNull(contents)) return { values, places, warnings };
+  if (contents === null || isNull(contents)) return { values, origins, warnings };
   if (!isMap(contents)) throw refusal("accepts a YAML mapping: lines of the form 'key: value'");
 
   const read = ({ key, value }: Pair, nameOf = (name: string) => name): void => {
     const { line } = lines.linePos((key as Node | null)?.range?.[0] ?? 0);
     const name = nameOf(isScalar(key) ? String(key.value).trim() : '');
-    const place = `${path}:${line}: ${name}`;
+    const origin = `${path}:${line}: ${name}`;
     const flagOf = SECTIONS.get(name);
-    const node = resolve(value, document, place);
+    const node = resolve(value, document, origin);
     if (flagOf !== undefined && isMap(node)) {
       for (const pair of node.items) read(pair, flagOf);
       return;
     }
-    if (isPassword(name)) warnings.push(...checkPassword(node, place));
+    if (isPassword(name)) warnings.push(...checkPassword(node, origin));
     // A key without a value is left at its default, as in etcd's sample file.
     if (node === null || isNull(node)) return;
-    const items = isSeq(node) ? node.items.map((one) => resolve(one, document, place)) : [node];
+    const items = isSeq(node) ? node.items.map((one) => resolve(one, document, origin)) : [node];
     if (!items.every(isScalar)) {
-      throw refusalOfValue(place, 'accepts one line of text or a list; check the indentation');
+      throw refusalOfValue(origin, 'accepts one line of text or a list; check the indentation');
     }
     values[name] = items.map(asTyped).join(',');
-    places[name] = place;
+    origins[name] = origin;
   };
   for (const pair of contents.items) read(pair);
-  return { values: withBaseDirectory(values, path), places, warnings };
+  return { values: withBaseDirectory(values, path), origins, warnings };
 }
 
 /** With `base-dir`, relative paths start there instead of at the working directory. */
@@ -114,27 +114,27 @@ const SYNTAX_HINTS: Readonly<Record<string, string>> = {
   MULTIPLE_DOCS: "remove the second '---'",
 };
 
-const refusalOfValue = (place: string, why: string): LockstepError =>
-  new LockstepError('INVALID_OPTION', place, 'the value', why);
+const refusalOfValue = (origin: string, why: string): LockstepError =>
+  new LockstepError('INVALID_OPTION', origin, 'the value', why);
 
 const isNull = (node: unknown): boolean => isScalar(node) && node.value === null;
 const asTyped = (scalar: Scalar): string => scalar.source ?? String(scalar.value);
 
 /** Follows an alias. Text that begins with `!` or `*` would otherwise be lost. */
-function resolve(value: unknown, document: Document, place: string): Node | null {
+function resolve(value: unknown, document: Document, origin: string): Node | null {
   const node = isAlias(value) ? value.resolve(document) : (value as Node | null);
   if (node === undefined || (node?.tag !== undefined && !CORE_TAG.test(node.tag))) {
-    throw refusalOfValue(place, QUOTE);
+    throw refusalOfValue(origin, QUOTE);
   }
   return node;
 }
 
 /** Refuses a password that YAML would drop or change. Returns warnings. */
-function checkPassword(node: Node | null, place: string): string[] {
+function checkPassword(node: Node | null, origin: string): string[] {
   if (node === null || isNull(node)) {
-    throw refusalOfValue(place, `the key has no value; ${QUOTE}, or write '' for no password`);
+    throw refusalOfValue(origin, `the key has no value; ${QUOTE}, or write '' for no password`);
   }
-  if (!isScalar(node) || node.anchor !== undefined) throw refusalOfValue(place, QUOTE);
+  if (!isScalar(node) || node.anchor !== undefined) throw refusalOfValue(origin, QUOTE);
   if (node.type !== 'PLAIN' || node.comment === undefined) return [];
-  return [`${place}: the text from ' #' on is a comment. Quote the password if it contains '#'.`];
+  return [`${origin}: the text from ' #' on is a comment. Quote the password if it contains '#'.`];
 }

@@ -105,7 +105,7 @@ const BY_NAME = new Map(ETCD_FLAGS.map((flag) => [flag.name, flag]));
 export function ownName(
   name: string,
   text: string,
-  place: string,
+  origin: string,
   say: (text: string) => void,
 ): string | undefined {
   const settled = name.startsWith(EARLY) ? name.slice(EARLY.length) : name;
@@ -114,7 +114,7 @@ export function ownName(
   if ('means' in flag) return flag.means;
   // An empty or disabled setting needs no warning.
   if (text === '' || parseSwitch(text) === false) return undefined;
-  if ('instead' in flag) throw new LockstepError('INVALID_OPTION', place, text, flag.instead);
-  say(`${place} has no effect: ${flag.because}`);
+  if ('instead' in flag) throw new LockstepError('INVALID_OPTION', origin, text, flag.instead);
+  say(`${origin} has no effect: ${flag.because}`);
   return undefined;
 }

@@ -20,16 +20,16 @@ const PROPERTY = /\$\{\{.*?(?:\}\}|$)|\$\{([^}]*)\}/gs;
 
 /** Passwords by user. Throws INVALID_OPTION. Neither errors nor warnings show a password. */
 export function readJaasUsers(
-  place: string,
+  origin: string,
   path: string,
   rules: JaasRules,
   warn: (text: string) => void,
 ): ReadonlyMap<string, string> {
   const { section = 'Server', superPassword } = rules;
-  const refusal = (why: string) => new LockstepError('INVALID_OPTION', place, `'${path}'`, why);
+  const refusal = (why: string) => new LockstepError('INVALID_OPTION', origin, `'${path}'`, why);
   const warnAt = (line: number, text: string) => warn(`${path}:${line}: ${text}, as in ZooKeeper.`);
   try {
-    const modules = parseJaas(readTextFile(place, path), warnAt).get(section) ?? [];
+    const modules = parseJaas(readTextFile(origin, path), warnAt).get(section) ?? [];
     if (modules.length === 0) {
       throw refusal(
         `it has no section named exactly ${section} with a login module; ` +

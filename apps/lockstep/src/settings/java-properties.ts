@@ -46,7 +46,7 @@ export class JavaProperties {
   }
 
   /** `file:line: key`, for errors and warnings. */
-  placeOf(key: string): string {
+  originOf(key: string): string {
     const line = this.#properties.get(key)?.line;
     return `${this.path}${line === undefined ? '' : `:${line}`}: ${key}`;
   }
@@ -55,7 +55,7 @@ export class JavaProperties {
   refusal(key: string, why: string): LockstepError {
     const text = this.text(key) ?? '';
     const hint = INLINE_COMMENT.test(text) ? `; ${NO_INLINE_COMMENTS}` : '';
-    return new LockstepError('INVALID_OPTION', this.placeOf(key), `'${text}'`, why + hint);
+    return new LockstepError('INVALID_OPTION', this.originOf(key), `'${text}'`, why + hint);
   }
 
   text(key: string): string | undefined {
@@ -142,15 +142,15 @@ export class JavaProperties {
     return [...this.#properties]
       .filter(([key]) => this.#asked.has(key))
       .flatMap(([key, { value }]) => {
-        const place = this.placeOf(key);
+        const origin = this.originOf(key);
         if (this.#misread.has(key))
-          return [`${place}: ${this.#misread.get(key)}, as in ZooKeeper.`];
-        if (value === '') return [`${place} has no value.`];
+          return [`${origin}: ${this.#misread.get(key)}, as in ZooKeeper.`];
+        if (value === '') return [`${origin} has no value.`];
         if (/^["'“].*["'”]$/.test(value))
-          return [`${place}: the quotes are part of the value, as in ZooKeeper.`];
+          return [`${origin}: the quotes are part of the value, as in ZooKeeper.`];
         if (!INLINE_COMMENT.test(value)) return [];
         return [
-          `${place}: the comment is part of the value, as in ZooKeeper; ${NO_INLINE_COMMENTS}.`,
+          `${origin}: the comment is part of the value, as in ZooKeeper; ${NO_INLINE_COMMENTS}.`,
         ];
       });
   }

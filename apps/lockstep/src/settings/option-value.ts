@@ -91,10 +91,10 @@ export function accepted(type: Value): string {
  * Returns the canonical spelling of a value: `yes` becomes `true`, and `2GiB` a number. Throws
  * INVALID_OPTION with the source, the value and the accepted range.
  */
-export function checkValue(place: string, type: Value, text: string): string {
+export function checkValue(origin: string, type: Value, text: string): string {
   const value = canonical(type, text);
   if (value !== undefined && isAccepted(type, value)) return value;
-  throw new LockstepError('INVALID_OPTION', place, `'${text}'`, accepted(type));
+  throw new LockstepError('INVALID_OPTION', origin, `'${text}'`, accepted(type));
 }
 
 function canonical(type: Value, typed: string): string | undefined {
@@ -225,11 +225,11 @@ export function parseCluster(text: string): ReadonlyMap<string, ListedMember> | 
   for (const pair of text.split(',')) {
     const at = pair.indexOf('=');
     const name = pair.slice(0, at).trim();
-    const [place = '', role] = pair
+    const [hostAndPort = '', role] = pair
       .slice(at + 1)
       .trim()
       .split(/:(participant|observer)$/);
-    const address = parseAddress(place);
+    const address = parseAddress(hostAndPort);
     if (at <= 0 || address === undefined || members.has(name)) return undefined;
     const hasRole = role === 'participant' || role === 'observer';
     members.set(name, hasRole ? { ...address, role } : address);

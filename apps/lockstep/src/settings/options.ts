@@ -253,17 +253,17 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'Host names that the etcd and Consul ports accept over plain HTTP. * allows all.',
   },
-  ...ADVERTISED.map((door) => ({
-    name: `advertise-${door}` as const,
+  ...ADVERTISED.map((protocol) => ({
+    name: `advertise-${protocol}` as const,
     type: {
       kind: 'address',
       optional: true,
-      several: door !== 'peer',
-      sockets: door === 'etcd',
+      several: protocol !== 'peer',
+      sockets: protocol === 'etcd',
     } as const,
     default: '',
     scope: 'member' as const,
-    doc: `Address to publish for the ${door} port. Defaults to --listen-${door}.`,
+    doc: `Address to publish for the ${protocol} port. Defaults to --listen-${protocol}.`,
   })),
   {
     name: 'heartbeat-interval',

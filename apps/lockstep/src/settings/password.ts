@@ -17,19 +17,19 @@ export function followPasswordFile(path: string, log: SettingsLog): Secrets {
 }
 
 /** Why a password is probably not the one that was meant. The warning never shows it. */
-export function passwordWarning(place: string, password: string): string | undefined {
-  if (password === '') return `${place} is empty, so Redis clients need no password.`;
+export function passwordWarning(origin: string, password: string): string | undefined {
+  if (password === '') return `${origin} is empty, so Redis clients need no password.`;
   if (/^\$(\{\w+([:?-].*)?\}|\(\w+\)|[A-Z_][A-Z0-9_]*)$/.test(password)) {
     return (
-      `${place} looks like a variable, but is used as typed. ` +
+      `${origin} looks like a variable, but is used as typed. ` +
       'Set LOCKSTEP_REDIS_PASSWORD or use --redis-password-file instead.'
     );
   }
   if (password !== password.trim()) {
-    return `${place} begins or ends with white space, which is part of the password.`;
+    return `${origin} begins or ends with white space, which is part of the password.`;
   }
   if (/^(["'“‘„]).*["'”’“]$/.test(password)) {
-    return `${place} is enclosed in quotation marks, which are part of the password.`;
+    return `${origin} is enclosed in quotation marks, which are part of the password.`;
   }
   return undefined;
 }

@@ -26,9 +26,9 @@ function isPipe(path: string): boolean {
 }
 
 /** The secrets of a file, one to a line. Throws INVALID_OPTION, and never shows a line. */
-export function readSecretLines(place: string, path: string): string[] {
-  const refusal = (why: string) => new LockstepError('INVALID_OPTION', place, `'${path}'`, why);
-  const text = piped.get(path) ?? readTextFile(place, path);
+export function readSecretLines(origin: string, path: string): string[] {
+  const refusal = (why: string) => new LockstepError('INVALID_OPTION', origin, `'${path}'`, why);
+  const text = piped.get(path) ?? readTextFile(origin, path);
   if (isPipe(path)) piped.set(path, text);
   const lines = text.split('\n');
   const secrets = lines.filter((line) => line.trim() !== '');

@@ -193,7 +193,7 @@ function open(
 }
 
 /** An address to listen on. It uses TLS if it has credentials. */
-export interface Place {
+export interface ListenAddress {
   readonly address: string;
   readonly credentials?: Credentials | undefined;
 }
@@ -212,11 +212,11 @@ export function speaksTls(settings: Settings, listener: HttpListener, address: s
 }
 
 /** Where a listener listens; empty when it is closed. Throws INVALID_OPTION. */
-export function placesOf(
+export function listenAddressesOf(
   settings: Settings,
   listener: HttpListener,
   security: Security,
-): readonly Place[] {
+): readonly ListenAddress[] {
   return addressesOf(settings[listener]).map((given) => ({
     address: isSocket(given) ? given : formatAddress(parseAddress(given)!),
     credentials: speaksTls(settings, listener, given)

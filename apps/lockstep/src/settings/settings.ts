@@ -12,12 +12,12 @@ export type Settings = Readonly<Record<OptionName, string>>;
 type Source = Readonly<Record<string, string | undefined>>;
 
 /** The settings of one source by Lockstep's names, each with its text and where it was given. */
-type Given = ReadonlyMap<string, readonly [text: string, place: string]>;
+type Given = ReadonlyMap<string, readonly [text: string, origin: string]>;
 
 /**
  * A flag takes precedence over a variable, a variable over the file, and the file over the default.
  * etcd's names work in each, and `ETCD_*` variables rank below `LOCKSTEP_*`. `say` receives
- * warnings. `places` gives the line of each key in `file`. `origins` receives the source of each
+ * warnings. `lines` gives the line of each key in `file`. `origins` receives the source of each
  * setting that is not a default. Throws INVALID_OPTION.
  */
 export function resolveSettings(
@@ -25,7 +25,7 @@ export function resolveSettings(
   environment: Source,
   file: Readonly<Record<string, string>>,
   say: (text: string) => void = () => {},
-  places: Source = {},
+  lines: Source = {},
   origins: Map<string, string> = new Map(),
 ): Settings {
   const options: readonly Option[] = OPTIONS;
@@ -42,25 +42,25 @@ export function resolveSettings(
     ),
     given(
       Object.keys(file),
-      (name) => [file[name], places[name] ?? `configuration file: ${name}`],
+      (name) => [file[name], lines[name] ?? `configuration file: ${name}`],
       say,
     ),
   ];
-  for (const [name, [, place]] of sources.at(-1)!) {
+  for (const [name, [, origin]] of sources.at(-1)!) {
     if (names.includes(name)) continue;
     const meant = suggestion(name, inEtcd);
     const hint = meant === undefined ? 'see `lockstep serve --help`' : `did you mean ${meant}?`;
-    throw new LockstepError('INVALID_OPTION', place, 'the key', `no such option; ${hint}`);
+    throw new LockstepError('INVALID_OPTION', origin, 'the key', `no such option; ${hint}`);
   }
   const settings: Record<string, string> = {};
   for (const option of options) {
     const source = sources.find((one) => one.has(option.name));
-    const [text, place] = source?.get(option.name) ?? [option.default, option.name];
-    const value = checkValue(place, option.type, text);
+    const [text, origin] = source?.get(option.name) ?? [option.default, option.name];
+    const value = checkValue(origin, option.type, text);
     settings[option.name] = value;
-    if (source !== undefined) origins.set(option.name, place);
+    if (source !== undefined) origins.set(option.name, origin);
     if (option.type.kind === 'path' && /^~\//.test(value)) {
-      say(`${place}: using the existing directory ./${value}, not the home directory.`);
+      say(`${origin}: using the existing directory ./${value}, not the home directory.`);
     }
   }
   [settings['redis-password'], settings['redis-password-file']] = redisPassword(
@@ -82,21 +82,21 @@ function redisPassword(
   origins.delete('redis-password-file');
   for (const source of sources) {
     const typed = source.get('redis-password');
-    const [path = '', filePlace = ''] = source.get('redis-password-file') ?? [];
+    const [path = '', fileOrigin = ''] = source.get('redis-password-file') ?? [];
     if (typed === undefined && path === '') continue;
     if (typed?.[0] && path !== '') {
       const why = `${typed[1]} is set too; give only one of them`;
-      throw new LockstepError('INVALID_OPTION', filePlace, `'${path}'`, why);
+      throw new LockstepError('INVALID_OPTION', fileOrigin, `'${path}'`, why);
     }
     if (path !== '') {
-      origins.set('redis-password', filePlace).set('redis-password-file', filePlace);
-      const file = checkValue(filePlace, { kind: 'file' }, path);
-      return [readSecretLines(filePlace, file)[0]!, file];
+      origins.set('redis-password', fileOrigin).set('redis-password-file', fileOrigin);
+      const file = checkValue(fileOrigin, { kind: 'file' }, path);
+      return [readSecretLines(fileOrigin, file)[0]!, file];
     }
-    const [password, place] = typed!;
-    const warning = passwordWarning(place, password);
+    const [password, origin] = typed!;
+    const warning = passwordWarning(origin, password);
     if (warning !== undefined) say(warning);
-    origins.set('redis-password', place);
+    origins.set('redis-password', origin);
     return [password, ''];
   }
   return ['', ''];
@@ -104,16 +104,16 @@ function redisPassword(
 
 function given(
   names: readonly string[],
-  look: (name: string) => readonly [text: string | undefined, place: string],
+  look: (name: string) => readonly [text: string | undefined, origin: string],
   say: (text: string) => void,
 ): Given {
   const found = new Map<string, readonly [string, string]>();
   for (const name of names) {
-    const [text, place] = look(name);
+    const [text, origin] = look(name);
     if (text === undefined) continue;
-    const own = ownName(name, text, place, say);
+    const own = ownName(name, text, origin, say);
     // When both names are given, ours takes precedence.
-    if (own !== undefined && (own === name || !found.has(own))) found.set(own, [text, place]);
+    if (own !== undefined && (own === name || !found.has(own))) found.set(own, [text, origin]);
   }
   return found;
 }

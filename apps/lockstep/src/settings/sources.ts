@@ -43,7 +43,7 @@ export function readServeSettings(
     environment,
     { ...zoo?.options, ...file?.values },
     (text) => warnings.push(text),
-    { ...zoo?.places, ...file?.places },
+    { ...zoo?.origins, ...file?.origins },
     origins,
   );
   const fileDataDirectories = [file?.values['data-dir'], zoo?.options['data-dir']].flatMap((one) =>

@@ -46,7 +46,7 @@ export function readAuthentication(file: JavaProperties, hasJaasFlag: boolean): 
     // Read here so that a restore also refuses a bad file. A member logs the warnings later.
     saslUsers:
       named && !hasJaasFlag
-        ? readJaasUsers(file.placeOf(JAAS_KEY), named, jaasRules, () => {})
+        ? readJaasUsers(file.originOf(JAAS_KEY), named, jaasRules, () => {})
         : undefined,
     saslSuperUser: file.text('superUser'),
     saslSuperUsers: file.keys().flatMap((key) => (/^superUser\./.test(key) ? file.text(key)! : [])),
@@ -62,7 +62,7 @@ export function readAuthentication(file: JavaProperties, hasJaasFlag: boolean): 
   const notes: string[] = [];
   if (named === undefined && !hasJaasFlag) {
     if (saslKey !== undefined) {
-      mistakes.push(`${file.placeOf(saslKey)} uses SASL, but no JAAS file is named. ${NAME_JAAS}`);
+      mistakes.push(`${file.originOf(saslKey)} uses SASL, but no JAAS file is named. ${NAME_JAAS}`);
     }
     for (const path of findJaasFiles(file.path)) {
       notes.push(`${path} is not read, so there are no SASL users. ${NAME_JAAS}`);
@@ -79,7 +79,9 @@ function requiredSchemes(
   const [requiresSasl, enforced] = ['sessionRequireClientSASLAuth', 'enforce.auth.enabled'].map(
     (key) => {
       if (!/^(true|false)$/i.test(file.text(key) ?? 'false')) {
-        mistakes.push(`${file.placeOf(key)} must be true or false; ZooKeeper reads this as false.`);
+        mistakes.push(
+          `${file.originOf(key)} must be true or false; ZooKeeper reads this as false.`,
+        );
       }
       return file.flag(key);
     },
@@ -89,7 +91,7 @@ function requiredSchemes(
   if (requiresSasl) return { key: 'sessionRequireClientSASLAuth', schemes: ['sasl'] };
   if (!enforced) return undefined;
   if (schemes.length === 0 || schemes.some((scheme) => !SCHEMES.includes(scheme))) {
-    mistakes.push(`${file.placeOf(key)} must list one or more of ${SCHEMES.join(', ')}.`);
+    mistakes.push(`${file.originOf(key)} must list one or more of ${SCHEMES.join(', ')}.`);
   }
   return { key, schemes };
 }

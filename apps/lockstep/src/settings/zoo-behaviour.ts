@@ -12,7 +12,7 @@ const TICK_MS = 3000;
 /** Larger frames would not fit into a log entry. */
 export const FRAME_BYTES_MAX = 4_000_000;
 
-export function doorOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions> {
+export function serverOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions> {
   const words = file
     .text('4lw.commands.whitelist')
     ?.split(',')

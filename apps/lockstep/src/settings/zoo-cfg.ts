@@ -6,7 +6,7 @@ import type { Seeds } from './option-seeds.ts';
 import type { OptionName } from './options.ts';
 import { expandHome, readTextFile } from './text-file.ts';
 import { JAAS_KEY, NAME_JAAS, readAuthentication } from './zoo-authentication.ts';
-import { doorOptions, FRAME_BYTES_MAX } from './zoo-behaviour.ts';
+import { FRAME_BYTES_MAX, serverOptions } from './zoo-behaviour.ts';
 import { type Environment, findJvmOptions } from './zoo-jvm-options.ts';
 import { unreadKeys } from './zoo-keys.ts';
 import { readServers } from './zoo-servers.ts';
@@ -17,8 +17,8 @@ export interface ZooCfg {
   /** Options of `serve`. Flags, variables and the YAML file take precedence over them. */
   readonly options: Partial<Record<OptionName, string>>;
   /** The file, line and key that each option comes from. */
-  readonly places: Readonly<Record<string, string>>;
-  readonly door: Partial<ZooKeeperDoorOptions>;
+  readonly origins: Readonly<Record<string, string>>;
+  readonly server: Partial<ZooKeeperDoorOptions>;
   /** Where ZooKeeper keeps its snapshots and its log. */
   readonly dataDirectories: readonly string[];
   /** Initial values for cluster options that are still unset. */
@@ -55,8 +55,8 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   };
   const enforcesQuota = file.systemFlag('enforceQuota', /^true$/i, 'true') === true;
   const seeds = new Map(enforcesQuota ? [[enforceQuota.name, true]] : []);
-  const door = {
-    ...doorOptions(file),
+  const server = {
+    ...serverOptions(file),
     ensemble: servers.ensemble,
     authentication: authentication.options,
     // AdminServer shows it to any client.
@@ -70,7 +70,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   const mistakes = [
     ...unread.misspelt.map(
       ({ key, meant }) =>
-        `${file.placeOf(key)} is ignored; did you mean ${meant}?${inUse(meant, options)}`,
+        `${file.originOf(key)} is ignored; did you mean ${meant}?${inUse(meant, options)}`,
     ),
     ...lost.mistakes,
     ...authentication.mistakes,
@@ -78,15 +78,15 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   ];
   const notes = [...mistakes, ...file.warnings()];
   if ((file.systemNumber('jute.maxbuffer') ?? 0) > FRAME_BYTES_MAX) {
-    notes.push(`${file.placeOf('jute.maxbuffer')} is limited to ${FRAME_BYTES_MAX} bytes.`);
+    notes.push(`${file.originOf('jute.maxbuffer')} is limited to ${FRAME_BYTES_MAX} bytes.`);
   }
   notes.push(...[unread, lost, authentication, servers, tls].flatMap((part) => part.notes));
-  const placeOf = (name: string): string => {
+  const originOf = (name: string): string => {
     const key = SOURCE_KEYS[name];
-    return key === undefined ? (servers.own?.place ?? path) : file.placeOf(key);
+    return key === undefined ? (servers.own?.origin ?? path) : file.originOf(key);
   };
-  const places = Object.fromEntries(Object.keys(options).map((name) => [name, placeOf(name)]));
-  return { options, places, door, seeds, dataDirectories, jaasRules, notes, mistakes };
+  const origins = Object.fromEntries(Object.keys(options).map((name) => [name, originOf(name)]));
+  return { options, origins, server, seeds, dataDirectories, jaasRules, notes, mistakes };
 }
 
 /** The zoo.cfg key behind each option, for errors. Other options come from `server.N`. */
@@ -128,11 +128,11 @@ function lostOptions(
 ): Pick<ZooCfg, 'notes' | 'mistakes'> {
   const [notes, mistakes]: [string[], string[]] = [[], []];
   const usesTls = file.peek('secureClientPort') !== undefined;
-  for (const { place, key } of findJvmOptions(file.path, environment)) {
+  for (const { origin, key } of findJvmOptions(file.path, environment)) {
     const flag = FLAGS[key];
     if (file.peek(key) !== undefined || (flag !== undefined && isGiven(flag))) continue;
     if (key.startsWith('ssl.') && (!usesTls || /\.(type|password\w*)$/.test(key))) continue;
-    const lost = `${place} gives ZooKeeper the JVM option ${key}, which Lockstep does not read.`;
+    const lost = `${origin} gives ZooKeeper the JVM option ${key}, which Lockstep does not read.`;
     if (!file.keysAsked().includes(key) && !key.startsWith('superUser.')) {
       if (/^(ssl\.|authProvider\.|quorum\.auth\.|kerberos\.)/.test(key)) notes.push(lost);
       continue;

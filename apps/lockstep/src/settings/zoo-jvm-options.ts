@@ -6,7 +6,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface JvmOption {
   /** The variable, or the file and line. */
-  readonly place: string;
+  readonly origin: string;
   /** Without the prefix `zookeeper.`. The value is left out: it may be a secret. */
   readonly key: string;
 }
@@ -28,8 +28,8 @@ export function findJvmOptions(zooCfg: string, environment: Environment): JvmOpt
   const scripts = SCRIPTS.map((name) => join(dirname(zooCfg), name));
   if (resolve(zooCfg).startsWith(DEBIAN.directory)) scripts.push(DEBIAN.script);
   return [
-    ...VARIABLES.flatMap((place) =>
-      keysIn(environment[place] ?? '').map((key) => ({ place, key })),
+    ...VARIABLES.flatMap((origin) =>
+      keysIn(environment[origin] ?? '').map((key) => ({ origin, key })),
     ),
     ...scripts.flatMap(optionsInScript),
   ];
@@ -43,7 +43,7 @@ function optionsInScript(path: string): JvmOption[] {
       const line = whole.replace(/(^|\s)#.*/, '');
       variable = /^\s*(?:export\s+)?(\w+)\+?=/.exec(line)?.[1] ?? variable;
       if (variable.includes('CLIENT')) return [];
-      return keysIn(line).map((key) => ({ place: `${path}:${at + 1}`, key }));
+      return keysIn(line).map((key) => ({ origin: `${path}:${at + 1}`, key }));
     });
 }
 

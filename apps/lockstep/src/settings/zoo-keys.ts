@@ -84,7 +84,7 @@ export function unreadKeys(file: JavaProperties): UnreadKeys {
   for (const key of file.keysNotAsked()) {
     const lacking = LACKING.find(([setting]) => setting.test(`${key}=${file.peek(key)}`));
     const meant = meantBy(key, file.keysAsked());
-    if (lacking !== undefined) notes.push(`${file.placeOf(key)}: ${lacking[1]}.`);
+    if (lacking !== undefined) notes.push(`${file.originOf(key)}: ${lacking[1]}.`);
     else if (meant !== undefined) misspelt.push({ key, meant });
     else if (!MEANINGLESS.test(key)) unknown.push(key);
   }

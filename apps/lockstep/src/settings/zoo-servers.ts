@@ -21,7 +21,7 @@ interface Server extends ServerLine {
   /** The member's name. */
   readonly name: string;
   /** File, line and key. */
-  readonly place: string;
+  readonly origin: string;
 }
 
 export interface ZooServers {
@@ -42,7 +42,7 @@ export function readServers(file: JavaProperties, dataDir: string): ZooServers {
       : [
           new JavaProperties(
             path,
-            readTextFile(file.placeOf('dynamicConfigFile'), path),
+            readTextFile(file.originOf('dynamicConfigFile'), path),
             'zookeeper.',
           ),
         ];
@@ -60,7 +60,7 @@ export function readServers(file: JavaProperties, dataDir: string): ZooServers {
   const notes = [...files.flatMap(notesOnServers), ...dynamic.flatMap(notesOnDynamicFile)];
   const mistakes = dynamic.flatMap((one) =>
     unreadKeys(one).misspelt.map(
-      ({ key, meant }) => `${one.placeOf(key)} is ignored; did you mean ${meant}?`,
+      ({ key, meant }) => `${one.originOf(key)} is ignored; did you mean ${meant}?`,
     ),
   );
   return { ensemble, own, options, notes, mistakes };
@@ -79,7 +79,7 @@ function serversIn(file: JavaProperties): Server[] {
       throw file.refusal(key, 'accepts host:port:port[:participant|:observer][;[host:]port]');
     }
     // Leading zeros stay: data directories are bound to the name.
-    return { ...line, name: `n${number.replace('+', '')}`, place: file.placeOf(key) };
+    return { ...line, name: `n${number.replace('+', '')}`, origin: file.originOf(key) };
   });
 }
 
@@ -140,7 +140,7 @@ function clientOptions(file: JavaProperties, own: Server | undefined): ZooOption
 function notesOnServers(file: JavaProperties): string[] {
   return serverKeys(file)
     .filter((key) => /\|./.test(file.text(key) ?? ''))
-    .map((key) => `${file.placeOf(key)}: only the first address is used.`);
+    .map((key) => `${file.originOf(key)}: only the first address is used.`);
 }
 
 function notesOnDynamicFile(file: JavaProperties): string[] {

@@ -37,7 +37,7 @@ export function readTls(file: JavaProperties): { options: ZooOptions; notes: str
     }),
   };
   const unverified =
-    `${file.placeOf('secureClientPort')}: clients are asked for a certificate only when ` +
+    `${file.originOf('secureClientPort')}: clients are asked for a certificate only when ` +
     'ssl.trustStore.location or --trusted-ca-file names a CA.';
   return { options, notes: trusted === undefined && clientAuth !== 'none' ? [unverified] : [] };
 }

@@ -5,7 +5,7 @@ import { formatAddress, parseAddress, parseCluster } from '../settings/option-va
 import type { Settings } from '../settings/settings.ts';
 
 /** An initial member of a new cluster, identical on all members, or a member of a joined one. */
-export interface FoundingMember {
+export interface InitialMember {
   readonly id: MemberId;
   readonly name: string;
   readonly etcdId: bigint;
@@ -16,11 +16,11 @@ export interface FoundingMember {
   readonly observer: boolean;
 }
 
-export interface Formation {
+export interface InitialCluster {
   readonly clusterId: bigint;
   /** Sorted by name. At bootstrap, this order gives the ids 1, 2, 3 … */
-  readonly members: readonly FoundingMember[];
-  readonly self: FoundingMember;
+  readonly members: readonly InitialMember[];
+  readonly self: InitialMember;
   /** Members as `name=host:port`, in order of id, separated by commas. */
   readonly text: string;
   readonly token: string;
@@ -50,11 +50,11 @@ function hash64(...parts: readonly string[]): bigint {
  * Parses `--initial-cluster` and the token. Without the flag, this is the only member. Throws
  * INVALID_OPTION if the list lacks this member or has an unreachable address such as 0.0.0.0.
  */
-export function formationOf(settings: Settings): Formation {
+export function initialClusterOf(settings: Settings): InitialCluster {
   const { name } = settings;
   const text = settings['initial-cluster'] || `${name}=${alonePeerAddress(settings)}`;
-  const formation = formationFrom(text, settings['initial-cluster-token'], name);
-  const { members, self } = formation;
+  const initial = parseInitialCluster(text, settings['initial-cluster-token'], name);
+  const { members, self } = initial;
   if (self === undefined) {
     const names = members.map((member) => member.name).join(', ');
     throw new LockstepError('INVALID_OPTION', '--name', `'${name}'`, `the cluster has ${names}`);
@@ -68,16 +68,16 @@ export function formationOf(settings: Settings): Formation {
     const why = 'at least one member must be a participant';
     throw new LockstepError('INVALID_OPTION', '--initial-cluster', `'${text}'`, why);
   }
-  return { ...formation, self };
+  return { ...initial, self };
 }
 
 /** Parses initial members written as `name=host:port,…`. `self` is the member called `name`. */
-export function formationFrom(
+export function parseInitialCluster(
   text: string,
   token: string,
   name: string,
   ids?: readonly MemberId[],
-): Omit<Formation, 'self'> & { readonly self: FoundingMember | undefined } {
+): Omit<InitialCluster, 'self'> & { readonly self: InitialMember | undefined } {
   const addresses = [...(parseCluster(text) ?? [])].sort(([a], [b]) => (a < b ? -1 : 1));
   const ensemble = isEnsemble(text);
   const listed = addresses.map(([member, address]) => {
@@ -102,26 +102,26 @@ export function formationFrom(
 }
 
 /** An ensemble as release 0.2.0 bootstraps it: identified by addresses, and every server votes. */
-export function withoutRoles({ members, token, self }: Formation): Formation {
+export function withoutRoles({ members, token, self }: InitialCluster): InitialCluster {
   const text = members.map(({ name, dialAddress }) => `${name}=${dialAddress}`).join(',');
-  const formation = formationFrom(text, token, self.name);
-  return { ...formation, self: formation.self! };
+  const initial = parseInitialCluster(text, token, self.name);
+  return { ...initial, self: initial.self! };
 }
 
 /** As in ZooKeeper, a member of an ensemble connects to the addresses that it was started with. */
-export function withOwnAddresses(formation: Formation, settings: Settings): Formation {
+export function withOwnAddresses(initial: InitialCluster, settings: Settings): InitialCluster {
   const text = settings['initial-cluster'];
-  if (!isEnsemble(text)) return formation;
+  if (!isEnsemble(text)) return initial;
   const listed = parseCluster(text)!;
-  const moved = (member: FoundingMember): FoundingMember => {
+  const moved = (member: InitialMember): InitialMember => {
     const address = listed.get(member.name);
     return address === undefined ? member : { ...member, dialAddress: formatAddress(address) };
   };
-  return { ...formation, members: formation.members.map(moved), self: moved(formation.self) };
+  return { ...initial, members: initial.members.map(moved), self: moved(initial.self) };
 }
 
 /** The Raft configuration that these members begin with. */
-export function configurationOf(members: readonly FoundingMember[]): Configuration {
+export function configurationOf(members: readonly InitialMember[]): Configuration {
   const ids = (observers: boolean): MemberId[] =>
     members.filter(({ observer }) => observer === observers).map(({ id }) => id);
   const [voters, learners] = [ids(false), ids(true)];
@@ -149,7 +149,7 @@ const REACHABLE = 'name the address at which others reach this member with --adv
 /** One warning for each flag that the existing data directory overrides. */
 export function overruledFlags(
   settings: Settings,
-  { self, token, ids }: Formation,
+  { self, token, ids }: InitialCluster,
   known = self.peerAddress,
 ): string[] {
   const lines: string[] = [];

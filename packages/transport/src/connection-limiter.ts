@@ -1,7 +1,7 @@
 import type { Server, Socket } from 'node:net';
 
 /** Limits open connections per IP address, so that one client cannot use them all. */
-export class Places {
+export class ConnectionLimiter {
   readonly #total: number;
   readonly #share: number;
   readonly #taken = new Map<string, number>();
@@ -32,13 +32,13 @@ export class Places {
 /** Closes connections that exceed the limits. */
 export function limitConnections(
   server: Server,
-  places: Places,
+  limiter: ConnectionLimiter,
   refused: (reason: string) => void,
 ): void {
   server.prependListener('connection', (socket: Socket) => {
     const from = originOf(socket);
-    const place = places.take(from);
-    if (place !== undefined) socket.once('close', () => place.leave());
+    const slot = limiter.take(from);
+    if (slot !== undefined) socket.once('close', () => slot.leave());
     else {
       refused(`too many connections from ${from}`);
       socket.destroy();

@@ -1,5 +1,5 @@
 /** Runs the tasks of each key one at a time, in order of arrival. */
-export class Turns {
+export class KeyedMutex {
   readonly #last = new Map<string, Promise<void>>();
 
   async run<Result>(key: string, task: () => Promise<Result>): Promise<Result> {

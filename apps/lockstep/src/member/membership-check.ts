@@ -1,18 +1,18 @@
 import type { Credentials } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
-import type { Formation } from './formation.ts';
+import type { InitialCluster } from './initial-cluster.ts';
 import { askPeers, type DescribedMember } from './introduction.ts';
-import { standingRefusal } from './joining.ts';
+import { membershipRefusal } from './joining.ts';
 
 /**
  * A member without a leader may have been removed while it was away, or its id may be bound to
  * another data directory. Peers then refuse its connections, and it would wait forever. So it polls
  * them, and calls `ended` if it must stop. `heard` receives each peer's member list.
  */
-export function watchStanding(
+export function watchMembership(
   replica: MemberReplica,
-  formation: Formation,
+  initial: InitialCluster,
   dataDirectory: string,
   intervalMs: number,
   credentials: Credentials | undefined,
@@ -22,7 +22,7 @@ export function watchStanding(
   const { member } = replica;
   const look = async (): Promise<void> => {
     const known = replica.state.members().map(({ id, peerAddress }) => ({ id, peerAddress }));
-    const listed = formation.members.map(({ id, dialAddress }) => ({
+    const listed = initial.members.map(({ id, dialAddress }) => ({
       id,
       peerAddress: dialAddress,
     }));
@@ -30,9 +30,9 @@ export function watchStanding(
     const addresses = new Set(others.map(({ peerAddress }) => peerAddress).filter(Boolean));
     for (const description of await askPeers([...addresses], credentials)) {
       const { cluster } = description;
-      if (BigInt(`0x${cluster}`) !== formation.clusterId) continue;
+      if (BigInt(`0x${cluster}`) !== initial.clusterId) continue;
       heard(description.members);
-      const reason = standingRefusal(description, member, dataDirectory);
+      const reason = membershipRefusal(description, member, dataDirectory);
       if (reason !== undefined) ended(reason);
       // Peers also refuse an incarnation that is lower than one they have seen.
       const record = description.members.find(({ id }) => id === member);
