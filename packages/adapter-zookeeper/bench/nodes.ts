@@ -1,9 +1,9 @@
 import { BinaryWriter, EntryKind, fromByteString, LeaseKind, type LogEntry } from '@lockstep/model';
 import {
   type ApplySink,
+  type CheckpointSink,
   createStateMachine,
   encodeRaiseFeatureLevel,
-  type ImageSink,
   type StateMachine,
 } from '@lockstep/state-machine';
 import { changeCommand } from '../src/procedures/changes.ts';
@@ -23,7 +23,7 @@ const PER_PARENT = 1000;
 const SESSION = 5n;
 
 /** Rows as they would be on disk: outside of the heap that is measured. */
-class Rows implements ImageSink {
+class Rows implements CheckpointSink {
   readonly #rows = new Map<string, Uint8Array>();
   readonly isKeeping: boolean;
 
@@ -58,7 +58,7 @@ const sink: ApplySink = {
   renewed: () => {},
 };
 
-function make(image: ImageSink): StateMachine {
+function make(image: CheckpointSink): StateMachine {
   return createStateMachine({ extensions: [zookeeperExtension], image, bootstrap });
 }
 

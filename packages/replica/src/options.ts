@@ -12,7 +12,7 @@ import type {
   Scheduler,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import type { ImageSink, StateMachine } from '@lockstep/state-machine';
+import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
 import type { ReplicaObserver } from './contract.ts';
 
@@ -56,7 +56,7 @@ export interface ReplicaOptions {
   readonly openLog: OpenLog;
   readonly images: CheckpointDirectory;
   readonly directory: MemberDirectory;
-  readonly createStateMachine: (checkpoint: ImageSink) => StateMachine;
+  readonly createStateMachine: (checkpoint: CheckpointSink) => StateMachine;
   /** Encoded `hello` command that opens an incarnation. */
   readonly hello: (incarnation: Incarnation) => Uint8Array;
   /**

@@ -22,14 +22,14 @@ export {
   encodeUnbind,
 } from './bridge/procedures.ts';
 export {
-  type Contender as BridgeContender,
+  type BridgeContender,
   contendersOf,
   isMirrorKey,
+  lockPlaceAt,
   parseQueueKey,
   QUEUE as BRIDGE_QUEUE,
   queuedNames,
   Role as BridgeRole,
-  spotAtKey,
 } from './bridge/queue.ts';
 export { BRIDGED_OWNER_BYTES_MAX, TURN_MS_OPTION } from './bridge/queue-writes.ts';
 export {
@@ -40,6 +40,7 @@ export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
 export { useLastsMs, useLeftMs } from './bridge/users.ts';
 export { readVersionRow, type VersionRow } from './checkpoint/version-row.ts';
 export * from './contract.ts';
+export * from './deprecated.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';
 export { closeLock, isClosed } from './lock/closed-lock.ts';
 export * from './lock/forced-release.ts';
@@ -56,7 +57,7 @@ export {
   lockInfo,
   lockQueue,
   mayTake,
-  REQUESTS_PER_PLACE_MAX,
+  REQUESTS_PER_OWNER_MAX,
   type ReleaseOutcome,
   releaseLock,
 } from './lock/lock-table.ts';
@@ -77,8 +78,8 @@ export {
   QUOTA_OPTION,
   TRANSACTION_STEPS_OPTION,
 } from './store/option-table.ts';
-export { IMAGE_FORMAT } from './store/store.ts';
-export { encodeRefound, type Refound } from './system/force-new-cluster.ts';
+export { CHECKPOINT_FORMAT } from './store/store.ts';
+export { encodeForceNewCluster, type ForceNewCluster } from './system/force-new-cluster.ts';
 export { encodeHello, type Hello, type HelloOutcome } from './system/hello.ts';
 export { encodeImport, type ImportedRecord } from './system/import.ts';
 export {
@@ -116,7 +117,7 @@ export {
 export { encodeRestored, type RestoredCluster } from './system/restored.ts';
 export {
   FLOOR_REVISIONS_PER_SECOND,
-  REFOUND_REVISIONS,
+  RESTORE_STEP_REVISIONS,
   REVISION_PRINTABLE_MAX,
   type RevisionFloor,
   revisionFloor,

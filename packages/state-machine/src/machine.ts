@@ -22,7 +22,7 @@ import { bridgedLock } from './bridge/bindings.ts';
 import { BridgeWrites } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';
 import { BridgeRefusal, RefusalLog } from './bridge/refusals.ts';
-import { checkRow, ImageLoader } from './checkpoint/checkpoint-loader.ts';
+import { CheckpointLoader, checkRow } from './checkpoint/checkpoint-loader.ts';
 import { EntryTail } from './checkpoint/entry-tail.ts';
 import {
   type AnyProcedure,
@@ -92,9 +92,9 @@ class Machine extends StoreReader implements StateMachine {
     readOnly: false,
     budget: 0,
   };
-  #loader: ImageLoader | undefined;
+  #loader: CheckpointLoader | undefined;
   /** False until the bootstrap state is written to the checkpoint, or a checkpoint is loaded. */
-  #founded = false;
+  #hasState = false;
   #entry: LogEntry | undefined;
   #sink: ApplySink | undefined;
   #index: Index = 0;
@@ -194,7 +194,7 @@ class Machine extends StoreReader implements StateMachine {
   begin(index: Index, term: Term, entry: LogEntry, sink: ApplySink): void {
     const { meta } = this.store;
     invariant(this.#entry === undefined, () => `entry ${index} begins inside of ${this.#index}`);
-    invariant(this.#loader === undefined, 'an entry is applied before the image is loaded');
+    invariant(this.#loader === undefined, 'an entry is applied before the checkpoint is loaded');
     invariant(
       index > meta.appliedIndex,
       () => `entry ${index} is applied after ${meta.appliedIndex}`,
@@ -203,9 +203,9 @@ class Machine extends StoreReader implements StateMachine {
       entry.time >= meta.time,
       () => `cluster time steps back from ${meta.time} to ${entry.time} at ${index}`,
     );
-    if (!this.#founded) {
+    if (!this.#hasState) {
       this.store.writeBootstrap();
-      this.#founded = true;
+      this.#hasState = true;
     }
     this.#entry = entry;
     this.#sink = sink;
@@ -425,8 +425,8 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   load(key: Uint8Array, value: Uint8Array): void {
-    invariant(!this.#founded, 'an image is loaded into a machine that has applied entries');
-    this.#loader ??= new ImageLoader(this.store);
+    invariant(!this.#hasState, 'a checkpoint is loaded into a machine that has applied entries');
+    this.#loader ??= new CheckpointLoader(this.store);
     this.#loader.row(key, value);
   }
 
@@ -434,7 +434,7 @@ class Machine extends StoreReader implements StateMachine {
     if (this.#loader === undefined) return;
     this.#loader.finish();
     this.#loader = undefined;
-    this.#founded = true;
+    this.#hasState = true;
     this.store.measure();
     this.expiryPending = this.#dueSubject() !== undefined;
   }
@@ -446,12 +446,12 @@ class Machine extends StoreReader implements StateMachine {
   historyKey({ keyspace, revision, sub }: HistoryReference): ByteString {
     const { history } = this.store.table(keyspace);
     invariant(history !== undefined, () => `keyspace ${keyspace.name} keeps no history`);
-    return history.imageKey(revision, sub);
+    return history.checkpointKey(revision, sub);
   }
 
   decodeHistory(reference: HistoryReference, value: Uint8Array): LiveRecord {
     const { keyspace, key } = reference;
-    this.store.image.open(keyspace.id, key, value);
+    this.store.checkpoint.open(keyspace.id, key, value);
     const reader = new BinaryReader(value, CHECK_BYTES);
     const stored = reader.byteString();
     invariant(stored === key && reader.u8() === 1, 'history row is of another key or a tombstone');

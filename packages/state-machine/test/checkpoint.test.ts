@@ -25,30 +25,30 @@ function sealed(table: number, key: string, bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-describe('the image', () => {
+describe('the checkpoint', () => {
   test('of a machine that has applied nothing is empty; the first entry brings the seeds', () => {
     const driver = new Driver();
-    expect(driver.image.size).toBe(0);
+    expect(driver.checkpoint.size).toBe(0);
     driver.tick(1);
-    const twin = driver.reloaded();
-    expect(twin.machine.clusterId).toBe(0xfeed_0000_0000_0001n);
-    expect(twin.machine.members().map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
-    expect(twin.machine.option(TOY.options![0]!)).toBe(7);
+    const reloaded = driver.reloaded();
+    expect(reloaded.machine.clusterId).toBe(0xfeed_0000_0000_0001n);
+    expect(reloaded.machine.members().map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
+    expect(reloaded.machine.option(TOY.options![0]!)).toBe(7);
   });
 
   test('of newer software is refused and not taken for damaged', () => {
     const meta = new Driver();
     fill(meta);
-    const bytes = Uint8Array.from(meta.image.get('\0\0')!);
+    const bytes = Uint8Array.from(meta.checkpoint.get('\0\0')!);
     bytes[CHECK_BYTES] = 2;
-    meta.image.set('\0\0', sealed(Table.Meta, '', bytes));
+    meta.checkpoint.set('\0\0', sealed(Table.Meta, '', bytes));
     expect(() => meta.reloaded()).toThrow(new UnknownFormatError('checkpoint format 2 is unknown'));
     const record = new Driver();
     fill(record);
-    const key = [...record.image.keys()].find((name) => name.startsWith('\0\x11'))!;
-    const row = Uint8Array.from(record.image.get(key)!);
+    const key = [...record.checkpoint.keys()].find((name) => name.startsWith('\0\x11'))!;
+    const row = Uint8Array.from(record.checkpoint.get(key)!);
     row[CHECK_BYTES] = 8;
-    record.image.set(key, sealed(0x11, key.slice(6), row));
+    record.checkpoint.set(key, sealed(0x11, key.slice(6), row));
     expect(() => record.reloaded()).toThrow(new UnknownFormatError('record flags 8 are unknown'));
   });
 
@@ -58,10 +58,10 @@ describe('the image', () => {
     driver.apply(encodeRaiseFeatureLevel(2));
     // Asking twice makes the note end with its flags.
     for (const _ of [1, 2]) driver.do({ do: 'acquire', name: 'l', owner: 'ann', px: 0, wait: 0 });
-    const key = [...driver.image.keys()].find((name) => name.startsWith('\0\x08'))!;
-    const row = Uint8Array.from(driver.image.get(key)!);
+    const key = [...driver.checkpoint.keys()].find((name) => name.startsWith('\0\x08'))!;
+    const row = Uint8Array.from(driver.checkpoint.get(key)!);
     row[row.length - 1]! |= 8;
-    driver.image.set(key, sealed(Table.LockNotes, key.slice(2), row));
+    driver.checkpoint.set(key, sealed(Table.LockNotes, key.slice(2), row));
     expect(() => driver.reloaded()).toThrow(
       new UnknownFormatError('lock note flags 9 are unknown'),
     );
@@ -71,13 +71,13 @@ describe('the image', () => {
     for (const prefix of ['\0\x11', '\0\x10']) {
       const driver = new Driver();
       fill(driver);
-      const key = [...driver.image.keys()].find((name) => name.startsWith(prefix))!;
-      const row = driver.image.get(key)!;
-      driver.image.delete(key);
+      const key = [...driver.checkpoint.keys()].find((name) => name.startsWith(prefix))!;
+      const row = driver.checkpoint.get(key)!;
+      driver.checkpoint.delete(key);
       expect(() => driver.reloaded()).toThrow(/adds up to [0-9a-f]{16}, its hash is/);
       const bad = Uint8Array.from(row);
       bad[bad.length - 1]! ^= 0x20;
-      driver.image.set(key, bad);
+      driver.checkpoint.set(key, bad);
       expect(() => driver.reloaded()).toThrow('check');
     }
   });
@@ -85,10 +85,10 @@ describe('the image', () => {
   test('with an old row in place of a new one does not load', () => {
     const driver = new Driver();
     fill(driver);
-    const key = [...driver.image.keys()].find((name) => name.startsWith('\0\x11'))!;
-    const old = driver.image.get(key)!;
+    const key = [...driver.checkpoint.keys()].find((name) => name.startsWith('\0\x11'))!;
+    const old = driver.checkpoint.get(key)!;
     driver.do({ do: 'put', in: 'plain', key: 'a', value: 'y' });
-    driver.image.set(key, old);
+    driver.checkpoint.set(key, old);
     expect(() => driver.reloaded()).toThrow('adds up to');
   });
 
@@ -105,13 +105,13 @@ describe('the image', () => {
       { do: 'delete', in: 'tree', key: 'b' },
       { do: 'delete', in: 'tree', key: 'c' },
     );
-    const twin = new Driver();
-    twin.do({ do: 'put', in: 'tree', key: 'a', value: '1' });
-    twin.do(
+    const reloaded = new Driver();
+    reloaded.do({ do: 'put', in: 'tree', key: 'a', value: '1' });
+    reloaded.do(
       { do: 'put', in: 'tree', key: 'z', value: '1' },
       { do: 'delete', in: 'tree', key: 'z' },
     );
-    expect(twin.machine.stateHash()).toBe(other.machine.stateHash());
+    expect(reloaded.machine.stateHash()).toBe(other.machine.stateHash());
   });
 });
 
@@ -182,7 +182,7 @@ describe('system commands', () => {
     expect(driver.hello(3, 2, { featureLevel: 1 })).toMatchObject({ result: 'too-old' });
   });
 
-  test('stop a member that is older than the feature level, in the log and in an image', () => {
+  test('stop a member that is older than the feature level, in the log and in a checkpoint', () => {
     const newer = new Driver(undefined, undefined, 2);
     const older = new Driver(undefined, undefined, 1);
     for (const member of [1, 2, 3]) {
@@ -193,7 +193,7 @@ describe('system commands', () => {
     const what =
       'the cluster is at feature level 2, this software knows levels up to 1: upgrade it';
     expect(() => older.apply(encodeRaiseFeatureLevel(2))).toThrow(what);
-    expect(() => new Driver(undefined, newer.image, 1).load()).toThrow(what);
+    expect(() => new Driver(undefined, newer.checkpoint, 1).load()).toThrow(what);
   });
 
   test('stop a member whose state hash differs from the leader’s at that index', () => {

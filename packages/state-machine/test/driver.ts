@@ -33,13 +33,13 @@ const BOOTSTRAP = {
   electionTimeoutMs: ELECTION_TIMEOUT_MS,
 };
 
-/** A machine with its image in a map, and a log position. */
+/** A machine with its checkpoint in a map, and a log position. */
 export class Driver {
   machine: StateMachine;
-  readonly image: Map<ByteString, Uint8Array>;
+  readonly checkpoint: Map<ByteString, Uint8Array>;
   readonly transactions: AppliedTransaction[] = [];
   readonly outcomes: CommandOutcome[] = [];
-  /** Keys handed to the image, each time. */
+  /** Keys handed to the checkpoint, each time. */
   readonly written: ByteString[] = [];
   readonly renewed: { group: RenewalGroup; alive: readonly boolean[] }[] = [];
   time = 1000;
@@ -52,12 +52,12 @@ export class Driver {
 
   constructor(
     extensions: readonly Extension[] = [TOY],
-    image = new Map(),
+    checkpoint = new Map(),
     featureLevelMax = FEATURE_LEVEL,
   ) {
     this.#extensions = extensions;
     this.#featureLevelMax = featureLevelMax;
-    this.image = image;
+    this.checkpoint = checkpoint;
     this.machine = this.#create();
   }
 
@@ -70,16 +70,16 @@ export class Driver {
         set: (prefix, rest, value) => {
           const key = prefix + rest;
           this.written.push(key);
-          if (value === undefined) this.image.delete(key);
-          else this.image.set(key, value);
+          if (value === undefined) this.checkpoint.delete(key);
+          else this.checkpoint.set(key, value);
         },
       },
     });
   }
 
-  /** A second machine, started from a copy of this one's image. */
+  /** A second machine, started from a copy of this one's checkpoint. */
   reloaded(): Driver {
-    const copy = new Driver(this.#extensions, new Map(this.image), this.#featureLevelMax);
+    const copy = new Driver(this.#extensions, new Map(this.checkpoint), this.#featureLevelMax);
     copy.load();
     copy.time = this.time;
     copy.index = this.index;
@@ -88,7 +88,7 @@ export class Driver {
   }
 
   load(): void {
-    const rows = [...this.image].sort(([x], [y]) => (x < y ? -1 : 1));
+    const rows = [...this.checkpoint].sort(([x], [y]) => (x < y ? -1 : 1));
     for (const [key, value] of rows) this.machine.load(Buffer.from(key, 'latin1'), value);
     this.machine.loaded();
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { encodeRefound, REFOUND_REVISIONS } from '../src/index.ts';
+import { encodeForceNewCluster, RESTORE_STEP_REVISIONS } from '../src/index.ts';
 import { Driver } from './driver.ts';
 
 describe('a survivor that becomes a cluster of its own', () => {
@@ -7,8 +7,8 @@ describe('a survivor that becomes a cluster of its own', () => {
     const driver = new Driver();
     for (const member of [1, 2, 3]) driver.hello(member, 1);
     const { revision } = driver.machine;
-    const command = encodeRefound({ member: 2, clusterId: 0xfeedn, peerAddress: '' });
-    const expected = revision + REFOUND_REVISIONS;
+    const command = encodeForceNewCluster({ member: 2, clusterId: 0xfeedn, peerAddress: '' });
+    const expected = revision + RESTORE_STEP_REVISIONS;
     expect(driver.apply(command)).toMatchObject([{ kind: 'done', result: expected }]);
     for (const machine of [driver.machine, driver.reloaded().machine]) {
       expect(machine.clusterId).toBe(0xfeedn);
@@ -22,21 +22,27 @@ describe('a survivor that becomes a cluster of its own', () => {
   it('is known at the address it is given, else at the one on record', () => {
     const driver = new Driver();
     const address = () => driver.machine.members()[0]?.peerAddress;
-    driver.apply(encodeRefound({ member: 2, clusterId: 1n, peerAddress: 'elsewhere:2380' }));
+    driver.apply(
+      encodeForceNewCluster({ member: 2, clusterId: 1n, peerAddress: 'elsewhere:2380' }),
+    );
     expect(address()).toBe('elsewhere:2380');
-    driver.apply(encodeRefound({ member: 2, clusterId: 2n, peerAddress: '' }));
+    driver.apply(encodeForceNewCluster({ member: 2, clusterId: 2n, peerAddress: '' }));
     expect(address()).toBe('elsewhere:2380');
   });
 
   it('does not become one by a command that a peer forwards', () => {
     const { machine } = new Driver();
-    expect(machine.knows(encodeRefound({ member: 2, clusterId: 1n, peerAddress: '' }))).toBe(false);
+    expect(
+      machine.knows(encodeForceNewCluster({ member: 2, clusterId: 1n, peerAddress: '' })),
+    ).toBe(false);
   });
 
   it('must be on record', () => {
     const driver = new Driver();
     const hash = driver.machine.clusterId;
-    const outcome = driver.apply(encodeRefound({ member: 9, clusterId: 1n, peerAddress: '' }));
+    const outcome = driver.apply(
+      encodeForceNewCluster({ member: 9, clusterId: 1n, peerAddress: '' }),
+    );
     expect(outcome).toMatchObject([{ kind: 'done', result: 0 }]);
     expect(driver.machine.clusterId).toBe(hash);
     expect(driver.machine.members().length).toBe(3);

@@ -8,9 +8,9 @@ import { STORE, type Step } from './toy.ts';
 const put = (key: string, value: string): Step => ({ do: 'put', in: 'store', key, value });
 const remove = (key: string): Step => ({ do: 'delete', in: 'store', key });
 
-/** The value that the image holds for a version. */
+/** The value that the checkpoint holds for a version. */
 function textOf(driver: Driver, reference: HistoryReference): string {
-  const row = driver.image.get(driver.machine.historyKey(reference));
+  const row = driver.checkpoint.get(driver.machine.historyKey(reference));
   if (row === undefined) throw new Error(`no row for ${reference.key} at ${reference.revision}`);
   return Buffer.from(driver.machine.decodeHistory(reference, row).value as Uint8Array).toString();
 }
@@ -34,7 +34,7 @@ function changes(driver: Driver, first: number, last = driver.machine.revision):
 }
 
 const historyRows = (driver: Driver) =>
-  [...driver.image.keys()].filter((key) => key.startsWith('\0\x10')).length;
+  [...driver.checkpoint.keys()].filter((key) => key.startsWith('\0\x10')).length;
 
 describe('history', () => {
   test('counts the revisions that changed it, each once, whatever else moved the counter', () => {
@@ -60,7 +60,7 @@ describe('history', () => {
     expect(reloaded.historyRevision(STORE, 1025)).toBe(0);
   });
 
-  test('answers for every revision from the image', () => {
+  test('answers for every revision from the checkpoint', () => {
     const driver = new Driver();
     driver.do(put('a', '1'), put('b', '1'));
     driver.do(put('a', '2'));
@@ -94,7 +94,7 @@ describe('history', () => {
     const driver = new Driver();
     driver.do(put('a', '1'));
     const reference = { keyspace: STORE, key: 'a', revision: 2, sub: 0, live: true };
-    const row = driver.image.get(driver.machine.historyKey(reference))!;
+    const row = driver.checkpoint.get(driver.machine.historyKey(reference))!;
     row[row.length - 1]! ^= 1;
     expect(() => driver.machine.decodeHistory(reference, row)).toThrow('check');
   });
@@ -155,20 +155,20 @@ describe('compaction', () => {
     const driver = new Driver();
     for (let i = 0; i < 2500; i++) driver.do(put(`k${i % 7}`, String(i)));
     driver.do({ do: 'compact', at: 2400 });
-    const twin = driver.reloaded();
+    const reloaded = driver.reloaded();
     const left = historyRows(driver);
     expect(left).toBeGreaterThan(1000);
-    expect(twin.machine.compacting(STORE)).toBe(true);
-    expect(twin.machine.backgroundPending).toBe(true);
+    expect(reloaded.machine.compacting(STORE)).toBe(true);
+    expect(reloaded.machine.backgroundPending).toBe(true);
     for (let entry = 0; entry < 3; entry++) {
-      for (const one of [driver, twin]) one.tick(1);
-      expect(twin.machine.stateHash()).toBe(driver.machine.stateHash());
-      expect(twin.machine.liveBytes).toBe(driver.machine.liveBytes);
+      for (const one of [driver, reloaded]) one.tick(1);
+      expect(reloaded.machine.stateHash()).toBe(driver.machine.stateHash());
+      expect(reloaded.machine.liveBytes).toBe(driver.machine.liveBytes);
     }
     expect(historyRows(driver)).toBe(2501 - 2400 + 7);
     expect(driver.machine.compacting(STORE)).toBe(false);
     expect(driver.machine.backgroundPending).toBe(false);
-    expect(twin.image).toEqual(driver.image);
+    expect(reloaded.checkpoint).toEqual(driver.checkpoint);
   });
 
   test('goes on inside of a revision after a reload, and hides what it has yet to drop', () => {
@@ -177,15 +177,15 @@ describe('compaction', () => {
     driver.do(...keys.map((key) => put(key, '1')));
     driver.do(put('k1400', '2'), put('k0001', '2'));
     driver.do({ do: 'compact', at: 3 });
-    const twin = driver.reloaded();
-    for (const one of [driver, twin]) {
+    const reloaded = driver.reloaded();
+    for (const one of [driver, reloaded]) {
       expect(one.machine.compacting(STORE)).toBe(true);
       expect(one.machine.versionBefore(STORE, 'k1400', 3)).toBeUndefined();
       one.tick(1);
       expect(one.machine.compacting(STORE)).toBe(false);
       expect(historyRows(one)).toBe(1500);
     }
-    expect(twin.image).toEqual(driver.image);
+    expect(reloaded.checkpoint).toEqual(driver.checkpoint);
   });
 
   test('never changes what can still be read: brute force over every revision', () => {

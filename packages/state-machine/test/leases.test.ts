@@ -108,9 +108,9 @@ describe('leases', () => {
     driver.do({ do: 'put', in: 'tree', key: '24.99', value: 'renewed', px: 100 });
     expect(driver.machine.size(TREE)).toBe(1500);
     expect(driver.machine.expiryPending).toBe(true);
-    const twin = driver.reloaded();
-    expect(twin.machine.expiryPending).toBe(true);
-    for (const one of [driver, twin]) {
+    const reloaded = driver.reloaded();
+    expect(reloaded.machine.expiryPending).toBe(true);
+    for (const one of [driver, reloaded]) {
       one.tick(0);
       expect(one.machine.size(TREE)).toBe(500);
       one.tick(0);
@@ -118,7 +118,7 @@ describe('leases', () => {
       expect(one.machine.size(TREE)).toBe(1);
       expect(one.machine.nextDeadline).toBe(one.time + 100);
     }
-    expect(twin.machine.stateHash()).toBe(driver.machine.stateHash());
+    expect(reloaded.machine.stateHash()).toBe(driver.machine.stateHash());
   });
 });
 

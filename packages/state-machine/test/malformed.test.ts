@@ -7,12 +7,12 @@ const HELLO = 0x0001;
 
 describe('a command damaged on its way', () => {
   it('is void on every member alike, and what follows it applies', () => {
-    const [driver, twin] = [new Driver(), new Driver()];
+    const [driver, reloaded] = [new Driver(), new Driver()];
     const head = writeCommandHead(new BinaryWriter(16), HELLO, 1).take();
     expect(driver.apply(head)).toEqual([{ kind: 'void', reason: 'malformed' }]);
     expect(driver.apply(head.subarray(0, 3))).toEqual([{ kind: 'void', reason: 'malformed' }]);
-    for (let i = 0; i < 2; i++) twin.apply(new Uint8Array(0));
-    expect(driver.machine.stateHash()).toBe(twin.machine.stateHash());
+    for (let i = 0; i < 2; i++) reloaded.apply(new Uint8Array(0));
+    expect(driver.machine.stateHash()).toBe(reloaded.machine.stateHash());
     expect(driver.hello(1, 1)).toMatchObject({ kind: 'done', result: 'accepted' });
   });
 

@@ -50,7 +50,7 @@ describe('member records', () => {
     ).toEqual([1, 2, 3, 5]);
   });
 
-  test('a removed member leaves a tombstone, in state, hash and image', () => {
+  test('a removed member leaves a tombstone, in state, hash and checkpoint', () => {
     const driver = started();
     const before = driver.machine.stateHash();
     driver.apply(encodeRemoveMember(3));

@@ -10,32 +10,34 @@ import { PLAIN, type Step } from './toy.ts';
 const turns = fc.array(turn, { minLength: 1, maxLength: 25 });
 
 describe('properties', () => {
-  test('a machine loaded from its image behaves as the one that wrote it', () => {
+  test('a machine loaded from its checkpoint behaves as the one that wrote it', () => {
     fc.assert(
       fc.property(turns, (list) => {
         const driver = new Driver();
-        let twin: Driver | undefined;
+        let reloaded: Driver | undefined;
         const incarnations: number[] = [];
         for (const one of list) {
           const same = [...incarnations];
           play(driver, incarnations, one);
-          if (twin !== undefined) {
-            twin.time = driver.time - one.afterMs;
-            play(twin, same, one);
-            expect(dump(twin)).toEqual(dump(driver));
-            expect(twin.outcomes).toEqual(driver.outcomes);
-            expect(twin.story()).toEqual(driver.story());
-            expect(new Map([...twin.image].sort())).toEqual(new Map([...driver.image].sort()));
+          if (reloaded !== undefined) {
+            reloaded.time = driver.time - one.afterMs;
+            play(reloaded, same, one);
+            expect(dump(reloaded)).toEqual(dump(driver));
+            expect(reloaded.outcomes).toEqual(driver.outcomes);
+            expect(reloaded.story()).toEqual(driver.story());
+            expect(new Map([...reloaded.checkpoint].sort())).toEqual(
+              new Map([...driver.checkpoint].sort()),
+            );
           }
           driver.outcomes.length = 0;
           driver.transactions.length = 0;
-          if (twin !== undefined) {
-            twin.outcomes.length = 0;
-            twin.transactions.length = 0;
+          if (reloaded !== undefined) {
+            reloaded.outcomes.length = 0;
+            reloaded.transactions.length = 0;
           }
-          if (one.reload && driver.image.size > 0) {
-            twin = driver.reloaded();
-            expect(dump(twin)).toEqual(dump(driver));
+          if (one.reload && driver.checkpoint.size > 0) {
+            reloaded = driver.reloaded();
+            expect(dump(reloaded)).toEqual(dump(driver));
           }
         }
       }),

@@ -15,7 +15,7 @@ import { command, PLAIN, SPACES, type SpaceName, type Step, sessionCommand } fro
  *   renew HANDLE …                    keep-alives, in an entry of their own
  *   elected · transferred             first entry of a new leader's term
  *   pass MS · tick MS                 time goes by, without and with an entry
- *   reload · damage SPACE             go on with a machine loaded from the image; lose a bit first
+ *   reload · damage SPACE             go on with a machine loaded from the checkpoint; lose a bit first
  *   repeat N COMMAND; COMMAND         and show nothing
  *   fill SPACE COUNT LEASE            so many keys that hang on a lease; shows nothing
  *   show revision · show key SPACE KEY · show size SPACE · show lease KIND ID · show lock NAME ·
@@ -114,13 +114,13 @@ export class ScenarioRunner {
   }
 
   #damage(space: SpaceName): void {
-    const { image } = this.#driver;
+    const { checkpoint } = this.#driver;
     const table = String.fromCharCode(0, SPACES[space].id);
-    const key = [...image.keys()].find((name) => name.startsWith(table));
+    const key = [...checkpoint.keys()].find((name) => name.startsWith(table));
     if (key === undefined) throw new Error(`${space} has no rows`);
-    const row = Uint8Array.from(image.get(key)!);
+    const row = Uint8Array.from(checkpoint.get(key)!);
     row[row.length - 1]! ^= 1;
-    image.set(key, row);
+    checkpoint.set(key, row);
     try {
       this.#reload();
     } catch (error) {

@@ -166,7 +166,7 @@ describe('transactions', () => {
     expect(driver.written.filter((key) => key.startsWith('\0\x11'))).toHaveLength(1);
   });
 
-  test('a clear empties a keyspace at once and its rows leave the image bit by bit', () => {
+  test('a clear empties a keyspace at once and its rows leave the checkpoint bit by bit', () => {
     const driver = new Driver();
     for (let i = 0; i < 30; i++) {
       const puts = Array.from({ length: 100 }, (_, at) => ({
@@ -178,21 +178,24 @@ describe('transactions', () => {
       }));
       driver.do(...puts);
     }
-    const full = driver.image.size;
+    const full = driver.checkpoint.size;
     driver.story();
     driver.do({ do: 'clear', in: 'plain' }, { do: 'put', in: 'plain', key: 'k1.1', value: 'y' });
     expect(driver.story()).toEqual(['plain cleared 32', 'plain k1.1 32.1 y']);
     expect(driver.machine.size(PLAIN)).toBe(1);
-    const halfway = driver.image.size;
+    const halfway = driver.checkpoint.size;
     expect(halfway).toBeLessThan(full);
-    const twin = driver.reloaded();
-    expect(dump(twin)).toMatchObject({ hash: driver.machine.stateHash(), liveBytes: 64 + 4 + 1 });
-    for (const machine of [driver, twin]) {
+    const reloaded = driver.reloaded();
+    expect(dump(reloaded)).toMatchObject({
+      hash: driver.machine.stateHash(),
+      liveBytes: 64 + 4 + 1,
+    });
+    for (const machine of [driver, reloaded]) {
       machine.tick(1000);
       machine.tick(1);
       machine.tick(1);
       expect(machine.story()).toEqual([]);
-      expect(machine.image.size).toBeLessThan(20);
+      expect(machine.checkpoint.size).toBeLessThan(20);
       expect(machine.machine.get(PLAIN, 'k1.1')?.value).toEqual(utf8Bytes('y'));
       expect(machine.machine.nextDeadline).toBe(0);
     }

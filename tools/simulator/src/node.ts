@@ -12,11 +12,11 @@ import {
   type ReplicaOptions,
 } from '@lockstep/replica';
 import {
+  type CheckpointSink,
   createStateMachine,
   encodeCheckHash,
   encodeHello,
   FEATURE_LEVEL,
-  type ImageSink,
   PREFERRED_LEADERS_OPTION,
   type StateMachine,
 } from '@lockstep/state-machine';
@@ -48,7 +48,7 @@ export interface Admission {
 }
 
 /** A state machine with the same extensions as in production. */
-export function makeStateMachine(image: ImageSink, settings: Settings): StateMachine {
+export function makeStateMachine(image: CheckpointSink, settings: Settings): StateMachine {
   const { members, preferredLeaders = '' } = settings;
   const ids = Array.from({ length: members }, (_, at) => at + 1);
   return createStateMachine({
@@ -329,7 +329,7 @@ export class SimNode {
         switchImage: (name, done) => directory.setImage(name, done),
       },
       createStateMachine: (image) => {
-        const make = (sink: ImageSink) => {
+        const make = (sink: CheckpointSink) => {
           const machine = makeStateMachine(sink, settings);
           return defects.machine?.(machine, this.id) ?? machine;
         };

@@ -1,5 +1,5 @@
 import type { MemberReplica } from '@lockstep/replica';
-import type { ImageSink, StateMachine } from '@lockstep/state-machine';
+import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import type { SimNode } from './node.ts';
 import type { Life } from './world.ts';
@@ -12,8 +12,8 @@ export interface Observer {
   machine(
     node: SimNode,
     life: Life,
-    image: ImageSink,
-    make: (image: ImageSink) => StateMachine,
+    image: CheckpointSink,
+    make: (image: CheckpointSink) => StateMachine,
   ): StateMachine;
   opened(node: SimNode, replica: MemberReplica): void;
   /** The node's disk was replaced by an empty one. */

@@ -1,5 +1,5 @@
 import type { MemberReplica } from '@lockstep/replica';
-import type { ImageSink, StateMachine } from '@lockstep/state-machine';
+import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { CLOCK_RATE_MAX } from './clock.ts';
 import { Attachments } from './invariants/attachments.ts';
@@ -93,8 +93,8 @@ export class Oracle implements Observer {
   machine(
     node: SimNode,
     life: Life,
-    image: ImageSink,
-    make: (image: ImageSink) => StateMachine,
+    image: CheckpointSink,
+    make: (image: CheckpointSink) => StateMachine,
   ): StateMachine {
     const options = {
       world: this.#world,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { LockstepError } from '@lockstep/model';
 import { type ForcedCluster, forceNewCluster, isPeerAddress } from '@lockstep/replica';
-import { createStateMachine, encodeRefound } from '@lockstep/state-machine';
+import { createStateMachine, encodeForceNewCluster } from '@lockstep/state-machine';
 import {
   DataDirectory,
   type DataIdentity,
@@ -110,7 +110,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
         },
       }),
     bootstrap: configurationOf(bootstrap.members),
-    command: encodeRefound({
+    command: encodeForceNewCluster({
       member: identity.member,
       clusterId: initial.clusterId,
       peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),

@@ -4,7 +4,7 @@ import {
   BridgeRole,
   contendersOf,
   hasStrictBindings,
-  spotAtKey,
+  lockPlaceAt,
   useLastsMs,
   useLeftMs,
 } from '@lockstep/state-machine';
@@ -29,7 +29,7 @@ export class TurnRequests {
   /** A query of a bridged key ends early, so that its client asks again before it is forgotten. */
   waitMsMax(key: ByteString): number {
     const { state } = this.#replica;
-    const isBridged = hasStrictBindings(state) && spotAtKey(state, ...holdPlaceOf(key));
+    const isBridged = hasStrictBindings(state) && lockPlaceAt(state, ...holdPlaceOf(key));
     return isBridged ? useLastsMs(state) / 2 : Number.POSITIVE_INFINITY;
   }
 
@@ -43,7 +43,7 @@ export class TurnRequests {
 
   #needsTurn(key: ByteString, { consistency }: ReadOptions): boolean {
     const { state } = this.#replica;
-    const binding = spotAtKey(state, ...holdPlaceOf(key));
+    const binding = lockPlaceAt(state, ...holdPlaceOf(key));
     const hold = binding && holdOf(state, key)?.value;
     if (!binding || !hold) return false;
     // The holder of a Go lock watches its own key with consistent reads.

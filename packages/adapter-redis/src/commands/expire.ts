@@ -1,5 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import { hasStrictBindings, isMirrorKey, spotAtKey, TURN_MS_OPTION } from '@lockstep/state-machine';
+import {
+  hasStrictBindings,
+  isMirrorKey,
+  lockPlaceAt,
+  TURN_MS_OPTION,
+} from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import type { RedisRecord } from '../state/value.ts';
@@ -90,7 +95,7 @@ function remaining(show: (execution: Execution, record: RedisRecord) => number) 
     const isAsked = execution.inScript && show === millisecondsLeft && record.deadline === 0;
     // The script of Redisson's fenced lock mistakes a PTTL of -1 for a grant.
     const misleads =
-      isAsked && hasStrictBindings(reader) && spotAtKey(reader, keyspaceOf(db), argv[1]!);
+      isAsked && hasStrictBindings(reader) && lockPlaceAt(reader, keyspaceOf(db), argv[1]!);
     if (!misleads && !isMirrorKey(reader, keyspaceOf(db), argv[1]!)) return show(execution, record);
     // Redisson waits this long before it retries, and forever if there is no TTL.
     return show(execution, withDeadline(record, time + reader.option(TURN_MS_OPTION)));

@@ -9,7 +9,7 @@ import {
   type LockGrant,
   lockInfo,
   lockQueue,
-  REQUESTS_PER_PLACE_MAX,
+  REQUESTS_PER_OWNER_MAX,
   releaseLock,
   type Sender,
   type Transaction,
@@ -117,7 +117,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     case 'queue-full':
       if (outcome.ofOwner) {
         throw new CommandError(
-          `QUEUEFULL ${REQUESTS_PER_PLACE_MAX} connections already wait as this owner: ` +
+          `QUEUEFULL ${REQUESTS_PER_OWNER_MAX} connections already wait as this owner: ` +
             'give each contender an owner of its own',
         );
       }

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { hasStrictBindings, spotAtKey } from '@lockstep/state-machine';
+import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
 import type { DoorSession, SessionCommand } from '../local/door-session.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
 import { placeName } from '../state/bridge-place.ts';
@@ -33,7 +33,7 @@ export function refusesMore({ counts }: DoorSession, more: number): Reply | unde
 function refuseChannelLock({ name, db, door }: DoorSession, key: ByteString): void {
   const { state } = door.replica;
   if (!name.startsWith(`${key}-lock`)) return;
-  const spot = spotAtKey(state, keyspaceOf(db), key);
+  const spot = lockPlaceAt(state, keyspaceOf(db), key);
   if (spot === undefined) return;
   state.noteRefusal?.({ lock: spot.lock.name, place: placeName(db), key, cause: Unserved.Channel });
   if (hasStrictBindings(state)) throw new CommandError(bridgedBecause(Unserved.Channel));

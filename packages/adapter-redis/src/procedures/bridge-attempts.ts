@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { BRIDGED_OWNER_BYTES_MAX, spotAtKey, type Transaction } from '@lockstep/state-machine';
+import { BRIDGED_OWNER_BYTES_MAX, lockPlaceAt, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
 import { bridgedOwner } from '../state/bridge-place.ts';
 import { keysOf } from '../state/command-keys.ts';
@@ -49,7 +49,7 @@ function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undef
   const words = ownerWords(spec.name, argv)?.map((word) => word.slice(0, BRIDGED_OWNER_BYTES_MAX));
   if (words === undefined) return undefined;
   const keyspace = keyspaceOf(db);
-  const bridged = keysOf(spec, argv, resolve)?.filter((key) => spotAtKey(tx, keyspace, key));
+  const bridged = keysOf(spec, argv, resolve)?.filter((key) => lockPlaceAt(tx, keyspace, key));
   if (!bridged?.length) return undefined;
   const claimant = claimantIn(words);
   const isScript = SCRIPTS.has(spec.name);

@@ -2,7 +2,7 @@
 // GUARD. Any possible claim on a bridged key gets a turn or is refused. Below that level only
 // `before` runs, and it only records what the higher level would refuse.
 import { type ByteString, NameMap } from '@lockstep/model';
-import { BRIDGED_OWNER_BYTES_MAX, spotAtKey, type Transaction } from '@lockstep/state-machine';
+import { BRIDGED_OWNER_BYTES_MAX, lockPlaceAt, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keysOf, WRAPPERS_MAX } from '../state/command-keys.ts';
@@ -124,7 +124,7 @@ export class StrictAttempts implements CommandWatcher {
 
   #bridgedKeys(db: number, spec: CommandSpec, argv: readonly ByteString[]): ByteString[] {
     const keys = keysOf(spec, argv, this.#resolve) ?? [];
-    return keys.filter((key) => spotAtKey(this.#tx, keyspaceOf(db), key));
+    return keys.filter((key) => lockPlaceAt(this.#tx, keyspaceOf(db), key));
   }
 
   #announce({ db, argv }: QueuedCommand, wrappers = 0): void {

@@ -3,8 +3,8 @@ import type { KeyPlace, StateReader, Transaction } from '@lockstep/state-machine
 import {
   BRIDGE_POLLERS_MAX,
   closeLock,
+  lockPlaceAt,
   STRICT_BRIDGE_LEVEL,
-  spotAtKey,
 } from '@lockstep/state-machine';
 import { redisAddress } from './bridge-address.ts';
 import { dropElements } from './collections.ts';
@@ -38,7 +38,7 @@ export function ownerAsText(execution: Execution, key: ByteString): ByteString |
 /** Libraries keep a lock in a string or a hash. On a bridged key, each may look at the other's. */
 export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisValue | undefined {
   const keyspace = keyspaceOf(db);
-  return spotAtKey(reader, keyspace, key) && reader.get(keyspace, key)?.value;
+  return lockPlaceAt(reader, keyspace, key) && reader.get(keyspace, key)?.value;
 }
 
 /** Where Redisson's waiters listen for a release. */
@@ -115,7 +115,7 @@ function placeOf(db: number): KeyPlace {
       publish(tx, redissonChannel(key), '0');
       if (tx.featureLevel >= STRICT_BRIDGE_LEVEL) wakeSpring(tx, key);
       const signal = signalList(key);
-      if (signal === undefined || spotAtKey(tx, keyspace, signal)) return;
+      if (signal === undefined || lockPlaceAt(tx, keyspace, signal)) return;
       const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;
       const present = tx.get(keyspace, signal)?.value;
       // The library's own release leaves one signal.

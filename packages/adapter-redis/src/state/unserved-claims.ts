@@ -3,9 +3,9 @@
 import type { ByteString } from '@lockstep/model';
 import {
   bridgedLock,
+  lockPlaceAt,
   queuedNames,
   type StateReader,
-  spotAtKey,
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import { type RedisKeyspace, type RedisRecord, type RedisValue, sizeOf } from './value.ts';
@@ -149,7 +149,7 @@ function* keysUnder(
   keyspace: RedisKeyspace,
   prefix: ByteString,
 ): Iterable<ByteString> {
-  if (spotAtKey(reader, keyspace, prefix) === undefined) {
+  if (lockPlaceAt(reader, keyspace, prefix) === undefined) {
     const keys: ByteString[] = [];
     reader.scan(keyspace, (key) => void (key.startsWith(prefix) && keys.push(key)));
     yield* keys.sort();
@@ -172,7 +172,7 @@ export function unservedIn(keyspace: RedisKeyspace, place: string) {
   ): UnservedClaim[] => {
     const claims: UnservedClaim[] = [];
     for (const bridged of isPattern ? keysUnder(reader, keyspace, location) : [location]) {
-      const lock = spotAtKey(reader, keyspace, bridged)?.lock.name ?? bridged;
+      const lock = lockPlaceAt(reader, keyspace, bridged)?.lock.name ?? bridged;
       for (const [key, cause] of claimsAt(reader, keyspace, bridged)) {
         claims.push({ lock, place, key, cause });
       }

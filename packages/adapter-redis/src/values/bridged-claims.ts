@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { isMirrorKey, spotAtKey } from '@lockstep/state-machine';
+import { isMirrorKey, lockPlaceAt } from '@lockstep/state-machine';
 import { placeName } from '../state/bridge-place.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -13,7 +13,7 @@ export function refuseIfBridged(
   key = bridged,
   db = selected,
 ): void {
-  const spot = tx && spotAtKey(tx, keyspaceOf(db), bridged);
+  const spot = tx && lockPlaceAt(tx, keyspaceOf(db), bridged);
   if (spot) tx.bridge?.rejectIfStrict?.({ lock: spot.lock.name, place: placeName(db), key, cause });
 }
 

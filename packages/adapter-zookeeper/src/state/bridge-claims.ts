@@ -73,8 +73,8 @@ interface Bridged {
 function bridgedPaths(reader: StateReader): Bridged {
   const index = bindingIndex(reader);
   return {
-    at: (path) => index.spotAt(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
-    above: (path) => index.spotAbove(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
+    at: (path) => index.placeAt(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
+    above: (path) => index.placeAbove(ZOOKEEPER_KEYSPACE.id, path)?.lock.name,
   };
 }
 
@@ -137,7 +137,7 @@ export function disturbedLock(
 ): ByteString | undefined {
   let added: ByteString | undefined;
   for (let at = path; findNode(reader, at) === undefined; at = parentPath(at)) added = at;
-  const spot = added && bindingIndex(reader).spotAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
+  const spot = added && bindingIndex(reader).placeAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
   if (!spot) return undefined;
   // kazoo's leases keep their holder in a child, which they write while they have the lock.
   const isRecord = hasData && added === path;

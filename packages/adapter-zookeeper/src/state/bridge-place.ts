@@ -147,7 +147,7 @@ export function createBridgedParent(
   const { tx } = change;
   if (!sequential || !hasBindings(tx) || !CONTENDER.test(path + sequenceSuffix(0))) return;
   const parent = parentPath(path);
-  const isBridged = bindingIndex(tx).spotAt(ZOOKEEPER_KEYSPACE.id, parent) !== undefined;
+  const isBridged = bindingIndex(tx).placeAt(ZOOKEEPER_KEYSPACE.id, parent) !== undefined;
   if (!isBridged || !zookeeperPlace.isLocation(parent) || findNode(tx, parent)) return;
   createWithParents(change, parent, null, CONTAINERS);
 }

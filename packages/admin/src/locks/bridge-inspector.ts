@@ -24,11 +24,11 @@ import {
   ForcedRelease,
   hasBindings,
   isClosedAt,
+  lockPlaceAt,
   type PlaceKind,
   parseQueueKey,
   queuedNames,
   type StateView,
-  spotAtKey,
 } from '@lockstep/state-machine';
 
 export const BRIDGE = 'bridge';
@@ -163,7 +163,7 @@ export class BridgeInspector implements LockInspector {
     const [first] = this.#adapters.find(({ name }) => name === protocol)?.extension?.places ?? [];
     if (first === undefined) return false;
     const place = this.#placeOf(protocol, key) ?? { keyspace: first.keyspace.id, location: key };
-    return bindingIndex(this.#state).spotAt(place.keyspace, place.location) !== undefined;
+    return bindingIndex(this.#state).placeAt(place.keyspace, place.location) !== undefined;
   }
 
   #isClosed(name: ByteString, head: BridgeContender): boolean {
@@ -178,7 +178,7 @@ export class BridgeInspector implements LockInspector {
   /** A holder's own key can close without a change of the queue. */
   #followKey({ keyspace, key, record }: ChangeEvent, transaction: AppliedTransaction): void {
     if (!record?.deadline || this.#kinds.get(keyspace.id)?.kind.form !== 'key') return;
-    const name = spotAtKey(this.#state, keyspace, key)?.lock.name;
+    const name = lockPlaceAt(this.#state, keyspace, key)?.lock.name;
     if (name !== undefined) this.#followHead(name, transaction);
   }
 

@@ -10,7 +10,12 @@ import {
   type Term,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import type { ApplySink, CommandOutcome, ImageSink, StateMachine } from '@lockstep/state-machine';
+import type {
+  ApplySink,
+  CheckpointSink,
+  CommandOutcome,
+  StateMachine,
+} from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import {
   type CheckpointPosition,
@@ -23,7 +28,7 @@ export interface BootstrapCheckpointOptions {
   readonly images: CheckpointDirectory;
   /** Name of the new checkpoint. Leftovers of an earlier attempt are removed. */
   readonly image: string;
-  readonly createStateMachine: (image: ImageSink) => StateMachine;
+  readonly createStateMachine: (image: CheckpointSink) => StateMachine;
   readonly clock: CheckpointWriterOptions['clock'];
 }
 

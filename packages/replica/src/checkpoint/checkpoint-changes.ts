@@ -15,7 +15,7 @@ export class CheckpointChanges implements Iterable<CheckpointChange> {
     return this.bytes === 0;
   }
 
-  /** As in `ImageSink`. */
+  /** As in `CheckpointSink`. */
   set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
     let rows = this.#byPrefix.get(prefix);
     if (rows === undefined) {

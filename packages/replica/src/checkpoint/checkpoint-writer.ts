@@ -16,7 +16,7 @@ import {
   UnknownFormatError,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import type { ImageSink } from '@lockstep/state-machine';
+import type { CheckpointSink } from '@lockstep/state-machine';
 import { CheckpointChanges } from './checkpoint-changes.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 
@@ -99,7 +99,7 @@ const WAITING_BYTES_MAX = 512 * 1024;
  * because a power loss may drop an unsynced batch and keep later ones. Every few seconds a position
  * is reported as durable, which lets the log be compacted up to it.
  */
-export class CheckpointWriter implements ImageSink {
+export class CheckpointWriter implements CheckpointSink {
   readonly #options: CheckpointWriterOptions;
   #store: CheckpointStore;
   #gathered = new CheckpointChanges();

@@ -7,15 +7,15 @@ import {
   toByteString,
 } from '@lockstep/model';
 import type {
+  CheckpointSink,
   HistoryReference,
-  ImageSink,
   LiveRecord,
   StateMachine,
 } from '@lockstep/state-machine';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
 
 /** An in-memory checkpoint: the sink and history source of a local replica. */
-export class LocalCheckpoint implements ImageSink {
+export class LocalCheckpoint implements CheckpointSink {
   readonly #records = new Map<ByteString, Uint8Array>();
 
   set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {

@@ -25,7 +25,7 @@ export interface BridgedLock {
 }
 
 /** One place of one lock. */
-export interface Spot {
+export interface LockPlace {
   readonly lock: BridgedLock;
   readonly place: number;
 }
@@ -95,7 +95,7 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
     return this.#patterns.size;
   }
 
-  spotAt(keyspace: number, location: ByteString): Spot | undefined {
+  placeAt(keyspace: number, location: ByteString): LockPlace | undefined {
     const exact = this.#exact.get(keyspace)?.get(location);
     if (exact !== undefined) return { lock: exact, place: exact.place };
     for (const [prefix, { name, places, place }] of this.#prefixes.get(keyspace) ?? []) {
@@ -105,8 +105,13 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
     return undefined;
   }
 
+  /** @deprecated Use `placeAt`. */
+  spotAt(keyspace: number, location: ByteString): LockPlace | undefined {
+    return this.placeAt(keyspace, location);
+  }
+
   /** The lock without `*` whose location is the start of `key`, up to one of its slashes. */
-  spotAbove(keyspace: number, key: ByteString): Spot | undefined {
+  placeAbove(keyspace: number, key: ByteString): LockPlace | undefined {
     const exact = this.#exact.get(keyspace);
     if (!exact?.size) return undefined;
     for (let at = key.indexOf('/'); at >= 0 && at <= LOCATION_BYTES_MAX; ) {

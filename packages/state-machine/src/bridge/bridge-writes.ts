@@ -17,22 +17,22 @@ import {
   type BridgedLock,
   bindingIndex,
   bridgedLock,
-  type Spot,
+  type LockPlace,
   STRICT_BRIDGE_LEVEL,
 } from './bindings.ts';
 import { closeHead, type Delay, delayByRule, isClosedAt } from './delays.ts';
 import {
+  type BridgeContender,
   belongsTo,
   type Claim,
-  type Contender,
   contenderOf,
   headOf,
+  lockPlaceAt,
   parseQueueKey,
   QUEUE,
   type QueueEntry,
   queuedNames,
   Role,
-  spotAtKey,
 } from './queue.ts';
 import {
   dequeue,
@@ -59,7 +59,7 @@ import { noteUse } from './users.ts';
 const CLEARED_LOCK_STEPS = 40;
 
 /** A record at a bridged place that the transaction has changed, and what it was before. */
-interface Touched extends Spot {
+interface Touched extends LockPlace {
   readonly kind: PlaceKind;
   readonly key: ByteString;
   readonly isMirror: boolean;
@@ -115,11 +115,11 @@ export class BridgeWrites implements BridgePart {
 
   attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void {
     const tx = this.#tx;
-    const spot = spotAtKey(tx, keyspace, key);
-    if (spot === undefined || this.#claimants?.has(spot.lock.name)) return;
-    const { lock, place } = spot;
+    const lockPlace = lockPlaceAt(tx, keyspace, key);
+    if (lockPlace === undefined || this.#claimants?.has(lockPlace.lock.name)) return;
+    const { lock, place } = lockPlace;
     this.#claimants = (this.#claimants ?? new NameMap()).set(lock.name, shortened(claimant));
-    const turn = reservedTurn(tx, spot, this.#claimantAt(spot));
+    const turn = reservedTurn(tx, lockPlace, this.#claimantAt(lockPlace));
     const kind = kindOf(tx, lock, place);
     if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
     // Scripts look before they write, so only a record refuses them. `showHead` deletes it again.
@@ -129,21 +129,21 @@ export class BridgeWrites implements BridgePart {
     this.#requests.push(() => this.#moved.set(lock.name, lock));
   }
 
-  #claimantAt({ lock }: Spot): ByteString {
+  #claimantAt({ lock }: LockPlace): ByteString {
     return this.#claimants?.get(lock.name) ?? ANYONE;
   }
 
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease = false): void {
     const tx = this.#tx;
-    const spot = spotAtKey(tx, keyspace, key);
-    if (spot === undefined) return;
-    this.#requests.push(() => queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease));
+    const lockPlace = lockPlaceAt(tx, keyspace, key);
+    if (lockPlace === undefined) return;
+    this.#requests.push(() => queueTurn(tx, lockPlace, this.#claimantAt(lockPlace), mayBeRelease));
     this.watched(keyspace, key);
   }
 
   watched(keyspace: AnyKeyspace, key: ByteString): void {
-    const spot = this.isStrict ? spotAtKey(this.#tx, keyspace, key) : undefined;
-    if (spot !== undefined) this.#requests.push(() => noteUse(this.#tx, spot));
+    const lockPlace = this.isStrict ? lockPlaceAt(this.#tx, keyspace, key) : undefined;
+    if (lockPlace !== undefined) this.#requests.push(() => noteUse(this.#tx, lockPlace));
   }
 
   renews(keyspace: AnyKeyspace, key: ByteString): void {
@@ -153,15 +153,16 @@ export class BridgeWrites implements BridgePart {
 
   keepsTicket(keyspace: AnyKeyspace, key: ByteString): boolean {
     if (!this.#renewed?.has(`${keyspace.id}:${key}`)) return false;
-    return spotAtKey(this.#tx, keyspace, key) !== undefined && !isClosed(this.#tx, keyspace, key);
+    return lockPlaceAt(this.#tx, keyspace, key) !== undefined && !isClosed(this.#tx, keyspace, key);
   }
 
   evict(keyspace: AnyKeyspace, key: ByteString, delayMs = 0): void {
-    const spot = spotAtKey(this.#tx, keyspace, key);
-    if (spot === undefined) return;
-    const ticket = headOf(this.#tx, spot.lock.name)?.ticket;
-    const delay = delayMs > 0 && this.isStrict ? { place: spot.place, ms: delayMs } : undefined;
-    this.#requests.push(() => this.#evict(spot.lock, ticket, delay));
+    const lockPlace = lockPlaceAt(this.#tx, keyspace, key);
+    if (lockPlace === undefined) return;
+    const ticket = headOf(this.#tx, lockPlace.lock.name)?.ticket;
+    const delay =
+      delayMs > 0 && this.isStrict ? { place: lockPlace.place, ms: delayMs } : undefined;
+    this.#requests.push(() => this.#evict(lockPlace.lock, ticket, delay));
   }
 
   reject(claim: UnservedClaim): never {
@@ -184,15 +185,15 @@ export class BridgeWrites implements BridgePart {
 
   waiterChanged(waiter: Waiter): void {
     if (waiter.kind !== LOCK_WAITER_KIND) return;
-    const spot = spotAtKey(this.#tx, waiter.keyspace, waiter.keys[0]!);
-    if (spot !== undefined) this.#requests.push(() => this.#followWaiter(spot, waiter));
+    const lockPlace = lockPlaceAt(this.#tx, waiter.keyspace, waiter.keys[0]!);
+    if (lockPlace !== undefined) this.#requests.push(() => this.#followWaiter(lockPlace, waiter));
   }
 
   ticketFor(keyspace: AnyKeyspace, key: ByteString): Token | undefined {
     if (this.#tx.registry.placeKind(keyspace.id)?.form !== 'key') return undefined;
-    const spot = spotAtKey(this.#tx, keyspace, key);
-    const head = spot && headOf(this.#tx, spot.lock.name);
-    if (head === undefined || !belongsTo(head, spot!.place)) return head?.ticket;
+    const lockPlace = lockPlaceAt(this.#tx, keyspace, key);
+    const head = lockPlace && headOf(this.#tx, lockPlace.lock.name);
+    if (head === undefined || !belongsTo(head, lockPlace!.place)) return head?.ticket;
     const id = `${keyspace.id}:${head.ticket}:${key}`;
     if (head.role === Role.Record || this.#given?.has(id)) return undefined;
     this.#given = (this.#given ?? new NameMap<true>()).set(id, true);
@@ -248,18 +249,19 @@ export class BridgeWrites implements BridgePart {
     const located =
       kind?.form === 'queue' ? kind.locate(key, tx) : { location: key, isMirror: false };
     if (kind === undefined || located === undefined) return;
-    const spot = bindingIndex(tx).spotAt(keyspace.id, located.location);
+    const lockPlace = bindingIndex(tx).placeAt(keyspace.id, located.location);
     const id = `${keyspace.id}:${key}`;
-    if (spot === undefined || !kind.isLocation(located.location) || touched.has(id)) return;
+    if (lockPlace === undefined || !kind.isLocation(located.location) || touched.has(id)) return;
     const isMirror =
       kind.form === 'queue'
         ? located.isMirror
-        : before !== undefined && !contenderOf(tx, spot.lock.name, recordClaim(spot, key));
+        : before !== undefined &&
+          !contenderOf(tx, lockPlace.lock.name, recordClaim(lockPlace, key));
     const wasClosed =
       kind.form === 'key' &&
       before !== undefined &&
       (kind.isDelay?.(before) ?? previousNote?.holds === 0);
-    touched.set(id, { ...spot, kind, key, isMirror, before, wasClosed });
+    touched.set(id, { ...lockPlace, kind, key, isMirror, before, wasClosed });
   }
 
   #turnExpired(key: ByteString, record: LiveRecord | undefined): void {
@@ -328,7 +330,7 @@ export class BridgeWrites implements BridgePart {
   /** Only an expiry or the end of a member cannot be refused, and neither is a release. */
   #delayAfterLoss(
     { lock, kind, key, wasClosed }: Touched,
-    contender: Contender,
+    contender: BridgeContender,
     record: LiveRecord | undefined,
   ): Delay | undefined {
     const tx = this.#tx;
@@ -374,7 +376,7 @@ export class BridgeWrites implements BridgePart {
     kind.remove(tx, key);
   }
 
-  #followWaiter({ lock, place }: Spot, waiter: Waiter): void {
+  #followWaiter({ lock, place }: LockPlace, waiter: Waiter): void {
     const tx = this.#tx;
     const asked = decodeClaim(waiter.args);
     const claim: Claim = { place, role: Role.Waiter, key: claimantOf(asked) };
@@ -409,14 +411,14 @@ export class BridgeWrites implements BridgePart {
   }
 
   /** Returns only where the transaction cannot be undone. */
-  #refuse({ lock, place }: Spot, key: ByteString, cause: string): void {
+  #refuse({ lock, place }: LockPlace, key: ByteString, cause: string): void {
     probe('bridged change refused');
     if (!this.#mayRefuse) return;
     throw new BridgeRefusal(unservedClaim(lock.name, kindOf(this.#tx, lock, place), key, cause));
   }
 }
 
-const recordClaim = ({ place }: Spot, key: ByteString): Claim => ({
+const recordClaim = ({ place }: LockPlace, key: ByteString): Claim => ({
   place,
   role: Role.Record,
   key,

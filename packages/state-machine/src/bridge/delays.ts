@@ -4,7 +4,7 @@ import type { KeyPlace, PlaceKind, StateReader } from '../contract.ts';
 import { isClosed } from '../lock/closed-lock.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock } from './bindings.ts';
-import { type Contender, Role } from './queue.ts';
+import { type BridgeContender, Role } from './queue.ts';
 import { kindOf, mirroredOwner, takeOver } from './queue-writes.ts';
 
 /** For how long a lock stays closed, and the place that keeps it so. */
@@ -39,7 +39,7 @@ export function delayByRule(
 export function closeHead(
   tx: MachineTransaction,
   lock: BridgedLock,
-  head: Contender,
+  head: BridgeContender,
   { place, ms }: Delay,
 ): void {
   probe('bridged lock closed');

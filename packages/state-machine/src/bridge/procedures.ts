@@ -20,7 +20,7 @@ import {
 } from './bindings.ts';
 import type { BridgeWrites } from './bridge-writes.ts';
 import {
-  type Contender,
+  type BridgeContender,
   contendersOf,
   headAtKey,
   POLLERS,
@@ -232,7 +232,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
     const busy = names.find((one) => {
       const inPerson = contendersOf(tx, one).filter(({ role }) => role !== Role.Turn);
       // A mirror at a contender's own place is what keeps another library there waiting.
-      const needsBridge = ({ place, mirrors }: Contender): boolean =>
+      const needsBridge = ({ place, mirrors }: BridgeContender): boolean =>
         place !== inPerson[0]!.place || mirrors[place] !== '';
       return inPerson.length > 1 && inPerson.some(needsBridge);
     });

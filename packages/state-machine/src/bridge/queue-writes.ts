@@ -3,9 +3,9 @@ import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { BRIDGE_LEVEL, type BridgedLock } from './bindings.ts';
 import {
+  type BridgeContender,
   belongsTo,
   type Claim,
-  type Contender,
   contendersOf,
   headOf,
   QUEUE,
@@ -82,7 +82,11 @@ function removeMirrors(
   }
 }
 
-export function dequeue(tx: MachineTransaction, lock: BridgedLock, contender: Contender): void {
+export function dequeue(
+  tx: MachineTransaction,
+  lock: BridgedLock,
+  contender: BridgeContender,
+): void {
   removeMirrors(tx, lock, contender.mirrors);
   tx.delete(QUEUE, queueKey(lock.name, contender.ticket));
   tx.delete(TICKETS, ticketKey(lock.name, contender));
@@ -92,7 +96,7 @@ export function dequeue(tx: MachineTransaction, lock: BridgedLock, contender: Co
 export function takeOver(
   tx: MachineTransaction,
   { name }: BridgedLock,
-  head: Contender,
+  head: BridgeContender,
   record: Claim,
   owner: ByteString,
 ): void {
@@ -126,7 +130,7 @@ function beginTurn(
   tx: MachineTransaction,
   lock: BridgedLock,
   kind: KeyPlace,
-  { ticket, place, key: claimant }: Contender,
+  { ticket, place, key: claimant }: BridgeContender,
 ): void {
   const key = queueKey(lock.name, ticket);
   const deadline = tx.time + tx.option(TURN_MS_OPTION);

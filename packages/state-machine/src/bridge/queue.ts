@@ -6,7 +6,7 @@ import {
 } from '@lockstep/model';
 import type { AnyKeyspace, BridgeHead, KeyspaceDefinition, StateReader } from '../contract.ts';
 import { u32Key } from '../records/checkpoint-rows.ts';
-import { BRIDGE_LEVEL, bindingIndex, hasBindings, type Spot } from './bindings.ts';
+import { BRIDGE_LEVEL, bindingIndex, hasBindings, type LockPlace } from './bindings.ts';
 
 export const Role = {
   /** It has a record of its own at its place. */
@@ -42,7 +42,7 @@ const OPEN_TURN = 3;
 export const belongsTo = (head: QueueEntry, place: number): boolean =>
   head.place === place || head.isOpen === true;
 
-export interface Contender extends QueueEntry {
+export interface BridgeContender extends QueueEntry {
   readonly ticket: Token;
   /** Of a turn at the head: when it ends unused. Otherwise 0. */
   readonly deadline: ClusterTimeMs;
@@ -126,8 +126,8 @@ export function contendersOf(
   name: ByteString,
   limit = Number.POSITIVE_INFINITY,
   from: Token = 0,
-): Contender[] {
-  const contenders: Contender[] = [];
+): BridgeContender[] {
+  const contenders: BridgeContender[] = [];
   reader.range(QUEUE, queueKey(name, from), `${lockKey(name)}\x01`, (key, { value, deadline }) => {
     contenders.push({ ...value, ticket: parseQueueKey(key).ticket, deadline });
     return contenders.length < limit;
@@ -135,14 +135,14 @@ export function contendersOf(
   return contenders;
 }
 
-export const headOf = (reader: StateReader, name: ByteString): Contender | undefined =>
+export const headOf = (reader: StateReader, name: ByteString): BridgeContender | undefined =>
   contendersOf(reader, name, 1)[0];
 
 export function contenderOf(
   reader: StateReader,
   name: ByteString,
   claim: Claim,
-): Contender | undefined {
+): BridgeContender | undefined {
   const ticket = reader.get(TICKETS, ticketKey(name, claim))?.value;
   return ticket === undefined ? undefined : contendersOf(reader, name, 1, ticket)[0];
 }
@@ -159,19 +159,19 @@ export function* queuedNames(reader: StateReader): Iterable<ByteString> {
 }
 
 /** The bridged lock at a key, in a keyspace whose places are single keys. */
-export function spotAtKey(
+export function lockPlaceAt(
   reader: StateReader,
   keyspace: AnyKeyspace,
   key: ByteString,
-): Spot | undefined {
-  return hasBindings(reader) ? bindingIndex(reader).spotAt(keyspace.id, key) : undefined;
+): LockPlace | undefined {
+  return hasBindings(reader) ? bindingIndex(reader).placeAt(keyspace.id, key) : undefined;
 }
 
 /** Whether the record at such a key shows a holder of another place. */
 export function isMirrorKey(reader: StateReader, keyspace: AnyKeyspace, key: ByteString): boolean {
-  const spot = spotAtKey(reader, keyspace, key);
-  const head = spot && headOf(reader, spot.lock.name);
-  return head !== undefined && !belongsTo(head, spot!.place);
+  const lockPlace = lockPlaceAt(reader, keyspace, key);
+  const head = lockPlace && headOf(reader, lockPlace.lock.name);
+  return head !== undefined && !belongsTo(head, lockPlace!.place);
 }
 
 /** Implements `StateReader.bridgeHead`. */
@@ -180,11 +180,11 @@ export function headAtKey(
   keyspace: AnyKeyspace,
   key: ByteString,
 ): BridgeHead | undefined {
-  const spot = spotAtKey(reader, keyspace, key);
-  if (spot === undefined) return undefined;
-  const [head, next] = contendersOf(reader, spot.lock.name, 2);
+  const lockPlace = lockPlaceAt(reader, keyspace, key);
+  if (lockPlace === undefined) return undefined;
+  const [head, next] = contendersOf(reader, lockPlace.lock.name, 2);
   if (head === undefined) return { kind: 'none' };
-  if (!belongsTo(head, spot.place)) return { kind: 'elsewhere' };
+  if (!belongsTo(head, lockPlace.place)) return { kind: 'elsewhere' };
   if (head.role === Role.Waiter) return { kind: 'waiter', claimant: head.key };
   return head.role === Role.Turn ? { kind: 'turn' } : { kind: 'holder', isAlone: !next };
 }

@@ -2,7 +2,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
-import type { BridgedLock, Spot } from './bindings.ts';
+import type { BridgedLock, LockPlace } from './bindings.ts';
 import { contendersOf, POLLERS, Role, ticketKey } from './queue.ts';
 import { kindOf, TURN_MS_OPTION } from './queue-writes.ts';
 
@@ -13,16 +13,17 @@ const REMEMBERED_TURNS = 60;
 export const useLastsMs = (reader: StateReader): number =>
   REMEMBERED_TURNS * reader.option(TURN_MS_OPTION);
 
-const useKey = ({ lock, place }: Spot): ByteString =>
+const useKey = ({ lock, place }: LockPlace): ByteString =>
   ticketKey(lock.name, { place, role: Role.Record, key: '' });
 
 /** For how much longer the place counts as in use; 0 if it does not. */
-export function useLeftMs(reader: StateReader, spot: Spot): number {
-  return Math.max(0, (reader.get(POLLERS, useKey(spot))?.deadline ?? 0) - reader.time);
+export function useLeftMs(reader: StateReader, lockPlace: LockPlace): number {
+  return Math.max(0, (reader.get(POLLERS, useKey(lockPlace))?.deadline ?? 0) - reader.time);
 }
 
-export function noteUse(tx: MachineTransaction, spot: Spot): void {
-  if (!tx.outOfSpace) tx.put(POLLERS, useKey(spot), true, { deadline: tx.time + useLastsMs(tx) });
+export function noteUse(tx: MachineTransaction, lockPlace: LockPlace): void {
+  if (!tx.outOfSpace)
+    tx.put(POLLERS, useKey(lockPlace), true, { deadline: tx.time + useLastsMs(tx) });
 }
 
 /** The names of the places that hold, wait for or poll the lock, one for each place. */

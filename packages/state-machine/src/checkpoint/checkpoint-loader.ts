@@ -20,7 +20,7 @@ import { decodeLease } from '../store/lease-table.ts';
 import { decodeMember } from '../store/member-table.ts';
 import { decodeOption } from '../store/option-table.ts';
 import { decodeRemoved } from '../store/removed-table.ts';
-import { IMAGE_FORMAT, type MetaRow, type Store } from '../store/store.ts';
+import { CHECKPOINT_FORMAT, type MetaRow, type Store } from '../store/store.ts';
 import { recordBytes, setSlotHash } from '../transaction/record-change.ts';
 
 /** The keyspace and generation numbers before a record's key. */
@@ -29,7 +29,7 @@ const PREFIX_BYTES = 6;
 /** Verifies the checksum of a row of any table. */
 export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): void {
   const text = toByteString(keyBytes);
-  invariant(text.length >= 2, () => `image key of ${text.length} bytes`);
+  invariant(text.length >= 2, () => `checkpoint key of ${text.length} bytes`);
   const table = text.charCodeAt(0) * 256 + text.charCodeAt(1);
   const space = store.tableById(table);
   const key =
@@ -37,14 +37,14 @@ export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array):
       ? // Skip the table and generation numbers.
         text.slice(space === undefined ? 2 : 6)
       : new BinaryReader(value, CHECK_BYTES).byteString();
-  store.image.open(table, key, value);
+  store.checkpoint.open(table, key, value);
 }
 
 /**
  * Rebuilds a store from checkpoint rows in key order. The meta and system tables have the lowest
  * numbers, so a record's generation, lease and compaction progress are loaded before the record.
  */
-export class ImageLoader {
+export class CheckpointLoader {
   readonly #store: Store;
   /** Keys of cleared generations that were not fully freed, by prefix. */
   readonly #stale = new Map<ByteString, ByteString[]>();
@@ -56,28 +56,28 @@ export class ImageLoader {
   }
 
   row(keyBytes: Uint8Array, value: Uint8Array): void {
-    invariant(keyBytes.length >= 2, () => `image key of ${keyBytes.length} bytes`);
+    invariant(keyBytes.length >= 2, () => `checkpoint key of ${keyBytes.length} bytes`);
     const table = keyBytes[0]! * 256 + keyBytes[1]!;
     if (table >= Table.FirstKeyspace || this.#store.tableById(table) !== undefined) {
       this.#keyspaceRow(table, keyBytes, value);
       return;
     }
     const key = byteStringFrom(keyBytes, 2);
-    this.#systemRow(table, key, this.#store.image.open(table, key, value));
+    this.#systemRow(table, key, this.#store.checkpoint.open(table, key, value));
   }
 
   #systemRow(table: number, key: ByteString, reader: BinaryReader): void {
-    const { image } = this.#store;
+    const { checkpoint } = this.#store;
     if (table === Table.Meta) {
       this.#meta = true;
       decodeMeta(this.#store.meta, reader);
       this.#store.checkFeatureLevel(this.#store.meta.featureLevel);
-      this.#store.meta.a = image.hasher.a;
-      this.#store.meta.b = image.hasher.b;
+      this.#store.meta.a = checkpoint.hasher.a;
+      this.#store.meta.b = checkpoint.hasher.b;
       return;
     }
-    invariant(this.#meta, 'image has no meta row');
-    image.loadHash(this.#addSystemRow(table, key, reader));
+    invariant(this.#meta, 'checkpoint has no meta row');
+    checkpoint.loadHash(this.#addSystemRow(table, key, reader));
   }
 
   #addSystemRow(table: number, key: ByteString, reader: BinaryReader): SystemRow {
@@ -142,7 +142,7 @@ export class ImageLoader {
 
   #space(id: number): KeyspaceTable {
     const space = this.#store.tableById(id);
-    invariant(space !== undefined, () => `keyspace ${id} of the image is unknown here`);
+    invariant(space !== undefined, () => `keyspace ${id} of the checkpoint is unknown here`);
     return space;
   }
 
@@ -162,9 +162,9 @@ export class ImageLoader {
       else keys.push(name);
       return;
     }
-    const { image } = this.#store;
-    const reader = image.open(table, name, value);
-    const { a, b } = image.hasher;
+    const { checkpoint } = this.#store;
+    const reader = checkpoint.open(table, name, value);
+    const { a, b } = checkpoint.hasher;
     const slot = space.addSlot(name);
     setSlotHash(slot, a, b);
     slot.record = decodeRecord(reader, space.definition.codec);
@@ -172,16 +172,16 @@ export class ImageLoader {
   }
 
   /** A version of a keyspace with history; the newest live one of a key becomes its record. */
-  #version(space: KeyspaceTable, place: ByteString, value: Uint8Array): void {
-    const { image } = this.#store;
+  #version(space: KeyspaceTable, position: ByteString, value: Uint8Array): void {
+    const { checkpoint } = this.#store;
     const history = space.history!;
     const { generation } = space;
-    const revision = numberOf(place);
-    const sub = numberOf(place.slice(8), 4);
+    const revision = numberOf(position);
+    const sub = numberOf(position.slice(8), 4);
     const reader = new BinaryReader(value, CHECK_BYTES);
     const key = reader.byteString();
-    image.open(space.definition.id, key, value);
-    const { a, b } = image.hasher;
+    checkpoint.open(space.definition.id, key, value);
+    const { a, b } = checkpoint.hasher;
     const live = reader.u8() === 1;
     const size = reader.varint();
     history.load(history.ofKey(key), revision, sub, live, size);
@@ -200,7 +200,7 @@ export class ImageLoader {
   /** Attaches records to their leases, deadlines and indexes, and verifies the state hash. */
   finish(): void {
     const store = this.#store;
-    invariant(this.#meta, 'image has no meta row');
+    invariant(this.#meta, 'checkpoint has no meta row');
     for (const table of store.tables) {
       for (const slot of table.generation.slots.values()) {
         const record = slot.record!;
@@ -238,7 +238,7 @@ function numberOf(key: ByteString, width = 8): number {
 function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader): SystemRow {
   const id = numberOf(key, 2);
   const table = store.tableById(id);
-  invariant(table !== undefined, () => `keyspace ${id} of the image is unknown here`);
+  invariant(table !== undefined, () => `keyspace ${id} of the checkpoint is unknown here`);
   table.generation = new Generation(table, reader.varint());
   table.lastRevision = reader.f64();
   table.history?.decodeProgress(reader);
@@ -249,7 +249,7 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
 
 function decodeMeta(meta: MetaRow, reader: BinaryReader): void {
   const format = reader.u8();
-  if (format !== IMAGE_FORMAT)
+  if (format !== CHECKPOINT_FORMAT)
     throw new UnknownFormatError(`checkpoint format ${format} is unknown`);
   meta.clusterId = BigInt.asUintN(64, reader.i64());
   meta.appliedIndex = reader.f64();

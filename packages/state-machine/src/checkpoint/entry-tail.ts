@@ -28,27 +28,27 @@ export class EntryTail {
   }
 
   finish(index: Index, term: Term): void {
-    const { image, meta, tables } = this.#store;
+    const { checkpoint, meta, tables } = this.#store;
     for (const table of tables) this.#finishKeyspace(table);
     this.#free();
-    for (const row of this.#rows) image.flush(row);
+    for (const row of this.#rows) checkpoint.flush(row);
     this.#rows.length = 0;
     meta.appliedIndex = index;
     meta.appliedTerm = term;
-    image.set(META_KEY, this.sealMeta());
+    checkpoint.set(META_KEY, this.sealMeta());
     this.#store.measure();
   }
 
   /** Encodes the meta row with the current sums. The row's own hash is not part of those sums. */
   sealMeta(): Uint8Array {
-    const { image, meta } = this.#store;
+    const { checkpoint, meta } = this.#store;
     const { a, b } = this.#store.sums();
     meta.sumA = a;
     meta.sumB = b;
-    meta.encode(image.begin());
-    const bytes = image.seal(meta.table, '');
-    meta.a = image.hasher.a;
-    meta.b = image.hasher.b;
+    meta.encode(checkpoint.begin());
+    const bytes = checkpoint.seal(meta.table, '');
+    meta.a = checkpoint.hasher.a;
+    meta.b = checkpoint.hasher.b;
     return bytes;
   }
 
@@ -64,10 +64,10 @@ export class EntryTail {
   }
 
   #dropper(table: KeyspaceTable, history: HistoryTable): CompactionSink {
-    const { image } = this.#store;
+    const { checkpoint } = this.#store;
     return {
       dropped: (revision, sub, sizeBytes) => {
-        image.set(history.imageKey(revision, sub), undefined);
+        checkpoint.set(history.checkpointKey(revision, sub), undefined);
         table.generation.liveBytes -= sizeBytes;
       },
     };
@@ -75,7 +75,7 @@ export class EntryTail {
 
   /** Deletes some rows of cleared generations, and releases their slots. */
   #free(): void {
-    const { garbage, image } = this.#store;
+    const { garbage, checkpoint } = this.#store;
     // Cleared records no longer count as memory in use, so freeing must outpace new writes.
     const rows = FREED_ROWS_MAX + 2 * this.#store.changesInEntry;
     this.#store.changesInEntry = 0;
@@ -92,7 +92,7 @@ export class EntryTail {
         this.#store.setSlotDeadline(slot, 0);
         first.generation?.slots.delete(next.value);
       }
-      image.setRecord(first.prefix, next.value, undefined);
+      checkpoint.setRecord(first.prefix, next.value, undefined);
     }
   }
 }

@@ -16,13 +16,13 @@ export interface VersionRow<V> {
 /** Decodes a checkpoint row of a keyspace with history. Verify it with `checkRow` first. */
 export function readVersionRow<V>(
   { codec }: KeyspaceDefinition<V>,
-  imageKey: Uint8Array,
+  checkpointKey: Uint8Array,
   value: Uint8Array,
 ): VersionRow<V> {
-  const place = new BinaryReader(imageKey, 2);
-  const revision = place.u64be();
+  const position = new BinaryReader(checkpointKey, 2);
+  const revision = position.u64be();
   let sub = 0;
-  for (const byte of place.rest()) sub = sub * 256 + byte;
+  for (const byte of position.rest()) sub = sub * 256 + byte;
   const reader = new BinaryReader(value, CHECK_BYTES);
   const key = reader.byteString();
   const isLive = reader.u8() === 1;

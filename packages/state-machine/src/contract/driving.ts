@@ -53,7 +53,7 @@ export interface ApplySink {
 }
 
 /** Receives the checkpoint's changed rows, owns their bytes, and coalesces them by key. */
-export interface ImageSink {
+export interface CheckpointSink {
   /**
    * The row's key is `prefix + key`, always split at the same offset. The parts stay separate
    * because V8 has already hashed `key`, and joining them would double the cost of a small write.
@@ -63,7 +63,7 @@ export interface ImageSink {
 
 export interface StateMachineOptions {
   readonly extensions: readonly Extension[];
-  readonly image: ImageSink;
+  readonly image: CheckpointSink;
   readonly bootstrap: Bootstrap;
   /** For tests: the highest supported feature level. Default: `FEATURE_LEVEL`. */
   readonly featureLevelMax?: number;

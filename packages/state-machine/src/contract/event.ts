@@ -40,7 +40,7 @@ export interface LeaseEndedEvent {
 }
 
 /** A message from a procedure or hook to its adapter on every member, such as a watch event. */
-export interface DoorEvent {
+export interface AdapterEvent {
   readonly kind: 'door';
   readonly door: string;
   readonly payload: unknown;
@@ -56,7 +56,7 @@ export interface WaiterEvent {
   readonly result: unknown;
 }
 
-export type StateEvent = ChangeEvent | ClearEvent | LeaseEndedEvent | DoorEvent | WaiterEvent;
+export type StateEvent = ChangeEvent | ClearEvent | LeaseEndedEvent | AdapterEvent | WaiterEvent;
 
 /** One transaction as subscribers see it. They get it before the command's callback runs. */
 export interface AppliedTransaction {

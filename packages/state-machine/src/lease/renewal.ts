@@ -37,5 +37,5 @@ export function liftAfterElection(store: Store, kinds: readonly LeaseKind[]): vo
 
 function moveDeadline(store: Store, lease: LeaseRow, deadline: number): void {
   store.setLeaseDeadline(lease, deadline);
-  store.image.flush(lease.deadlineRow);
+  store.checkpoint.flush(lease.deadlineRow);
 }

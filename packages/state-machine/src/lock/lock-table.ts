@@ -29,7 +29,7 @@ import { releaseShare, shareLock, sharersOf, wakeAtNextLapse } from './lock-shar
  */
 
 /** Limit on one owner's waiting requests, which share one position in the queue. */
-export const REQUESTS_PER_PLACE_MAX = 16;
+export const REQUESTS_PER_OWNER_MAX = 16;
 
 export interface AcquireRequest extends LockClaim {
   /** Opens a lease to use instead of `lease`. Called only once it is certain that the request is
@@ -58,7 +58,7 @@ export type AcquireOutcome =
     }
   | { readonly kind: 'held'; readonly record: LiveRecord | undefined }
   | { readonly kind: 'queued'; readonly waiter: Waiter }
-  /** `ofOwner`: the owner has reached `REQUESTS_PER_PLACE_MAX`. */
+  /** `ofOwner`: the owner has reached `REQUESTS_PER_OWNER_MAX`. */
   | { readonly kind: 'queue-full'; readonly length: number; readonly ofOwner?: true }
   /** The record is of a kind that cannot be a lock. */
   | { readonly kind: 'wrong-type' };
@@ -109,7 +109,7 @@ export function acquireLock(
   if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
   // The client may have abandoned either request, so both wait and both are served.
   const joins = former !== undefined && request.sender !== undefined;
-  if (joins && requestsOf(tx, keyspace, name, request) >= REQUESTS_PER_PLACE_MAX) {
+  if (joins && requestsOf(tx, keyspace, name, request) >= REQUESTS_PER_OWNER_MAX) {
     return { kind: 'queue-full', length, ofOwner: true };
   }
   const isShared = tx.lockNote(keyspace, name)?.sharers !== undefined;
@@ -383,10 +383,11 @@ export function lockQueue(
   readonly waiter: Waiter;
 }[] {
   const waiters = reader.waiters(keyspace, name).filter(({ kind }) => kind === LOCK_WAITER_KIND);
-  const sharesPlaces = reader.featureLevel >= LATE_REQUESTS_LEVEL;
+  const sharesPositions = reader.featureLevel >= LATE_REQUESTS_LEVEL;
   return waiters.slice(0, limit).flatMap((waiter) => {
     const claim = decodeClaim(waiter.args);
-    if (sharesPlaces && reader.lockWaiter(keyspace, name, claimantOf(claim)) !== waiter) return [];
+    if (sharesPositions && reader.lockWaiter(keyspace, name, claimantOf(claim)) !== waiter)
+      return [];
     return { owner: claim.owner, meta: claim.meta, waiter };
   });
 }

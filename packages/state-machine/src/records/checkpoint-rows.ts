@@ -5,7 +5,7 @@ import {
   InvariantError,
   invariant,
 } from '@lockstep/model';
-import type { ImageSink } from '../contract.ts';
+import type { CheckpointSink } from '../contract.ts';
 import { HashSum, StateHasher } from './state-hash.ts';
 
 /**
@@ -80,19 +80,19 @@ export abstract class SystemRow {
 
   abstract get table(): number;
   /** The key without the table's number. */
-  abstract imageKey(): ByteString;
+  abstract checkpointKey(): ByteString;
   abstract encode(writer: BinaryWriter): void;
 }
 
 /** Encodes rows, adds their checksums and passes them to the sink. */
-export class ImageWriter {
+export class RowWriter {
   readonly hasher = new StateHasher();
   /** Sum over the system tables' rows, meta excluded. */
   readonly systemSum = new HashSum();
-  readonly #sink: ImageSink;
+  readonly #sink: CheckpointSink;
   readonly #writer = new BinaryWriter(16_384);
 
-  constructor(sink: ImageSink) {
+  constructor(sink: CheckpointSink) {
     this.#sink = sink;
   }
 
@@ -122,7 +122,7 @@ export class ImageWriter {
 
   /** Writes or deletes a system row, and updates the hash sum. */
   flush(row: SystemRow): void {
-    const key = row.imageKey();
+    const key = row.checkpointKey();
     const full = u16Key(row.table) + key;
     row.dirty = false;
     this.systemSum.subtract(row.a, row.b);

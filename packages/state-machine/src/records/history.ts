@@ -107,7 +107,7 @@ export class HistoryTable {
     this.#definition = definition;
   }
 
-  imageKey(revision: Revision, sub: number): ByteString {
+  checkpointKey(revision: Revision, sub: number): ByteString {
     return versionKey(this.#definition.id, revision, sub);
   }
 

@@ -146,7 +146,7 @@ class KeyspaceRow extends SystemRow {
     return Table.Keyspaces;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u16Key(this.#keyspace.definition.id);
   }
 

@@ -35,7 +35,7 @@ export class LockNoteRow extends SystemRow {
     return Table.LockNotes;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u16Key(this.space.definition.id) + this.key;
   }
 

@@ -105,7 +105,7 @@ export class WaiterRow extends SystemRow implements Waiter {
     return Table.Waiters;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.id);
   }
 
@@ -153,12 +153,12 @@ export class WaitQueues {
   readonly #byRequest = new Map<Sequence, Set<WaiterRow>>();
   liveBytes = 0;
   /** Queue entries in total. A waiter has one for each of its keys. */
-  places = 0;
+  entries = 0;
 
   #enter(waiter: WaiterRow): void {
     this.byId.set(waiter.id, waiter);
     this.liveBytes += waiter.sizeBytes;
-    this.places += waiter.keys.length;
+    this.entries += waiter.keys.length;
     const same = this.#byRequest.get(waiter.request);
     if (same === undefined) this.#byRequest.set(waiter.request, new Set([waiter]));
     else same.add(waiter);
@@ -179,7 +179,7 @@ export class WaitQueues {
   #exit(waiter: WaiterRow): void {
     this.byId.delete(waiter.id);
     this.liveBytes -= waiter.sizeBytes;
-    this.places -= waiter.keys.length;
+    this.entries -= waiter.keys.length;
     const same = this.#byRequest.get(waiter.request);
     same?.delete(waiter);
     if (same?.size === 0) this.#byRequest.delete(waiter.request);

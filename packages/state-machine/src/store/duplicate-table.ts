@@ -26,7 +26,7 @@ class DuplicateRow extends SystemRow {
     return Table.Duplicates;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.member);
   }
 

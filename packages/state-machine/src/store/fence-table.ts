@@ -16,7 +16,7 @@ export class FenceRow extends SystemRow {
     return Table.Fences;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return this.resource;
   }
 

@@ -78,7 +78,7 @@ export class LeaseRow extends SystemRow implements Lease {
     return Table.Leases;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.handle);
   }
 
@@ -105,7 +105,7 @@ class LeaseDeadlineRow extends SystemRow {
     return Table.LeaseDeadlines;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.lease.handle);
   }
 

@@ -32,7 +32,7 @@ export class MemberRow extends SystemRow {
     return Table.Members;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.id);
   }
 
@@ -95,16 +95,17 @@ export function encodeAddresses(
   writer: BinaryWriter,
   addresses: Readonly<Record<string, string>>,
 ): void {
-  const doors = Object.keys(addresses).sort();
-  writer.varint(doors.length);
-  for (const door of doors) writer.bytes(utf8Bytes(door)).bytes(utf8Bytes(addresses[door]!));
+  const protocols = Object.keys(addresses).sort();
+  writer.varint(protocols.length);
+  for (const protocol of protocols)
+    writer.bytes(utf8Bytes(protocol)).bytes(utf8Bytes(addresses[protocol]!));
 }
 
 export function decodeAddresses(reader: BinaryReader): Record<string, string> {
   const addresses: Record<string, string> = {};
   for (let left = reader.varint(); left > 0; left--) {
-    const door = utf8Text(reader.bytes());
-    addresses[door] = utf8Text(reader.bytes());
+    const protocol = utf8Text(reader.bytes());
+    addresses[protocol] = utf8Text(reader.bytes());
   }
   return addresses;
 }

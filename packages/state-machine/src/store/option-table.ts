@@ -72,7 +72,7 @@ export class OptionRow extends SystemRow {
     return Table.Options;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return toByteString(utf8Bytes(this.name));
   }
 

@@ -27,7 +27,7 @@ export class RemovedRow extends SystemRow {
     return Table.RemovedMembers;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return u64Key(this.id);
   }
 

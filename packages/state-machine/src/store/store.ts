@@ -14,7 +14,7 @@ import {
   type WallTimeMs,
 } from '@lockstep/model';
 import type { AnyKeyspace, BridgeHead, StateMachineOptions, StateReader } from '../contract.ts';
-import { ImageWriter, SystemRow, Table } from '../records/checkpoint-rows.ts';
+import { RowWriter, SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry, DeadlineIndex } from '../records/deadline-index.ts';
 import { type Generation, KeyspaceTable, type Slot } from '../records/keyspace.ts';
 import type { LockNoteRow } from '../records/lock-note.ts';
@@ -31,7 +31,7 @@ import type { RemovedRow } from './removed-table.ts';
 type Deadline = Slot | DeadlineEntry<LeaseRow | WaiterRow | LockNoteRow>;
 
 /** The version of the checkpoint's layout. A member refuses any other version. */
-export const IMAGE_FORMAT = 1;
+export const CHECKPOINT_FORMAT = 1;
 
 /** Counters and timestamps in one row, written at the end of each entry. */
 export class MetaRow extends SystemRow {
@@ -56,12 +56,12 @@ export class MetaRow extends SystemRow {
     return Table.Meta;
   }
 
-  imageKey(): ByteString {
+  checkpointKey(): ByteString {
     return '';
   }
 
   encode(writer: BinaryWriter): void {
-    writer.u8(IMAGE_FORMAT).i64(this.clusterId).f64(this.appliedIndex).f64(this.appliedTerm);
+    writer.u8(CHECKPOINT_FORMAT).i64(this.clusterId).f64(this.appliedIndex).f64(this.appliedTerm);
     writer.f64(this.time).f64(this.wall).f64(this.revision);
     writer.f64(this.lastLease).f64(this.lastWaiter).f64(this.lastMember);
     writer.varint(this.featureLevel).u8(this.sessionRevisions.length);
@@ -81,7 +81,7 @@ export interface BridgeState {
  * applying an entry may change it.
  */
 export class Store {
-  readonly image: ImageWriter;
+  readonly checkpoint: RowWriter;
   readonly bridge: BridgeState;
   readonly featureLevelMax: number;
   meta = new MetaRow();
@@ -105,7 +105,7 @@ export class Store {
   readonly #byId: (KeyspaceTable | undefined)[] = [];
 
   constructor(options: StateMachineOptions, bridge: BridgeState) {
-    this.image = new ImageWriter(options.image);
+    this.checkpoint = new RowWriter(options.image);
     this.bridge = bridge;
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     const tables: KeyspaceTable[] = [];
@@ -165,8 +165,8 @@ export class Store {
 
   /** Writes the bootstrap state to a fresh store's checkpoint. */
   writeBootstrap(): void {
-    for (const row of this.options.values()) this.image.flush(row);
-    for (const row of this.members.values()) this.image.flush(row);
+    for (const row of this.options.values()) this.checkpoint.flush(row);
+    for (const row of this.members.values()) this.checkpoint.flush(row);
   }
 
   table(definition: AnyKeyspace): KeyspaceTable {
@@ -183,7 +183,7 @@ export class Store {
 
   /** Sum over all rows but meta. */
   sums(): { a: number; b: number } {
-    let { a, b } = this.image.systemSum;
+    let { a, b } = this.checkpoint.systemSum;
     for (const { generation } of this.tables) {
       a = (a + generation.sum.a) | 0;
       b = (b + generation.sum.b) | 0;
@@ -201,7 +201,7 @@ export class Store {
     const { leases, queues, fences } = this;
     let bytes = fences.liveBytes + queues.liveBytes + this.noteBytes;
     bytes += leases.size * MEMORY_COST.lease + fences.size * MEMORY_COST.fence;
-    bytes += queues.byId.size * MEMORY_COST.waiter + queues.places * MEMORY_COST.waitedKey;
+    bytes += queues.byId.size * MEMORY_COST.waiter + queues.entries * MEMORY_COST.waitedKey;
     for (const { generation, history, notes } of this.tables) {
       bytes += generation.memoryBytes + (history?.memoryBytes ?? 0);
       bytes += notes.size * MEMORY_COST.lockNote;
@@ -249,7 +249,7 @@ export class Store {
 
   setNoteDeadline(row: LockNoteRow, deadline: ClusterTimeMs = 0): void {
     if (deadline === (row.timer?.deadline ?? 0)) return;
-    row.timer ??= new DeadlineEntry(row, Table.LockNotes, row.imageKey());
+    row.timer ??= new DeadlineEntry(row, Table.LockNotes, row.checkpointKey());
     this.deadlines.set(row.timer, deadline);
   }
 

@@ -21,9 +21,9 @@ import {
   writeRevisionStep,
 } from './revision-floor.ts';
 
-const REFOUND = ProcedureFamily.System + 32;
+const FORCE_NEW_CLUSTER = ProcedureFamily.System + 32;
 
-export interface Refound extends RevisionStep {
+export interface ForceNewCluster extends RevisionStep {
   /** The surviving member, which becomes the new cluster's only voter. */
   readonly member: MemberId;
   readonly clusterId: bigint;
@@ -35,14 +35,21 @@ export interface Refound extends RevisionStep {
  * Turns the state into that of a new cluster of one member, after a majority is permanently lost.
  * Never proposed: `lockstep recover` applies it to a stopped member's state, outside the log.
  */
-export function encodeRefound({ member, clusterId, peerAddress, ...step }: Refound): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(64), REFOUND, 1).varint(member).i64(clusterId);
+export function encodeForceNewCluster({
+  member,
+  clusterId,
+  peerAddress,
+  ...step
+}: ForceNewCluster): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(64), FORCE_NEW_CLUSTER, 1)
+    .varint(member)
+    .i64(clusterId);
   return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step).take();
 }
 
 /** Result: the new cluster's first revision, or 0 if the member is unknown. */
-export const refoundProcedure: Procedure<Refound, Revision> = {
-  id: REFOUND,
+export const forceNewClusterProcedure: Procedure<ForceNewCluster, Revision> = {
+  id: FORCE_NEW_CLUSTER,
   version: 1,
   name: 'system.refound',
   offline: true,
@@ -53,7 +60,10 @@ export const refoundProcedure: Procedure<Refound, Revision> = {
     peerAddress: utf8Text(reader.bytes()),
     ...readRevisionStep(reader),
   }),
-  run(transaction: Transaction, { member, clusterId, peerAddress, ...step }: Refound): Revision {
+  run(
+    transaction: Transaction,
+    { member, clusterId, peerAddress, ...step }: ForceNewCluster,
+  ): Revision {
     const tx = transaction as MachineTransaction;
     const { members, meta } = tx.store;
     const own = members.get(member);

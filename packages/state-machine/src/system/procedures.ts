@@ -14,7 +14,7 @@ import type { AnyProcedure, ClusterOption, Procedure, Transaction } from '../con
 import { acceptsOption } from '../store/option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from '../store/option-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
-import { refoundProcedure } from './force-new-cluster.ts';
+import { forceNewClusterProcedure } from './force-new-cluster.ts';
 import type { HashRing } from './hash-ring.ts';
 import { helloProcedure } from './hello.ts';
 import { importProcedure } from './import.ts';
@@ -209,7 +209,7 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     checkHash(ring),
     advanceRevision,
     ...MEMBERSHIP_PROCEDURES,
-    refoundProcedure,
+    forceNewClusterProcedure,
     restoredProcedure,
     importProcedure,
     setMemoryLimit,

@@ -12,7 +12,7 @@ export const FLOOR_REVISIONS_PER_SECOND = 100_000;
 export const REVISION_PRINTABLE_MAX = 10 ** 14;
 
 /** The step of a restore that cannot rely on the clock. */
-export const REFOUND_REVISIONS = 2 ** 32;
+export const RESTORE_STEP_REVISIONS = 2 ** 32;
 
 /** 1 January 2025. */
 const FLOOR_EPOCH_MS = 1_735_689_600_000;
@@ -42,7 +42,7 @@ export function revisionFloor(
   const then = Math.max(floorAt(state.wall), FLOOR_MIN);
   const now = floorAt(nowMs);
   if (now <= then || now >= REVISION_PRINTABLE_MAX) {
-    return { revision: state.revision + REFOUND_REVISIONS, basis: 'wrong-clock' };
+    return { revision: state.revision + RESTORE_STEP_REVISIONS, basis: 'wrong-clock' };
   }
   const lead = Math.max(0, state.revision - then);
   return { revision: now + lead, basis: lead > 0 ? 'ahead' : 'clock' };
@@ -70,5 +70,5 @@ export function readRevisionStep(reader: BinaryReader): RevisionStep {
  */
 export function steppedRevision(revision: Revision, step: RevisionStep): Revision {
   const isNearFloor = step.floorFollows === true && revision >= FLOOR_MIN;
-  return revision + (isNearFloor ? 1 : REFOUND_REVISIONS) + (step.bump ?? 0);
+  return revision + (isNearFloor ? 1 : RESTORE_STEP_REVISIONS) + (step.bump ?? 0);
 }

@@ -65,18 +65,18 @@ export function recordBytes({ generation, key }: Slot, { value }: LiveRecord): n
 function commitSlot(store: Store, slot: Slot): void {
   const { generation, record, key } = slot;
   const { codec } = generation.table.definition;
-  const { image } = store;
+  const { checkpoint } = store;
   generation.sum.subtract(slot.a, slot.b);
   if (record === undefined) {
     slot.a = 0;
     slot.b = 0;
-    image.setRecord(generation.prefix, key, undefined);
+    checkpoint.setRecord(generation.prefix, key, undefined);
     return;
   }
-  encodeRecord(image.begin(), codec, record);
-  const bytes = image.seal(slot.table, key);
-  setSlotHash(slot, image.hasher.a, image.hasher.b);
-  image.setRecord(generation.prefix, key, bytes);
+  encodeRecord(checkpoint.begin(), codec, record);
+  const bytes = checkpoint.seal(slot.table, key);
+  setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
+  checkpoint.setRecord(generation.prefix, key, bytes);
 }
 
 /** Sets a slot's hash and adds it to the sum. The old hash must already be subtracted. */
@@ -97,7 +97,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
   const { slot, record, key, revision } = change;
   const { generation } = slot;
   const { codec } = generation.table.definition;
-  const { image } = store;
+  const { checkpoint } = store;
   const versions = (slot as VersionedSlot).history;
   let { sub } = change;
   let row = revision;
@@ -116,13 +116,13 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
     history.append(versions, row, sub, record !== undefined, size);
     generation.liveBytes += size;
   }
-  const writer = image.begin();
+  const writer = checkpoint.begin();
   writer
     .byteString(key)
     .u8(record === undefined ? TOMBSTONE : LIVE)
     .varint(size);
   if (record !== undefined) encodeRecord(writer, codec, record);
-  const bytes = image.seal(slot.table, key);
-  if (record !== undefined) setSlotHash(slot, image.hasher.a, image.hasher.b);
-  image.set(history.imageKey(row, sub), bytes);
+  const bytes = checkpoint.seal(slot.table, key);
+  if (record !== undefined) setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
+  checkpoint.set(history.checkpointKey(row, sub), bytes);
 }

@@ -226,7 +226,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
       const step = this.#steps[i];
       if (step instanceof RecordChange) commitChange(store, step);
     }
-    for (const row of this.#rows) store.image.flush(row);
+    for (const row of this.#rows) store.checkpoint.flush(row);
     for (const step of this.#atCommit) step();
     if (this.taken !== 0) {
       for (const kind of this.kinds) store.meta.sessionRevisions[kind] = this.taken;
@@ -377,8 +377,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
     });
   }
 
-  emit(door: string, payload: unknown): void {
-    this.tell({ kind: 'door', door, payload });
+  emit(protocol: string, payload: unknown): void {
+    this.tell({ kind: 'door', door: protocol, payload });
   }
 
   get stepsLeft(): number {

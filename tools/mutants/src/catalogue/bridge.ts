@@ -55,7 +55,7 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: WRITES,
-        find: 'queueTurn(tx, spot, this.#claimantAt(spot), mayBeRelease)',
+        find: 'queueTurn(tx, lockPlace, this.#claimantAt(lockPlace), mayBeRelease)',
         replace: 'undefined',
       },
     ],

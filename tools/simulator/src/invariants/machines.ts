@@ -1,6 +1,6 @@
 import type { ByteString, LogEntry } from '@lockstep/model';
 import { toByteString } from '@lockstep/model';
-import type { ApplySink, ImageSink, StateMachine } from '@lockstep/state-machine';
+import type { ApplySink, CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
@@ -42,7 +42,7 @@ export class MachineWatch {
   }
 
   /** Keeps a copy of the checkpoint as the machine writes it. */
-  sink(image: ImageSink): ImageSink {
+  sink(image: CheckpointSink): CheckpointSink {
     return {
       set: (prefix, key, value) => {
         if (value === undefined) this.image.delete(prefix + key);

@@ -1,6 +1,6 @@
 import { BinaryReader, type MemberId, type Network } from '@lockstep/model';
 import { type MemberReplica, POSITION, type Position, readPosition } from '@lockstep/replica';
-import type { ImageSink, StateMachine } from '@lockstep/state-machine';
+import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { decodeFrame } from '@lockstep/transport';
 import type { SimNetwork, Wires } from '../network.ts';
@@ -64,8 +64,8 @@ export class CopyWatch implements Observer {
   machine(
     _node: SimNode,
     _life: Life,
-    image: ImageSink,
-    make: (image: ImageSink) => StateMachine,
+    image: CheckpointSink,
+    make: (image: CheckpointSink) => StateMachine,
   ): StateMachine {
     return make(image);
   }

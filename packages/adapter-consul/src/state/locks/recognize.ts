@@ -5,7 +5,7 @@ import type {
   LiveRecord,
   StateReader,
 } from '@lockstep/state-machine';
-import { spotAtKey } from '@lockstep/state-machine';
+import { lockPlaceAt } from '@lockstep/state-machine';
 import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../keyspaces.ts';
 
 /** `consul lock NAME` and Terraform acquire the key `NAME/.lock`. */
@@ -27,6 +27,6 @@ export const holdOf = (reader: StateReader, key: ByteString): LiveRecord<Hold> |
 
 /** A key `NAME/.lock` that a bridge's pattern of plain keys matches, and that no bridge guards. */
 export function evadesBridge(reader: StateReader, key: ByteString): boolean {
-  if (!key.endsWith(LOCK_SUFFIX) || spotAtKey(reader, KEY_HOLDS, key) === undefined) return false;
-  return spotAtKey(reader, ...holdPlaceOf(key)) === undefined;
+  if (!key.endsWith(LOCK_SUFFIX) || lockPlaceAt(reader, KEY_HOLDS, key) === undefined) return false;
+  return lockPlaceAt(reader, ...holdPlaceOf(key)) === undefined;
 }

@@ -3,8 +3,8 @@
 import type { ByteString } from '@lockstep/model';
 import {
   type KeyspaceDefinition,
+  lockPlaceAt,
   type StateReader,
-  spotAtKey,
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import { ENTRIES, type Entry, type Hold, KEY_HOLDS, NAMED_HOLDS } from '../keyspaces.ts';
@@ -35,7 +35,7 @@ export function claimOn(
   key = bridged,
 ): UnservedClaim | undefined {
   for (const [keyspace, location] of [holdPlaceOf(bridged), [KEY_HOLDS, bridged] as const]) {
-    const lock = spotAtKey(reader, keyspace, location)?.lock.name;
+    const lock = lockPlaceAt(reader, keyspace, location)?.lock.name;
     if (lock !== undefined) return { lock, place: placeName(keyspace), key, cause };
   }
   return undefined;
@@ -65,7 +65,7 @@ export function unservedOperation(
       const claim = claimOn(reader, bridged, Unserved.Semaphore, key);
       if (claim !== undefined) return claim;
     }
-    if (verb === 'lock' || spotAtKey(reader, ...holdPlaceOf(key)) === undefined) continue;
+    if (verb === 'lock' || lockPlaceAt(reader, ...holdPlaceOf(key)) === undefined) continue;
     const creates = verb === 'cas' ? one.index === 0 : keysOf('check-not-exists').includes(key);
     const compares = verb === 'cas' || keysOf('check-index').includes(key);
     const session = holdOf(reader, key)?.value.session;

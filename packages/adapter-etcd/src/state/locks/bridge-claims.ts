@@ -40,8 +40,8 @@ interface Bridged {
 function bridgedKeys(reader: StateReader): Bridged {
   const index = bindingIndex(reader);
   return {
-    at: (location) => index.spotAt(ETCD.id, location)?.lock.name,
-    above: (key) => index.spotAbove(ETCD.id, key)?.lock.name,
+    at: (location) => index.placeAt(ETCD.id, location)?.lock.name,
+    above: (key) => index.placeAbove(ETCD.id, key)?.lock.name,
   };
 }
 
