@@ -12,11 +12,14 @@ import type {
 import type { Configuration } from '@lockstep/raft';
 import type {
   AppliedTransaction,
-  CommandOutcome,
   HistoryReference,
   LiveRecord,
   StateView,
 } from '@lockstep/state-machine';
+import type { Clients } from './clients/clients.ts';
+import type { Applying, CommandWaiter } from './clients/submitter.ts';
+
+export type { Applying, CommandWaiter };
 
 /**
  * One member as its adapters see it. Callbacks are synchronous and in log order:
@@ -28,6 +31,9 @@ export interface Replica {
   readonly incarnation: Incarnation;
   /** This member's applied state. Reading it never blocks. */
   readonly state: StateView;
+  /** Use `clientsOf`. */
+  readonly clients?: Clients | undefined;
+  readonly applying?: Applying | undefined;
 
   /**
    * Proposes a command, directly or through the leader, and takes ownership of the bytes. A
@@ -104,16 +110,6 @@ export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
  * acquisitions take longer than its delay.
  */
 export const LONG_QUEUE_CONTENDERS = 8;
-
-export interface CommandWaiter {
-  /** Called when this member applies the command. */
-  applied(outcome: CommandOutcome): void;
-  /**
-   * `error.outcome` is `failed` (never applied, now or later) or `unknown`. Never called from
-   * inside `submit`.
-   */
-  failed(error: LockstepError): void;
-}
 
 export interface ReadIndexWaiter {
   /**

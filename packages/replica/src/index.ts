@@ -14,6 +14,9 @@ export {
 } from './backup/restore.ts';
 export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
+export type { Client, ClientDescription, Connection } from './clients/client.ts';
+export { Clients, clientsOf } from './clients/clients.ts';
+export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
 export * from './deprecated.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';

@@ -123,6 +123,8 @@ export interface Tuning {
   /** Longest time for which a leader holds back messages from an idle follower. An unhurried
    * command waits twice as long. 0: nothing waits. */
   readonly deferralMs?: number;
+  /** False starts all clients' work at once, without the scheduler. Default: true. */
+  readonly isFair?: boolean;
 }
 
 const MIB = 1024 * 1024;

@@ -14,7 +14,9 @@ import {
   NO_VIEW,
 } from './checkpoint/checkpoint-views.ts';
 import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
+import { Clients } from './clients/clients.ts';
 import {
+  type Applying,
   type CommandWaiter,
   type EventSink,
   type ReadIndexWaiter,
@@ -96,6 +98,8 @@ export function openReplica(
 
 class Member implements MemberReplica {
   readonly member: MemberId;
+  readonly clients: Clients;
+  readonly applying: Applying;
   readonly #loop: Loop;
   readonly #recovered: Recovered;
   readonly #incarnations: IncarnationKeeper;
@@ -115,6 +119,12 @@ class Member implements MemberReplica {
     this.#loop = loop;
     this.#recovered = recovered;
     this.member = loop.settings.member;
+    this.clients = new Clients(this, loop.options, loop.settings.isFair);
+    loop.clients = this.clients;
+    this.applying = {
+      ms: () => loop.applier.transactionMs,
+      waiterOf: (sequence) => loop.forwarder.pending.get(sequence)?.waiter,
+    };
     this.#incarnations = new IncarnationKeeper(loop);
     this.#history = new HistoryReader({
       writer: () => loop.writer,

@@ -10,8 +10,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
-    'contract.ts options.ts key-store.ts locks adapter.ts checkpoint log requests membership ' +
-    'leader recovery snapshot backup loop replica.ts node testing',
+    'clients contract.ts options.ts key-store.ts locks adapter.ts checkpoint log requests ' +
+    'membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
     'contract contract.ts records store transaction lease waiters fences lock bridge system ' +
     'checkpoint',

@@ -1,4 +1,4 @@
-import type { ByteString, Sliced, Token } from '@lockstep/model';
+import type { ByteString, LeaseHandle, Sliced, Token } from '@lockstep/model';
 import type { BoundPlace } from '@lockstep/state-machine';
 import { type AppliedTransaction, ForcedRelease, type StateView } from '@lockstep/state-machine';
 
@@ -52,6 +52,12 @@ export interface LockParty {
   /** The id of its lease or session, as the protocol's tools print it. */
   readonly lease?: string | undefined;
   readonly leaseMsLeft?: number | undefined;
+  /** The lease's whole time, from which listings tell whether a renewal is overdue. */
+  readonly leaseTtlMs?: number | undefined;
+  /** Listings find the client that renews this lease. */
+  readonly leaseHandle?: LeaseHandle | undefined;
+  /** What the recipe stored to name its holder, if that is not the `owner`. */
+  readonly identifier?: ByteString | undefined;
 }
 
 /** Receives an inspector's reports during `applied`. A time is undefined when it is not known. */

@@ -10,6 +10,7 @@ import { type Configuration, createRaft, type DeferringRaft, type Ready } from '
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
+import type { Clients } from '../clients/clients.ts';
 import { ClusterClock } from '../leader/cluster-clock.ts';
 import { initialLevelCommands } from '../leader/feature-level.ts';
 import { Gatherer } from '../leader/gatherer.ts';
@@ -71,6 +72,7 @@ export class Loop implements NetworkHandler {
   readonly membership: MembershipKeeper;
   snapshots: SnapshotTransfer | undefined;
   meter: Meter | undefined;
+  clients: Clients | undefined;
   /** Called at the end of each iteration: serving, contact or leader may have changed. */
   afterIteration: () => void = () => {};
   /** Called when the cluster has voided this incarnation. */
@@ -156,6 +158,7 @@ export class Loop implements NetworkHandler {
         return configuration;
       },
       applied: (index) => this.#hashChecks.applied(index),
+      chargedMs: () => this.clients?.chargedMs ?? 0,
     });
     this.repair = new LogRepair(this, recovered);
     this.scrubber = new Scrubber(this);

@@ -14,6 +14,8 @@ export interface ApplierOptions {
   /** Applies a Configuration entry, and returns the new configuration. */
   configured(change: Uint8Array): Configuration;
   applied(index: Index): void;
+  /** A running total of the time that clients' own work took, also inside apply. */
+  chargedMs(): number;
 }
 
 /**
@@ -31,6 +33,8 @@ export class Applier {
   #configurationBytes: Uint8Array | undefined;
   /** Apply is suspended, for example while a snapshot is installed. */
   #held = false;
+  #startedMs = 0;
+  #chargedMs = 0;
 
   constructor(machine: StateMachine, configuration: Configuration, options: ApplierOptions) {
     this.#machine = machine;
@@ -44,6 +48,12 @@ export class Applier {
 
   get waiting(): number {
     return this.#queue.length - this.#at + (this.#entry === undefined ? 0 : 1);
+  }
+
+  /** How long the current transaction has taken so far. */
+  get transactionMs(): number {
+    const { clock, chargedMs } = this.#options;
+    return Math.max(0, clock.monotonicMs() - this.#startedMs - (chargedMs() - this.#chargedMs));
   }
 
   push(entries: readonly Entry[]): void {
@@ -60,13 +70,16 @@ export class Applier {
 
   /** Runs one slice. Returns true when there is more to do at once. */
   run(): boolean {
-    const { clock, backlogBytesMax } = this.#options;
-    const endMs = clock.monotonicMs() + LIMITS.applySliceMs;
+    const { clock, backlogBytesMax, chargedMs } = this.#options;
+    this.#startedMs = clock.monotonicMs();
+    const endMs = this.#startedMs + LIMITS.applySliceMs;
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
+      this.#chargedMs = chargedMs();
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
-      if (clock.monotonicMs() >= endMs) return true;
+      this.#startedMs = clock.monotonicMs();
+      if (this.#startedMs >= endMs) return true;
     }
   }
 

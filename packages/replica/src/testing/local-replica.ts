@@ -25,7 +25,9 @@ import {
 } from '@lockstep/state-machine';
 import type { CheckpointViewDone } from '../checkpoint/checkpoint-views.ts';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
+import { Clients } from '../clients/clients.ts';
 import type {
+  Applying,
   CommandWaiter,
   EventSink,
   ReadIndexWaiter,
@@ -51,6 +53,8 @@ export interface LocalReplicaOptions {
   readonly hello?: Uint8Array;
   /** If true, nothing is applied until `step()`, so a test can look between iterations. */
   readonly manual?: boolean;
+  /** False starts all clients' work at once, without the scheduler. Default: true. */
+  readonly isFair?: boolean;
 }
 
 /** A replica with controls for adapter tests. */
@@ -93,6 +97,11 @@ class LocalMember implements LocalReplica, ApplySink {
   readonly member: MemberId;
   readonly incarnation: Incarnation;
   readonly state: StateMachine;
+  readonly clients: Clients;
+  readonly applying: Applying = {
+    ms: () => this.#options.clock.monotonicMs() - this.#transactionStartMs,
+    waiterOf: (sequence) => this.#pending.get(sequence)?.waiter,
+  };
   readonly gossiped = new Map<string, Uint8Array>();
   inContact = true;
   serving = true;
@@ -107,6 +116,7 @@ class LocalMember implements LocalReplica, ApplySink {
   #renewals: HeldRenewal[] = [];
   #renewing: HeldRenewal[] = [];
   #ticket = 0;
+  #transactionStartMs = 0;
   #posted = false;
   #stepping = false;
   #closed = false;
@@ -116,6 +126,7 @@ class LocalMember implements LocalReplica, ApplySink {
     this.#options = options;
     this.member = options.member ?? 1;
     this.state = options.stateMachine;
+    this.clients = new Clients(this, options, options.isFair);
     const record = this.state.members().find(({ id }) => id === this.member);
     this.incarnation = options.incarnation ?? (record?.incarnation ?? 0) + 1;
     this.#startMs = options.clock.monotonicMs();
@@ -330,6 +341,7 @@ class LocalMember implements LocalReplica, ApplySink {
     const bytes = encodeEntry({ kind, time, wall, renewals, runs });
     const { state } = this;
     state.begin(state.appliedIndex + 1, Math.max(1, state.appliedTerm), decodeEntry(bytes), this);
+    do this.#transactionStartMs = this.#options.clock.monotonicMs();
     while (state.next());
     bytes.fill(0xee);
   }

@@ -1,0 +1,115 @@
+import type { ByteString, LeaseHandle, Sequence } from '@lockstep/model';
+import type { Dispatcher, Group } from './dispatcher.ts';
+import { Flow, type Submitted } from './flow.ts';
+
+/** What an adapter knows of one connection. Only listings call `describe`. */
+export interface Connection {
+  /** The adapter's name. */
+  readonly protocol: string;
+  /** The client's IP address without a port, or the path of a Unix socket. */
+  readonly host: string;
+  readonly port?: number | undefined;
+  describe(): ClientDescription;
+  /** Closes the connection at once, as an administrator asked. The adapter then calls `end`. */
+  close(): void;
+}
+
+/** The texts come from the client, and may hold any bytes. */
+export interface ClientDescription {
+  readonly user?: ByteString | undefined;
+  /** What the client calls itself. */
+  readonly name?: ByteString | undefined;
+  /** Its library and version, or its user agent. */
+  readonly library?: ByteString | undefined;
+  /** Watches, subscriptions and blocking queries. */
+  readonly watches?: number | undefined;
+  /** The leases or sessions that it renews. */
+  readonly leases?: readonly LeaseHandle[] | undefined;
+}
+
+/** What clients and their flows need of `Clients`. */
+export interface ClientHost {
+  readonly dispatcher: Dispatcher;
+  submit(command: Uint8Array, submitted: Submitted, unhurried: boolean | undefined): Sequence;
+  /** How long the command that is being applied has taken. */
+  applyMs(): number;
+  /** Moves the client to the group of its tenant, or else of its address. */
+  regroup(client: Client): Group;
+  ended(client: Client): void;
+}
+
+/** One connection of any protocol to this member. The counters run from its start. */
+export class Client {
+  /** Unique within this run of the member. */
+  readonly id: number;
+  readonly connection: Connection;
+  readonly connectedMs: number;
+  /** The adapter counts these three. */
+  requests = 0;
+  bytesIn = 0;
+  bytesOut = 0;
+  /** Time on this member's event loop, including the apply of its commands. */
+  workMs = 0;
+  group: Group;
+  readonly #host: ClientHost;
+  readonly #flows = new Set<Flow>();
+  #tenant: string | undefined;
+  #heldFlows = 0;
+  #heldSinceMs = 0;
+  #heldMs = 0;
+  #hasEnded = false;
+
+  constructor(id: number, connection: Connection, host: ClientHost) {
+    this.id = id;
+    this.connection = connection;
+    this.connectedMs = host.dispatcher.clock.monotonicMs();
+    this.#host = host;
+    this.group = host.regroup(this);
+  }
+
+  get tenant(): string | undefined {
+    return this.#tenant;
+  }
+
+  /** Work is divided between tenants, and between the addresses of the other clients. */
+  set tenant(name: string | undefined) {
+    if (name === this.#tenant || this.#hasEnded) return;
+    this.#tenant = name;
+    this.group = this.#host.regroup(this);
+  }
+
+  /** For how long the scheduler has held back at least one of its flows. */
+  get heldMs(): number {
+    if (this.#heldFlows === 0) return this.#heldMs;
+    return this.#heldMs + this.#host.dispatcher.clock.monotonicMs() - this.#heldSinceMs;
+  }
+
+  /** Work that has no order among itself gets separate flows. */
+  newFlow(): Flow {
+    const flow = new Flow(this, this.#host);
+    if (this.#hasEnded) flow.close();
+    else this.#flows.add(flow);
+    return flow;
+  }
+
+  /** The connection has closed. Closes its flows. */
+  end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    for (const flow of this.#flows) flow.close();
+    this.#host.ended(this);
+  }
+
+  /** For its flows, as are the next two. */
+  forget(flow: Flow): void {
+    this.#flows.delete(flow);
+  }
+
+  held(nowMs: number): void {
+    if (this.#heldFlows++ === 0) this.#heldSinceMs = nowMs;
+  }
+
+  released(nowMs: number): void {
+    if (--this.#heldFlows === 0) this.#heldMs += nowMs - this.#heldSinceMs;
+  }
+}

@@ -1,0 +1,90 @@
+import type { Sequence } from '@lockstep/model';
+import type { AppliedTransaction } from '@lockstep/state-machine';
+import { Client, type ClientHost, type Connection } from './client.ts';
+import { Dispatcher, type Group, type SchedulerPorts } from './dispatcher.ts';
+import { Submitted } from './flow.ts';
+import type { Submitter } from './submitter.ts';
+
+/** A member's connections of all protocols, and the scheduler that divides its work among them. */
+export class Clients {
+  readonly #replica: Submitter;
+  readonly #host: ClientHost;
+  readonly #groups = new Map<string, { readonly group: Group; clients: number }>();
+  /** Each open client, with the key of its group. */
+  readonly #open = new Map<Client, string>();
+  readonly #observers = new Set<(client: Client) => void>();
+  #lastId = 0;
+
+  /** With `isFair` false, all work starts at once. */
+  constructor(replica: Submitter, ports: SchedulerPorts, isFair = true) {
+    this.#replica = replica;
+    this.#host = {
+      dispatcher: new Dispatcher(ports, isFair),
+      submit: (command, waiter, unhurried): Sequence => replica.submit(command, waiter, unhurried),
+      applyMs: () => replica.applying?.ms() ?? 0,
+      regroup: (client) => this.#regroup(client),
+      ended: (client) => {
+        this.#leaveGroup(client);
+        this.#open.delete(client);
+        for (const observer of this.#observers) observer(client);
+      },
+    };
+  }
+
+  /** The caller must call the client's `end` when the connection has closed. */
+  connect(connection: Connection): Client {
+    return new Client(++this.#lastId, connection, this.#host);
+  }
+
+  get count(): number {
+    return this.#open.size;
+  }
+
+  /** Time that was charged to flows, apart from the apply of their commands. */
+  get chargedMs(): number {
+    return this.#host.dispatcher.chargedMs;
+  }
+
+  all(): IterableIterator<Client> {
+    return this.#open.keys();
+  }
+
+  /** Reports each client that ends. The returned function removes the observer. */
+  observeEnds(observer: (client: Client) => void): () => void {
+    this.#observers.add(observer);
+    return () => this.#observers.delete(observer);
+  }
+
+  /** During `EventSink.transaction`: the client of this member that sent the command, if any. */
+  authorOf({ origin, sequence }: AppliedTransaction): Client | undefined {
+    if (origin !== this.#replica.member) return undefined;
+    const waiter = this.#replica.applying?.waiterOf(sequence);
+    return waiter instanceof Submitted ? waiter.flow.client : undefined;
+  }
+
+  /** Admits fewer heavy commands for a while, so that a slower member can keep up. */
+  slowDown(ms: number): void {
+    this.#host.dispatcher.slowDown(ms);
+  }
+
+  #regroup(client: Client): Group {
+    this.#leaveGroup(client);
+    const key = client.tenant === undefined ? client.connection.host : `tenant ${client.tenant}`;
+    const entry = this.#groups.get(key) ?? { group: this.#host.dispatcher.newGroup(), clients: 0 };
+    entry.clients++;
+    this.#groups.set(key, entry);
+    this.#open.set(client, key);
+    return entry.group;
+  }
+
+  #leaveGroup(client: Client): void {
+    const key = this.#open.get(client);
+    if (key !== undefined && --this.#groups.get(key)!.clients === 0) this.#groups.delete(key);
+  }
+}
+
+/** The member's `Clients`. Call it once for a server: a replica that has none gets a new one. */
+export const clientsOf = (
+  replica: Submitter & { readonly clients?: Clients | undefined },
+  ports: SchedulerPorts,
+): Clients => replica.clients ?? new Clients(replica, ports);

@@ -1,0 +1,95 @@
+import type { Clock, Scheduler } from '@lockstep/model';
+import { Costs } from './costs.ts';
+import { GroupShare, Lane, Resource } from './resource.ts';
+
+/** Limits on the clients' work in one iteration of the event loop. */
+const LOOP_EXPRESS_MS = 10;
+const LOOP_SHARED_MS = 4;
+/** Limits on the expected cost of the commands that were submitted and are not yet applied. */
+const LOG_EXPRESS_MS = 10;
+const LOG_SHARED_MS = 15;
+/** The second limit while another member applies more slowly than this one. */
+const LOG_SLOWED_MS = 2;
+const KINDS_MAX = 1024;
+
+export interface SchedulerPorts {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly scheduler: Scheduler;
+}
+
+/** A flow, as the queues see it. */
+export interface Waiting {
+  /** It has the shared lane of the resource that it waited for. */
+  resume(): void;
+}
+
+/** The flows of one tenant, or of one address. */
+export interface Group {
+  readonly loop: GroupShare<Waiting>;
+  readonly log: GroupShare<Waiting>;
+}
+
+/** Holds a member's two resources, and resumes the waiting flows once per iteration. */
+export class Dispatcher {
+  readonly loop: Resource<Waiting>;
+  readonly log: Resource<Waiting>;
+  readonly unlimited = new Lane(Number.POSITIVE_INFINITY);
+  readonly costs = new Costs(KINDS_MAX);
+  readonly clock: SchedulerPorts['clock'];
+  /** False: no flow ever waits. */
+  readonly isFair: boolean;
+  /** Counts the iterations in which clients' work ran. */
+  iteration = 0;
+  /** The last command timed out. */
+  isLeaderless = false;
+  /** All time that was charged to a flow. Work inside other work is charged once, by subtraction. */
+  chargedMs = 0;
+  readonly #scheduler: Scheduler;
+  #isPosted = false;
+  #slowedUntilMs = 0;
+
+  constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
+    const limit = (ms: number): number => (isFair ? ms : Number.POSITIVE_INFINITY);
+    this.loop = new Resource(limit(LOOP_EXPRESS_MS), limit(LOOP_SHARED_MS));
+    this.log = new Resource(limit(LOG_EXPRESS_MS), limit(LOG_SHARED_MS));
+    this.clock = clock;
+    this.isFair = isFair;
+    this.#scheduler = scheduler;
+  }
+
+  newGroup(): Group {
+    return { loop: new GroupShare(this.loop.queue), log: new GroupShare(this.log.queue) };
+  }
+
+  /** Admits fewer heavy commands for a while. */
+  slowDown(ms: number): void {
+    if (!this.isFair) return;
+    this.#slowedUntilMs = this.clock.monotonicMs() + ms;
+    this.log.shared.limitMs = LOG_SLOWED_MS;
+  }
+
+  /** Call after any use of the loop, and when the log has room again. */
+  wake(): void {
+    if (this.#isPosted || !this.isFair) return;
+    this.#isPosted = true;
+    this.#scheduler.post(this.#dispatch);
+  }
+
+  readonly #dispatch = (): void => {
+    const { loop, log } = this;
+    this.#isPosted = false;
+    this.iteration++;
+    loop.express.usedMs = 0;
+    loop.shared.usedMs = 0;
+    if (this.#slowedUntilMs !== 0 && this.clock.monotonicMs() >= this.#slowedUntilMs) {
+      this.#slowedUntilMs = 0;
+      log.shared.limitMs = LOG_SHARED_MS;
+    }
+    // Each queue is served at least once, even if the other one uses up the slice.
+    do {
+      if (log.isDue) log.queue.take().resume();
+      if (loop.queue.hasWaiting) loop.queue.take().resume();
+    } while (loop.shared.hasRoom && (log.isDue || loop.queue.hasWaiting));
+    if (log.isDue || loop.queue.hasWaiting) this.wake();
+  };
+}

@@ -1,0 +1,286 @@
+import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
+import type { CommandOutcome } from '@lockstep/state-machine';
+import type { Client, ClientHost } from './client.ts';
+import { type Cost, Costs, costOfBytes } from './costs.ts';
+import type { Dispatcher, Waiting } from './dispatcher.ts';
+import type { Lane } from './resource.ts';
+import { Share } from './share.ts';
+import type { CommandWaiter } from './submitter.ts';
+
+/** What a flow may use before the next one is served. More than this is not light. */
+const QUANTUM_MS = 1;
+/** Charged for a step at least, so that a slice also ends where the clock does not advance. */
+const STEP_MS_MIN = 1 / 1024;
+/** A run of a whole quantum adds this many strikes, and a shorter run removes one. */
+const STRIKES_PER_QUANTUM = 8;
+/** One pause of the process must not make a flow heavy: it takes two long runs close together. */
+const HEAVY_STRIKES = 12;
+const STRIKES_MAX = 32;
+const KINDS_MAX = 16;
+
+/** One step of a client's work. It returns true to be called again. It must not throw. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
+export type Task = () => boolean | void;
+
+/**
+ * A sequence of one client's work. Its tasks run in order, each as soon as that is fair to the
+ * other flows.
+ */
+export class Flow implements Waiting {
+  readonly client: Client;
+  readonly #host: ClientHost;
+  readonly #dispatcher: Dispatcher;
+  readonly #loopShare = new Share<Waiting>(undefined, this);
+  readonly #logShare = new Share<Waiting>(undefined, this);
+  #costs: Costs | undefined;
+  #tasks: (Task | undefined)[] = [];
+  #next = 0;
+  #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
+  #isClosed = false;
+  #strikes = 0;
+  #iteration = -1;
+  #iterationMs = 0;
+  #nowMs = 0;
+  /** Expected cost of the commands that were submitted and are not yet applied. */
+  #inFlightMs = 0;
+  #inFlight = 0;
+  /** What it may still submit, after it has waited for room in the log. */
+  #grantedMs = 0;
+  /** What `maySubmit` decided for the next command. */
+  #lane: Lane | undefined;
+  #cost: Cost | undefined;
+  #refused: 'light' | 'heavy' | undefined;
+
+  constructor(client: Client, host: ClientHost) {
+    this.client = client;
+    this.#host = host;
+    this.#dispatcher = host.dispatcher;
+  }
+
+  /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
+  get isHeld(): boolean {
+    return this.#state === 'waits-for-loop' || this.#state === 'waits-for-log';
+  }
+
+  /** Tasks that have not finished. */
+  get backlog(): number {
+    return this.#tasks.length - this.#next;
+  }
+
+  /** Runs the task after the flow's earlier ones: before this returns, unless it has to wait. */
+  run(task: Task): void {
+    if (this.#isClosed) return;
+    this.#tasks.push(task);
+    if (this.#state === 'idle') this.#proceed();
+  }
+
+  /** Runs long work step by step. `done` is not called once `isCancelled` is true. */
+  slice<T>(work: Sliced<T>, done: (result: T) => void, isCancelled?: () => boolean): void {
+    this.run(() => {
+      if (isCancelled?.() === true) return false;
+      const step = work.next();
+      if (step.done === true) done(step.value);
+      return step.done !== true;
+    });
+  }
+
+  /**
+   * Asks, inside a task, for room in the log. After false the task must return true without
+   * submitting: it is called again when there is room. Commands of one `kind` are expected to cost
+   * about the same.
+   */
+  maySubmit(kind: string, bytes: number): boolean {
+    const { log, costs, isLeaderless, unlimited } = this.#dispatcher;
+    this.#costs ??= new Costs(KINDS_MAX, costs);
+    const cost = this.#costs.of(kind);
+    const isLight = this.#inFlightMs + cost.typicalMs + costOfBytes(bytes) < QUANTUM_MS;
+    const isGranted = this.#grantedMs > 0 && log.shared.hasRoom;
+    let lane = isGranted ? log.shared : log.laneFor(this.client.group.log, isLight);
+    // Without a leader nothing leaves the log's window, and each client must still get its error.
+    if (isLeaderless && this.#inFlight === 0) lane = unlimited;
+    this.#lane = lane;
+    this.#cost = cost;
+    this.#refused = lane !== undefined ? undefined : isLight ? 'light' : 'heavy';
+    return lane !== undefined;
+  }
+
+  /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
+  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence {
+    const { log } = this.#dispatcher;
+    const lane = this.#lane ?? log.shared;
+    const bytesMs = costOfBytes(command.length);
+    const expectedMs = (this.#cost?.expectedMs ?? 0) + bytesMs;
+    const share = lane === log.shared ? this.#logShare : this.client.group.log.light;
+    const submitted = new Submitted(this, waiter, lane, share, this.#cost, expectedMs, bytesMs);
+    this.#lane = undefined;
+    this.#cost = undefined;
+    this.#inFlight++;
+    this.#inFlightMs += expectedMs;
+    this.#grantedMs -= expectedMs;
+    lane.usedMs += expectedMs;
+    log.charge(share, expectedMs, this.#nowMs);
+    return this.#host.submit(command, submitted, unhurried);
+  }
+
+  /** Runs `start` as a task, once the log has room for its command. `start` calls `submit`. */
+  write(kind: string, bytes: number, start: () => void): void {
+    this.run(() => {
+      if (!this.maySubmit(kind, bytes)) return true;
+      start();
+      return false;
+    });
+  }
+
+  /** Drops the tasks that have not finished. `submit` still works. */
+  close(): void {
+    this.#isClosed = true;
+    this.#tasks = [];
+    this.#next = 0;
+    this.client.forget(this);
+  }
+
+  /** For the dispatcher. */
+  resume(): void {
+    this.client.released(this.#dispatcher.clock.monotonicMs());
+    if (this.#state === 'waits-for-log') this.#grantedMs = QUANTUM_MS;
+    this.#runFor(this.#dispatcher.loop.shared);
+    this.#proceed();
+  }
+
+  /** For `Submitted`. */
+  settled(submitted: Submitted, error: LockstepError | undefined): void {
+    const { lane, share, cost, expectedMs, bytesMs } = submitted;
+    const dispatcher = this.#dispatcher;
+    lane.usedMs -= expectedMs;
+    this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - expectedMs;
+    dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
+    if (dispatcher.log.isDue) dispatcher.wake();
+    if (error !== undefined) return;
+    const applyMs = this.#host.applyMs();
+    cost?.add(applyMs);
+    dispatcher.log.charge(share, applyMs + bytesMs - expectedMs, this.#nowMs);
+    this.client.workMs += applyMs + bytesMs;
+  }
+
+  #proceed(): void {
+    const { loop, clock, iteration } = this.#dispatcher;
+    while (this.#state === 'idle' && this.backlog > 0) {
+      if (this.#iteration !== iteration) this.#iterationMs = 0;
+      const isLight = this.#strikes < HEAVY_STRIKES;
+      const group = this.client.group.loop;
+      const lane = loop.laneFor(group, isLight && this.#iterationMs < QUANTUM_MS);
+      if (lane !== undefined) {
+        this.#runFor(lane);
+        continue;
+      }
+      probe('flow waits for the event loop');
+      this.#nowMs = clock.monotonicMs();
+      this.#state = 'waits-for-loop';
+      loop.wait(this.#loopShare, group, isLight, this.#nowMs);
+      this.client.held(this.#nowMs);
+    }
+  }
+
+  /** Runs tasks for one quantum, or until one has to wait for the log. */
+  #runFor(lane: Lane): void {
+    const dispatcher = this.#dispatcher;
+    const startMs = dispatcher.clock.monotonicMs();
+    const chargedBefore = dispatcher.chargedMs;
+    let steps = 0;
+    let ms = 0;
+    this.#nowMs = startMs;
+    this.#state = 'running';
+    this.#refused = undefined;
+    try {
+      while (this.backlog > 0 && ms < QUANTUM_MS && this.#refused === undefined) {
+        this.#step();
+        this.#nowMs = dispatcher.clock.monotonicMs();
+        ms = Math.max(this.#nowMs - startMs, ++steps * STEP_MS_MIN);
+      }
+    } finally {
+      this.#state = 'idle';
+      this.#grantedMs = 0;
+    }
+    this.#charge(lane, Math.max(STEP_MS_MIN, ms - (dispatcher.chargedMs - chargedBefore)));
+    if (this.#refused === undefined || this.backlog === 0) return;
+    probe('flow waits for room in the log');
+    this.#state = 'waits-for-log';
+    const isLight = this.#refused === 'light';
+    dispatcher.log.wait(this.#logShare, this.client.group.log, isLight, this.#nowMs);
+    this.client.held(this.#nowMs);
+  }
+
+  #step(): void {
+    let isRepeated = false;
+    try {
+      isRepeated = this.#tasks[this.#next]!() === true;
+    } finally {
+      if (!isRepeated && !this.#isClosed) this.#dropTask();
+      this.#lane = undefined;
+      this.#cost = undefined;
+    }
+  }
+
+  #dropTask(): void {
+    const tasks = this.#tasks;
+    tasks[this.#next++] = undefined;
+    if (this.#next === 1 && tasks.length === 1) tasks.pop();
+    else if (2 * this.#next >= tasks.length) tasks.splice(0, this.#next);
+    else return;
+    this.#next = 0;
+  }
+
+  #charge(lane: Lane, ms: number): void {
+    const dispatcher = this.#dispatcher;
+    const { loop, iteration } = dispatcher;
+    this.#iterationMs = ms + (this.#iteration === iteration ? this.#iterationMs : 0);
+    this.#iteration = iteration;
+    const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
+    this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
+    this.client.workMs += ms;
+    lane.usedMs += ms;
+    const share = lane === loop.shared ? this.#loopShare : this.client.group.loop.light;
+    loop.charge(share, ms, this.#nowMs);
+    dispatcher.chargedMs += ms;
+    dispatcher.wake();
+  }
+}
+
+/** A flow's command on its way through the log. */
+export class Submitted implements CommandWaiter {
+  readonly flow: Flow;
+  readonly waiter: CommandWaiter | undefined;
+  readonly lane: Lane;
+  readonly share: Share<Waiting>;
+  readonly cost: Cost | undefined;
+  readonly expectedMs: number;
+  readonly bytesMs: number;
+
+  constructor(
+    flow: Flow,
+    waiter: CommandWaiter | undefined,
+    lane: Lane,
+    share: Share<Waiting>,
+    cost: Cost | undefined,
+    expectedMs: number,
+    bytesMs: number,
+  ) {
+    this.flow = flow;
+    this.waiter = waiter;
+    this.lane = lane;
+    this.share = share;
+    this.cost = cost;
+    this.expectedMs = expectedMs;
+    this.bytesMs = bytesMs;
+  }
+
+  applied(outcome: CommandOutcome): void {
+    this.flow.settled(this, undefined);
+    this.waiter?.applied(outcome);
+  }
+
+  failed(error: LockstepError): void {
+    this.flow.settled(this, error);
+    this.waiter?.failed(error);
+  }
+}
