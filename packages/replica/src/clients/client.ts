@@ -21,8 +21,6 @@ export interface ClientDescription {
   readonly name?: ByteString | undefined;
   /** Its library and version, or its user agent. */
   readonly library?: ByteString | undefined;
-  /** Watches, subscriptions and blocking queries. */
-  readonly watches?: number | undefined;
   /** The leases or sessions that it renews. */
   readonly leases?: readonly LeaseHandle[] | undefined;
 }
@@ -48,6 +46,8 @@ export class Client {
   requests = 0;
   bytesIn = 0;
   bytesOut = 0;
+  /** Its open watches, subscriptions and blocking queries. The adapter keeps this current. */
+  watches = 0;
   /** Time on this member's event loop, including the apply of its commands. */
   workMs = 0;
   group: Group;
@@ -65,6 +65,10 @@ export class Client {
     this.connectedMs = host.dispatcher.clock.monotonicMs();
     this.#host = host;
     this.group = host.regroup(this);
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   get tenant(): string | undefined {
