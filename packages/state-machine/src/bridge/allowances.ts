@@ -1,4 +1,4 @@
-// What an operator has allowed one bridge. Only the admin port reads it, to decide on warnings.
+// Checks that an operator has waived for a bridge. Only the admin port reads them, for warnings.
 import {
   BinaryFormatError,
   BinaryWriter,
@@ -11,15 +11,15 @@ import type { KeyspaceDefinition, Procedure, StateReader } from '../contract.ts'
 import { BINDINGS, STRICT_BRIDGE_LEVEL } from './bindings.ts';
 
 export const Allowance = {
-  /** Its places need not admit the same clients. */
+  /** The bridge's places need not admit the same clients. */
   CrossAuthentication: 1,
-  /** What looks like a wildcard or a typing error in its name and places is meant. */
+  /** The name and places are intended, even if they look like a wildcard or a typing error. */
   Literal: 2,
 } as const;
 
 const KNOWN = Allowance.CrossAuthentication | Allowance.Literal;
 
-/** Bits of `Allowance` by the name of a binding. The record ends with the binding. */
+/** Bits of `Allowance` by the name of a binding. Unbinding deletes the record. */
 export const ALLOWANCES: KeyspaceDefinition<number> = {
   id: 15,
   name: 'bridge/allowances',

@@ -3,18 +3,18 @@ import { UnknownFormatError } from '@lockstep/model';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord, StateReader } from '../contract.ts';
 
 export const BRIDGE_LEVEL = 3;
-/** From this level on, whatever could be a claim on a bridged lock is queued or refused. */
+/** From this level on, every possible claim on a bridged lock is queued or refused. */
 export const STRICT_BRIDGE_LEVEL = 4;
 
 export const LOCATION_BYTES_MAX = 1024;
 
-/** Stands after each place's keyspace, so that a keyspace can get further kinds of places. */
+/** Stored after each place's keyspace, so that a keyspace can get more kinds of places later. */
 const FIRST_KIND = 0;
 
 export interface BoundPlace {
   /** The id of the keyspace. */
   readonly keyspace: number;
-  /** Of a binding with `*`: what each lock's suffix is added to. */
+  /** In a binding with `*`, this is a prefix, and each lock's suffix is appended. */
   readonly location: ByteString;
 }
 
@@ -24,7 +24,7 @@ export interface BridgedLock {
   readonly places: readonly BoundPlace[];
 }
 
-/** One place of one lock. */
+/** One place of one lock. `place` is an index into `lock.places`. */
 export interface LockPlace {
   readonly lock: BridgedLock;
   readonly place: number;
@@ -110,7 +110,7 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
     return this.placeAt(keyspace, location);
   }
 
-  /** The lock without `*` whose location is the start of `key`, up to one of its slashes. */
+  /** The place whose location is `key` up to one of its slashes. Ignores bindings with `*`. */
   placeAbove(keyspace: number, key: ByteString): LockPlace | undefined {
     const exact = this.#exact.get(keyspace);
     if (!exact?.size) return undefined;

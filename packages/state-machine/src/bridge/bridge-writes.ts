@@ -55,10 +55,10 @@ import {
 } from './turns.ts';
 import { noteUse } from './users.ts';
 
-/** Steps of the budget for each bridged lock that a cleared keyspace may concern. */
+/** What clearing a keyspace costs of the budget, for each bridged lock that has contenders. */
 const CLEARED_LOCK_STEPS = 40;
 
-/** A record at a bridged place that the transaction has changed, and what it was before. */
+/** A record at a bridged place that the transaction has changed, with its earlier state. */
 interface Touched extends LockPlace {
   readonly kind: PlaceKind;
   readonly key: ByteString;
@@ -68,7 +68,7 @@ interface Touched extends LockPlace {
 }
 
 /**
- * Brings the queues of bridged locks in line with what one transaction did to their places. See
+ * Updates the queues of bridged locks after a transaction has changed their places. See
  * docs/internals/bridge.md.
  */
 export class BridgeWrites implements BridgePart {
@@ -76,17 +76,17 @@ export class BridgeWrites implements BridgePart {
   readonly #foreseen: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
-  /** Events before this one are dealt with, or are the bridge's own. */
+  /** Events below this index have been processed, or were caused by the bridge itself. */
   #seen = 0;
   #mayRefuse = true;
-  /** What was asked for, in order. */
+  /** Work that is deferred to the end of the transaction, in order. */
   #requests: (() => void)[] = [];
   /** Locks whose head may have changed. */
   #moved = new NameMap<BridgedLock>();
 
   /** Tickets that this transaction gave to clients' records. */
   #given: NameMap<true> | undefined;
-  /** Who attempts to take a lock in this transaction, by the lock's name. */
+  /** The claimant of this transaction's attempt, by lock name. */
   #claimants: NameMap<ByteString> | undefined;
   /** The keys that their holders renew in this transaction. */
   #renewed: NameMap<true> | undefined;
@@ -122,7 +122,7 @@ export class BridgeWrites implements BridgePart {
     const turn = reservedTurn(tx, lockPlace, this.#claimantAt(lockPlace));
     const kind = kindOf(tx, lock, place);
     if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
-    // Scripts look before they write, so only a record refuses them. `showHead` deletes it again.
+    // Scripts read before they write, so only a record can stop them. `showHead` deletes it later.
     probe('bridged turn kept for its claimant');
     kind.putMirror(tx, key, mirroredOwner(tx, lock, turn), turn.deadline);
     this.acceptChanges();
@@ -200,12 +200,12 @@ export class BridgeWrites implements BridgePart {
     return head.ticket;
   }
 
-  /** After a restore, the old cluster may have granted the ticket of a turn: they all end. */
+  /** A restore ends all turns, because the old cluster may have granted their tickets. */
   revisionJumped(): void {
     if (this.isActive) this.#requests.push(() => this.#dropTurns());
   }
 
-  /** What the transaction has done so far was done for the bridge. */
+  /** Marks the changes so far as the bridge's own, so that they are not checked as claims. */
   acceptChanges(): void {
     this.#seen = this.#tx.events.length;
   }
@@ -277,7 +277,7 @@ export class BridgeWrites implements BridgePart {
     this.#moved.set(name, lock);
   }
 
-  /** A keyspace of single keys was emptied: its holders leave, and its mirrors come again. */
+  /** After a keyspace is cleared, its holders leave their queues and its mirrors are rewritten. */
   #cleared(keyspace: AnyKeyspace): void {
     const tx = this.#tx;
     if (tx.registry.placeKind(keyspace.id) === undefined) return;
@@ -327,7 +327,7 @@ export class BridgeWrites implements BridgePart {
     this.#moved.set(lock.name, lock);
   }
 
-  /** Only an expiry or the end of a member cannot be refused, and neither is a release. */
+  /** Only a lost holder causes a delay: `#mayRefuse` is false for expiries and system commands. */
   #delayAfterLoss(
     { lock, kind, key, wasClosed }: Touched,
     contender: BridgeContender,
@@ -410,7 +410,7 @@ export class BridgeWrites implements BridgePart {
     this.#moved.set(lock.name, lock);
   }
 
-  /** Returns only where the transaction cannot be undone. */
+  /** Throws BridgeRefusal, unless the transaction cannot be undone. */
   #refuse({ lock, place }: LockPlace, key: ByteString, cause: string): void {
     probe('bridged change refused');
     if (!this.#mayRefuse) return;

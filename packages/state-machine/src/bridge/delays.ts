@@ -7,13 +7,13 @@ import type { BridgedLock } from './bindings.ts';
 import { type BridgeContender, Role } from './queue.ts';
 import { kindOf, mirroredOwner, takeOver } from './queue-writes.ts';
 
-/** For how long a lock stays closed, and the place that keeps it so. */
+/** How long a lock stays closed, and the place that holds the closed record. */
 export interface Delay {
   readonly place: number;
   readonly ms: number;
 }
 
-/** Whether the record at a place is what a lost holder has left. */
+/** Whether the record at a place keeps the lock closed after its holder was lost. */
 export function isClosedAt(reader: StateReader, kind: PlaceKind, key: ByteString): boolean {
   const record = reader.get(kind.keyspace, key);
   if (record === undefined || kind.form !== 'key') return false;
@@ -46,7 +46,7 @@ export function closeHead(
   const own = kindOf(tx, lock, head.place);
   const owner = mirroredOwner(tx, lock, head);
   const mirrors = [...head.mirrors];
-  // The next client of the holder's place would otherwise see nothing before it.
+  // Without a mirror, the next client at the holder's place would think that it is first.
   if (own.form === 'queue' && head.role === Role.Record && mirrors[head.place] === '') {
     const lost = { ticket: head.ticket, owner, ownKey: head.key, isLost: true };
     mirrors[head.place] = own.addMirror(tx, lock.places[head.place]!.location, lost) ?? '';

@@ -34,7 +34,7 @@ import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
 import { placesInUse } from './users.ts';
 
 export interface Binding {
-  /** With a final `*` for every name that begins so. */
+  /** A final `*` matches every name with that prefix. */
   readonly name: ByteString;
   readonly places: readonly BoundPlace[];
 }
@@ -63,7 +63,7 @@ export function bindingsOf(reader: StateReader): Binding[] {
   return bindings;
 }
 
-/** Whether two names or locations, each a prefix if so flagged, have a lock in common. */
+/** Whether two names or locations, each exact or a prefix, have a lock in common. */
 function meet(a: ByteString, isPrefixA: boolean, b: ByteString, isPrefixB: boolean): boolean {
   return a === b || (isPrefixA && b.startsWith(a)) || (isPrefixB && a.startsWith(b));
 }
@@ -78,7 +78,7 @@ function overlap(a: Binding, b: Binding): boolean {
   );
 }
 
-/** Why this binding cannot be added, apart from who contends now. Check it before proposing. */
+/** Why this binding cannot be added, ignoring current contenders. Check it before proposing. */
 export function checkBinding(
   reader: StateReader,
   kinds: (keyspace: number) => PlaceKind | undefined,
@@ -128,12 +128,12 @@ interface Present {
   readonly place: number;
   readonly key: ByteString;
   readonly token: number;
-  /** False for what cannot be given a ticket. */
+  /** False for a record that cannot get a ticket: a mirror, a shared lock, a key with waiters. */
   readonly fits: boolean;
   readonly recipe: string | undefined;
 }
 
-/** The records at the places of a binding, by lock and token. */
+/** The records at the places of a binding, sorted by lock and token. */
 function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[] {
   const present: Present[] = [];
   for (const [place, { keyspace, location: bound }] of places.entries()) {
@@ -231,7 +231,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
     }
     const busy = names.find((one) => {
       const inPerson = contendersOf(tx, one).filter(({ role }) => role !== Role.Turn);
-      // A mirror at a contender's own place is what keeps another library there waiting.
+      // Libraries at one place exclude each other only through their contenders' own mirrors.
       const needsBridge = ({ place, mirrors }: BridgeContender): boolean =>
         place !== inPerson[0]!.place || mirrors[place] !== '';
       return inPerson.length > 1 && inPerson.some(needsBridge);
@@ -258,7 +258,7 @@ function dissolve(tx: MachineTransaction, lock: BridgedLock): void {
   for (const contender of contenders) dequeue(tx, lock, contender);
 }
 
-/** An administrator's release; a holder's key is the name of the lock. */
+/** An administrator's forced release. Each holder's `key` is the name of the lock. */
 export const bridgeForcedRelease = forcedReleaseProcedure(
   ProcedureFamily.Lock + 3,
   'bridge.forcedRelease',

@@ -25,7 +25,7 @@ export const TURN_MS_OPTION: ClusterOption<number> = {
   max: 600_000,
 };
 
-/** Mirrors show no more of an owner. */
+/** Owners are cut to this length in the queue and in mirrors. */
 export const BRIDGED_OWNER_BYTES_MAX = 200;
 
 export function kindOf(tx: MachineTransaction, lock: BridgedLock, place: number): PlaceKind {
@@ -41,7 +41,7 @@ export function mirroredOwner(
   return `${kindOf(tx, lock, entry.place).name} ${who}`;
 }
 
-/** Adds a contender and its mirrors. False, with no mirror left, if it cannot be the last. */
+/** Adds a contender and its mirrors. Returns false if it cannot be last or a mirror fails. */
 export function enqueue(
   tx: MachineTransaction,
   lock: BridgedLock,
@@ -107,7 +107,7 @@ export function takeOver(
   tx.put(TICKETS, ticketKey(name, entry), ticket);
 }
 
-/** Makes each place of one key show the head of the queue. */
+/** Updates each single-key place to show the head of the queue. */
 export function showHead(tx: MachineTransaction, lock: BridgedLock): void {
   const head = headOf(tx, lock.name);
   for (const [place, { location: key }] of lock.places.entries()) {

@@ -9,16 +9,16 @@ import { u32Key } from '../records/checkpoint-rows.ts';
 import { BRIDGE_LEVEL, bindingIndex, hasBindings, type LockPlace } from './bindings.ts';
 
 export const Role = {
-  /** It has a record of its own at its place. */
+  /** The contender has its own record at its place. */
   Record: 0,
-  /** It stands for one client that polls a key, or for all that have no turn of their own. */
+  /** The contender represents one polling client, or all that have no turn of their own. */
   Turn: 1,
-  /** It waits in the lock table's queue of a key. */
+  /** The contender waits in the lock table's queue of a key. */
   Waiter: 2,
 } as const;
 export type Role = (typeof Role)[keyof typeof Role];
 
-/** What tells a contender from the others of its lock. */
+/** Identifies a contender within its lock. */
 export interface Claim {
   readonly place: number;
   readonly role: Role;
@@ -29,13 +29,13 @@ export interface Claim {
 export interface QueueEntry extends Claim {
   readonly owner: ByteString;
   readonly since: ClusterTimeMs;
-  /** The key of its mirror at each place; empty where it has none, and at places of one key. */
+  /** The key of its mirror at each place. Empty if it has none, and at single-key places. */
   readonly mirrors: readonly ByteString[];
-  /** Of a turn at the head that was missed: a client of any single key can take it. */
+  /** Set on a missed turn at the head. A client at any single-key place can then take it. */
   readonly isOpen?: true;
 }
 
-/** Stored in place of the role. */
+/** Stored instead of the role. */
 const OPEN_TURN = 3;
 
 /** Whether the head of a queue holds the key at that place, or leaves it free for its clients. */
@@ -44,7 +44,7 @@ export const belongsTo = (head: QueueEntry, place: number): boolean =>
 
 export interface BridgeContender extends QueueEntry {
   readonly ticket: Token;
-  /** Of a turn at the head: when it ends unused. Otherwise 0. */
+  /** When a turn at the head expires. 0 for other contenders. */
   readonly deadline: ClusterTimeMs;
 }
 
@@ -90,8 +90,8 @@ export const TICKETS: KeyspaceDefinition<Token> = {
 };
 
 /**
- * The claims to turns that were asked for within `bridge-turn-ms`, under their keys in TICKETS, and
- * the places that were polled lately (users.ts).
+ * Claimants that made an attempt within `bridge-turn-ms`, keyed as in TICKETS. Also the places
+ * that were polled recently (users.ts).
  */
 export const POLLERS: KeyspaceDefinition<true> = {
   id: 14,
@@ -120,7 +120,7 @@ export function parseQueueKey(key: ByteString): { name: ByteString; ticket: Toke
   return { name: key.slice(4, -TICKET_BYTES), ticket };
 }
 
-/** The first contenders of a lock, from a ticket on. */
+/** Up to `limit` contenders of a lock in ticket order, starting at `from`. */
 export function contendersOf(
   reader: StateReader,
   name: ByteString,
@@ -147,7 +147,7 @@ export function contenderOf(
   return ticket === undefined ? undefined : contendersOf(reader, name, 1, ticket)[0];
 }
 
-/** The names of the locks that have contenders. The state may change between two of them. */
+/** The names of the locks that have contenders. The caller may write while it iterates. */
 export function* queuedNames(reader: StateReader): Iterable<ByteString> {
   for (let from = ''; ; ) {
     const found: ByteString[] = [];
@@ -167,7 +167,7 @@ export function lockPlaceAt(
   return hasBindings(reader) ? bindingIndex(reader).placeAt(keyspace.id, key) : undefined;
 }
 
-/** Whether the record at such a key shows a holder of another place. */
+/** Whether the record at a single-key place mirrors a contender of another place. */
 export function isMirrorKey(reader: StateReader, keyspace: AnyKeyspace, key: ByteString): boolean {
   const lockPlace = lockPlaceAt(reader, keyspace, key);
   const head = lockPlace && headOf(reader, lockPlace.lock.name);

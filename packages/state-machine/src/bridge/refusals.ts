@@ -5,7 +5,7 @@ import type { PlaceKind, RefusedClaims, UnservedClaim } from '../contract.ts';
 const REFUSALS_MAX = 100;
 export const NAME_BYTES_MAX = 200;
 
-/** The causes that all protocols have. */
+/** The causes that are common to all protocols. */
 export const Cause = {
   Mirror: "A client tried to write or delete a mirror, which shows another client's claim.",
   OutOfTurn: 'A client tried to take the lock out of turn, or to replace its holder.',

@@ -1,4 +1,4 @@
-// Turns keep a place in the queue for clients that poll a key. See docs/internals/bridge.md.
+// Turns keep a position in the queue for clients that poll a key. See docs/internals/bridge.md.
 import { type ByteString, probe } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
@@ -18,13 +18,13 @@ import {
 } from './queue.ts';
 import { dequeue, enqueue, kindOf, TURN_MS_OPTION } from './queue-writes.ts';
 
-/** A place remembers so many claimants, and has so many turns besides the shared one. */
+/** Limit on a place's remembered claimants, and on its turns besides the shared one. */
 export const POLLERS_MAX = 100;
 
 /** The claimant of the shared turn, and of an attempt that names none. */
 export const ANYONE = '';
 
-/** A claimant that waits for a message has this part of its turn to answer. */
+/** For this fraction of its turn, a sleeping claimant keeps its reservation without polling. */
 const WAKE_UP_PART = 1 / 4;
 
 const claimOf = ({ place }: LockPlace, key: ByteString): Claim => ({ place, role: Role.Turn, key });
@@ -66,14 +66,14 @@ function remember(tx: MachineTransaction, lockPlace: LockPlace, claimant: ByteSt
   tx.put(POLLERS, keyOf(lockPlace, claimant), true, { deadline });
 }
 
-/** After a refused attempt. Only a claimant that comes again gets a turn of its own. */
+/** Queues a turn after a refused attempt. Only a claimant that retries gets its own turn. */
 export function queueTurn(
   tx: MachineTransaction,
   lockPlace: LockPlace,
   claimant: ByteString,
   mayBeRelease: boolean,
 ): void {
-  // Without a turn the client is only refused, as it expects to be.
+  // Skipping the turn is safe: the client is refused either way.
   if (tx.outOfSpace || headOf(tx, lockPlace.lock.name) === undefined) return;
   if (claimant !== ANYONE) {
     const hasTurn = hasOwnTurn(tx, lockPlace, claimant);
@@ -145,7 +145,7 @@ export function dropTurns(tx: MachineTransaction, lock: BridgedLock): void {
 }
 
 /**
- * The turn at the head has run out, and its row in QUEUE is gone. Slow pollers can miss one turn
+ * The turn at the head has expired, and its row in QUEUE is gone. Slow pollers can miss one turn
  * after another, so if a turn follows, this one is opened to all of them first.
  */
 export function turnMissed(tx: MachineTransaction, lock: BridgedLock, turn: BridgeContender): void {
@@ -168,7 +168,7 @@ export function turnMissed(tx: MachineTransaction, lock: BridgedLock, turn: Brid
   }
 }
 
-/** A turn was missed. Its beginning woke all claimants, so those that did not ask have gone. */
+/** The start of a missed turn woke all claimants, so those that have not polled are gone. */
 export function dropSilentTurns(tx: MachineTransaction, lockPlace: LockPlace): void {
   for (const claimant of claimantsIn(tx, TICKETS, lockPlace)) {
     if (!isPolling(tx, lockPlace, claimant))

@@ -1,4 +1,4 @@
-// Which places of a bridged lock have clients. A bridge that is removed sets them all free.
+// Tracks which places have clients, since removing a bridge frees the lock at every place.
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';

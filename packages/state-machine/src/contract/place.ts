@@ -43,7 +43,7 @@ interface Place extends PlaceAddress {
   readonly keyspace: AnyKeyspace;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
-  /** A record's key as its client wrote it. Left out: the key and the `suffix`. */
+  /** A record's key as its client wrote it. Default: the key and the `suffix`. */
   clientKey?(key: ByteString): ByteString;
   /** The owner of a contender's record, for display. */
   ownerOf(reader: StateReader, key: ByteString): ByteString;
@@ -95,7 +95,7 @@ export interface QueuePlace extends Place {
   holderLost?(tx: Transaction, location: ByteString): void;
   /** Contenders of different recipes exclude each other only through the bridge. */
   recipeOf?(key: ByteString): string | undefined;
-  /** Whether clients will sort this new contender behind all others. Left out: always. */
+  /** Whether clients will sort this new contender after all others. Default: always. */
   isNewest?(reader: StateReader, key: ByteString): boolean;
   /**
    * Shows a contender at a location, and returns the key of the mirror: '' if none is needed,
@@ -140,7 +140,7 @@ export interface KeyPlace extends Place {
   isAwaited?(reader: StateReader, key: ByteString): boolean;
   /** The cause for refusing a record that a client has written, if it is not one holder's. */
   objection?(record: LiveRecord, before: LiveRecord | undefined): string | undefined;
-  /** Whether a record is a lock-delay of the protocol's own. Left out: the lock table knows. */
+  /** Whether a record is a lock-delay of the protocol's own. Default: the lock table knows. */
   isDelay?(record: LiveRecord): boolean;
   /** Given if this place can keep the lock closed after any place's holder was lost. */
   readonly delays?: {
