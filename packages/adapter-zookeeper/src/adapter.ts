@@ -1,7 +1,7 @@
 import type { Adapter } from '@lockstep/replica';
 import { startZookeeperDoor } from './listener.ts';
 import { nameSession, zookeeperKeyStore } from './local/key-store.ts';
-import { zookeeperLocks } from './local/lock-inspector.ts';
+import { zookeeperLocks } from './local/locks/inspector.ts';
 import type { ZooKeeperDoorOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
 

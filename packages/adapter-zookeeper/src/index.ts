@@ -13,7 +13,7 @@ export {
 export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
-export { listZookeeperLocks, type RecipeRow } from './local/lock-inspector.ts';
+export { listZookeeperLocks, type RecipeRow } from './local/locks/inspector.ts';
 export { ReplicationMeasures } from './local/replication-measures.ts';
 export {
   type ClientAuth,

@@ -10,7 +10,7 @@ import {
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { adminWriteCommand } from '../src/procedures/admin-write.ts';
-import { zookeeperPlace } from '../src/state/bridge-place.ts';
+import { zookeeperPlace } from '../src/state/locks/bridge.ts';
 import { ZOOKEEPER_KEYSPACE } from '../src/state/tree.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';

@@ -1,7 +1,7 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { adminChange, createWithParents } from '../state/admin-change.ts';
-import { admitCreate } from '../state/bridge-claims.ts';
+import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { findNode, NodeMode, nodeKey } from '../state/tree.ts';
 import type { TreeChange } from '../state/tree-change.ts';
 import { ErrorCode } from '../wire/errors.ts';

@@ -10,9 +10,9 @@ import {
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
 import { decodeIdentities, type Identity } from '../state/acl.ts';
-import { admitCreate } from '../state/bridge-claims.ts';
-import { createBridgedParent } from '../state/bridge-place.ts';
-import { isSequential } from '../state/locks.ts';
+import { admitCreate } from '../state/locks/bridge-claims.ts';
+import { createBridgedParent } from '../state/locks/bridge.ts';
+import { isSequential } from '../state/locks/recognize.ts';
 import {
   decodeOperation,
   encodeOperation,

@@ -1,6 +1,6 @@
 import { LeaseKind } from '@lockstep/model';
 import type { Extension } from '@lockstep/state-machine';
-import { zookeeperPlace } from '../state/bridge-place.ts';
+import { zookeeperPlace } from '../state/locks/bridge.ts';
 import { enforceQuota } from '../state/quotas.ts';
 import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { ZOOKEEPER_PROCEDURES } from './procedures.ts';

@@ -4,8 +4,8 @@ const WRITES = 'packages/state-machine/src/bridge/bridge-writes.ts';
 const PROCEDURES = 'packages/state-machine/src/bridge/procedures.ts';
 const TURNS = 'packages/state-machine/src/bridge/turns.ts';
 const ETCD_CLAIMS = 'packages/adapter-etcd/src/state/locks/bridge-claims.ts';
-const ZOOKEEPER_CLAIMS = 'packages/adapter-zookeeper/src/state/bridge-claims.ts';
-const ZOOKEEPER_RECIPES = 'packages/adapter-zookeeper/src/state/bridge-recipes.ts';
+const ZOOKEEPER_CLAIMS = 'packages/adapter-zookeeper/src/state/locks/bridge-claims.ts';
+const ZOOKEEPER_RECIPES = 'packages/adapter-zookeeper/src/state/locks/bridge-recipes.ts';
 
 /** The simulator's first seed that can have bridged locks. */
 const firstSeed = 1_000_000;

@@ -1,9 +1,9 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { QueuePlace, StateReader } from '@lockstep/state-machine';
 import { BRIDGED_OWNER_BYTES_MAX, bindingIndex, hasBindings } from '@lockstep/state-machine';
-import { ErrorCode } from '../wire/errors.ts';
-import { baseName, isValidPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
-import { adminChange, createWithParents } from './admin-change.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { baseName, isValidPath, parentPath, sequenceSuffix } from '../../wire/paths.ts';
+import { adminChange, createWithParents } from '../admin-change.ts';
 import { zookeeperAddress } from './bridge-address.ts';
 import {
   disturbedLock,
@@ -24,7 +24,7 @@ import {
   recipeOf,
   renamedMirrors,
 } from './bridge-recipes.ts';
-import type { CreateOperation } from './operations.ts';
+import type { CreateOperation } from '../operations.ts';
 import {
   childrenIndex,
   findNode,
@@ -34,8 +34,8 @@ import {
   pathOfNodeKey,
   readData,
   ZOOKEEPER_KEYSPACE,
-} from './tree.ts';
-import type { TreeChange } from './tree-change.ts';
+} from '../tree.ts';
+import type { TreeChange } from '../tree-change.ts';
 
 /** Parents go when they are empty, or each name under a `*` would leave a node for ever. */
 const MIRROR_MODES = { node: NodeMode.Persistent, parents: NodeMode.Container };

@@ -19,10 +19,10 @@ import {
   type LockRow,
   type StateView,
 } from '@lockstep/state-machine';
-import { forcedRelease } from '../procedures/forced-release.ts';
-import { type Claim, CURATOR_GATE, claimOf, semaphoreBehind } from '../state/locks.ts';
-import { type NodeValue, pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
-import { baseName, parentPath } from '../wire/paths.ts';
+import { forcedRelease } from '../../procedures/forced-release.ts';
+import { type Claim, CURATOR_GATE, claimOf, semaphoreBehind } from '../../state/locks/recognize.ts';
+import { type NodeValue, pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../../state/tree.ts';
+import { baseName, parentPath } from '../../wire/paths.ts';
 
 type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
 

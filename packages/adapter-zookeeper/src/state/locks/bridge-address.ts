@@ -1,9 +1,9 @@
 import type { ByteString, Sliced } from '@lockstep/model';
 import type { PlaceAddress, StateReader } from '@lockstep/state-machine';
-import { Permission } from '../wire/opcodes.ts';
-import { childPath, isValidPath, parentPath } from '../wire/paths.ts';
-import { permits } from './acl.ts';
-import { childrenIndex, findNode, isSystemPath } from './tree.ts';
+import { Permission } from '../../wire/opcodes.ts';
+import { childPath, isValidPath, parentPath } from '../../wire/paths.ts';
+import { permits } from '../acl.ts';
+import { childrenIndex, findNode, isSystemPath } from '../tree.ts';
 
 /** To see the contenders, to become one, and to remove one. */
 const LOCK_PERMISSIONS = [Permission.Read, Permission.Create, Permission.Delete];

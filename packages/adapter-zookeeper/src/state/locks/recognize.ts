@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
-import { baseName, parentPath } from '../wire/paths.ts';
-import { findNode } from './tree.ts';
+import { baseName, parentPath } from '../../wire/paths.ts';
+import { findNode } from '../tree.ts';
 
 /** What a recipe's node asks for. */
 export interface Claim {

@@ -9,8 +9,8 @@ import {
   UNSERVED_VISITS_MAX,
   type UnservedClaim,
 } from '@lockstep/state-machine';
-import { ErrorCode } from '../wire/errors.ts';
-import { baseName, childPath, parentPath, sequenceSuffix } from '../wire/paths.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { baseName, childPath, parentPath, sequenceSuffix } from '../../wire/paths.ts';
 import {
   CONTENDER,
   isKazooReader,
@@ -19,10 +19,10 @@ import {
   readableByGo,
   recipeOf,
 } from './bridge-recipes.ts';
-import { isSequential, KAZOO_GATE } from './locks.ts';
-import type { CreateOperation } from './operations.ts';
-import { childrenIndex, findNode, NodeMode, nodeKey, ZOOKEEPER_KEYSPACE } from './tree.ts';
-import type { TreeChange } from './tree-change.ts';
+import { isSequential, KAZOO_GATE } from './recognize.ts';
+import type { CreateOperation } from '../operations.ts';
+import { childrenIndex, findNode, NodeMode, nodeKey, ZOOKEEPER_KEYSPACE } from '../tree.ts';
+import type { TreeChange } from '../tree-change.ts';
 
 const CAUSE = {
   atPath:
