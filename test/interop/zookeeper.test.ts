@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type OpenDoor, openDoor } from '../../packages/adapter-zookeeper/test/open-door.ts';
+import { type OpenServer, openServer } from '../../packages/adapter-zookeeper/test/open-server.ts';
 import { isLong } from '../support/rounds.ts';
 import { type Comparison, compareRuns, summaryOf } from './zookeeper/differences.ts';
 import { runProgram } from './zookeeper/program.ts';
@@ -30,11 +30,11 @@ const MEMBERS = process.env.LOCKSTEP_ZOOKEEPER;
 /** Names the nodes of this run, so that it may be repeated on one cluster. */
 const TAG = `interop-${Date.now().toString(36)}`;
 
-let door: OpenDoor | undefined;
+let door: OpenServer | undefined;
 let addresses: string[];
 
 beforeAll(async () => {
-  if (MEMBERS === undefined) door = await openDoor();
+  if (MEMBERS === undefined) door = await openServer();
   addresses = door === undefined ? (MEMBERS ?? '').split(',') : [door.address];
 });
 
@@ -173,7 +173,7 @@ describe.skipIf(skipUnless(hasJavaClients))('SASL as the Java client speaks it',
     const login = 'org.apache.zookeeper.server.auth.DigestLoginModule required';
     writeFileSync(jaas, `Client {\n  ${login}\n  username="bob"\n  password="secret";\n};\n`);
     const saslUsers = new Map([['bob', 'secret']]);
-    const secured = await openDoor({ authentication: { saslUsers } });
+    const secured = await openServer({ authentication: { saslUsers } });
     const [java = '', ...main] = ZKCLI_39;
     // MD5 is refused by a client that believes to be in FIPS mode, as it does by default.
     const flags = ['-Dzookeeper.fips-mode=false', `-Djava.security.auth.login.config=${jaas}`];

@@ -13,7 +13,7 @@ import {
   startRedisDoor,
 } from '../../packages/adapter-redis/src/index.ts';
 import {
-  startZookeeperDoor,
+  startZookeeperServer,
   ZOOKEEPER_KEYSPACE,
   zookeeperExtension,
 } from '../../packages/adapter-zookeeper/src/index.ts';
@@ -83,7 +83,7 @@ export async function bridgedMember(level: number, key = 'job', create = createS
   const ports = { clock, scheduler, random };
   const given = { replica, ...ports, ports, datacenter: 'dc1', address: '127.0.0.1:0' };
   const redisPort = await opened(startRedisDoor, given);
-  const zookeeperPort = await opened(startZookeeperDoor, { ...given, sessionTimeoutMaxMs: LONG });
+  const zookeeperPort = await opened(startZookeeperServer, { ...given, sessionTimeoutMaxMs: LONG });
   const consulPort = await opened(openConsul, given);
   const etcd = kept(new Etcd(await opened(startEtcdServer, given)));
   const connect = async (): Promise<Redis> => kept(await Redis.open(redisPort));

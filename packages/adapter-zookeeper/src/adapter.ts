@@ -1,15 +1,15 @@
 import type { Adapter } from '@lockstep/replica';
-import { startZookeeperDoor } from './listener.ts';
+import { startZookeeperServer } from './listener.ts';
 import { nameSession, zookeeperKeyStore } from './local/key-store.ts';
 import { zookeeperLocks } from './local/locks/inspector.ts';
-import type { ZooKeeperDoorOptions } from './local/settings.ts';
+import type { ZookeeperServerOptions } from './local/settings.ts';
 import { zookeeperExtension } from './procedures/extension.ts';
 
-export const zookeeperAdapter: Adapter<ZooKeeperDoorOptions> = {
+export const zookeeperAdapter: Adapter<ZookeeperServerOptions> = {
   name: 'zookeeper',
   extension: zookeeperExtension,
   keys: [zookeeperKeyStore],
   nameLease: nameSession,
-  open: startZookeeperDoor,
+  open: startZookeeperServer,
   ...zookeeperLocks,
 };

@@ -1,6 +1,7 @@
 export { zookeeperAdapter } from './adapter.ts';
 export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
-export { ZooKeeperDoorCore } from './core.ts';
+export { ZookeeperServer } from './core.ts';
+export * from './deprecated.ts';
 export type { Finding } from './import/findings.ts';
 export { type CopyPhase, type CopyReport, copyTree } from './import/live-copy.ts';
 export { SourceConnection, SourceError } from './import/source-connection.ts';
@@ -10,7 +11,11 @@ export {
   type ImportTarget,
   ReplicaImportTarget,
 } from './import/target.ts';
-export { type DoorCounts, startZookeeperDoor, type ZooKeeperDoor } from './listener.ts';
+export {
+  startZookeeperServer,
+  type ZookeeperServerCounts,
+  type ZookeeperServerHandle,
+} from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
 export { listZookeeperLocks, type RecipeRow } from './local/locks/inspector.ts';
@@ -19,7 +24,7 @@ export {
   type ClientAuth,
   type HostPort,
   resolveSettings,
-  type ZooKeeperDoorOptions,
+  type ZookeeperServerOptions,
 } from './local/settings.ts';
 export { changeCommand, multiCommand } from './procedures/changes.ts';
 export { zookeeperExtension } from './procedures/extension.ts';
@@ -35,7 +40,7 @@ export { readNodeTypes } from './restore/node-types.ts';
 export { readZooKeeperData, type ZooKeeperData } from './restore/zookeeper-data.ts';
 export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
 export type { Ensemble } from './state/cluster-config.ts';
-export { DOOR as ZOOKEEPER_DOOR, type DoorPayload } from './state/events.ts';
+export { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from './state/events.ts';
 export { formatZxid } from './state/imported-node.ts';
 export type { OperationResult, TreeOperation } from './state/operations.ts';
 export { enforceQuota } from './state/quotas.ts';

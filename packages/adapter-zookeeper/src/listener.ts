@@ -1,4 +1,4 @@
-import type { Server } from 'node:http';
+import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
@@ -12,16 +12,16 @@ import {
 } from '@lockstep/listener';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
-import { ZooKeeperDoorCore } from './core.ts';
-import { type ClientAuth, resolveSettings, type ZooKeeperDoorOptions } from './local/settings.ts';
-import type { Door } from './session/door.ts';
+import { ZookeeperServer } from './core.ts';
+import { type ClientAuth, resolveSettings, type ZookeeperServerOptions } from './local/settings.ts';
+import type { Server } from './session/server.ts';
 import type { Session } from './session/session.ts';
 import { plainAddress } from './wire/addresses.ts';
 import { subjectNames } from './wire/subject-name.ts';
 import type { Wire } from './wire/wire.ts';
 
 /** Gauges, and counters since the server started. */
-export interface DoorCounts {
+export interface ZookeeperServerCounts {
   readonly connections: number;
   readonly watches: number;
   readonly outstandingRequests: number;
@@ -30,10 +30,10 @@ export interface DoorCounts {
   readonly authFailures: number;
 }
 
-export interface ZooKeeperDoor {
+export interface ZookeeperServerHandle {
   /** The `host:port` that it listens on, with the actual port if 0 was requested. */
   readonly address: string;
-  counts(): DoorCounts;
+  counts(): ZookeeperServerCounts;
   /**
    * Stops accepting requests, and closes each connection after its last reply. Sessions stay alive
    * and move to other members. Calls `done` when the last connection has closed.
@@ -46,20 +46,20 @@ export interface ZooKeeperDoor {
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
 /** Opens the ZooKeeper port. Fails with ADDRESS_IN_USE or INVALID_OPTION. */
-export function startZookeeperDoor(
-  options: ZooKeeperDoorOptions,
-  done: (error: LockstepError | undefined, door?: ZooKeeperDoor) => void,
+export function startZookeeperServer(
+  options: ZookeeperServerOptions,
+  done: (error: LockstepError | undefined, server?: ZookeeperServerHandle) => void,
 ): void {
   const { address, clientAuth = 'need' } = options;
   const secure = options.secure && securePort(options.secure, clientAuth);
-  let door: Door | undefined;
+  let server: Server | undefined;
   const onSocket = (socket: Socket): void => {
-    if (door === undefined || (clientAuth === 'want' && hasUntrustedCertificate(socket)))
+    if (server === undefined || (clientAuth === 'want' && hasUntrustedCertificate(socket)))
       socket.destroy();
-    else attach(door, socket, clientAuth);
+    else attach(server, socket, clientAuth);
   };
   const onHandshake: ListenOptions['onHandshake'] = (step) => {
-    if (door !== undefined) door.statistics.tlsHandshakes[step]++;
+    if (server !== undefined) server.statistics.tlsHandshakes[step]++;
   };
   const listeners = [
     ...(address === undefined ? [] : [{ address, flag: '--listen-zookeeper', onSocket }]),
@@ -69,11 +69,11 @@ export function startZookeeperDoor(
   ];
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);
-    const opened = new ZooKeeperDoorCore(resolveSettings(options, nodeScheduler, listener.port));
-    door = opened;
+    const opened = new ZookeeperServer(resolveSettings(options, nodeScheduler, listener.port));
+    server = opened;
     return startAdminServers(opened, options.adminAddresses ?? [], (failure, admin) => {
-      if (failure === undefined) done(undefined, openDoor(listener, opened, admin));
-      else openDoor(listener, opened, []).close(() => done(failure));
+      if (failure === undefined) done(undefined, handleOf(listener, opened, admin));
+      else handleOf(listener, opened, []).close(() => done(failure));
     });
   });
 }
@@ -87,34 +87,38 @@ function securePort(secure: SecureAddress, clientAuth: ClientAuth): SecureAddres
 const hasUntrustedCertificate = (socket: Socket): boolean =>
   socket instanceof TLSSocket && !socket.authorized && distinguishedNameOf(socket) !== undefined;
 
-function openDoor(listener: Listener, door: Door, admin: readonly Server[]): ZooKeeperDoor {
+function handleOf(
+  listener: Listener,
+  server: Server,
+  admin: readonly HttpServer[],
+): ZookeeperServerHandle {
   const closePorts = (done: () => void): void => {
-    for (const server of admin) server.close();
+    for (const http of admin) http.close();
     listener.close(done);
   };
   return {
     address: listener.address,
     counts: () => ({
-      connections: door.connections.size,
-      watches: door.watches.size,
-      outstandingRequests: door.statistics.outstanding,
-      received: door.statistics.received,
-      sent: door.statistics.sent,
-      authFailures: door.statistics.authFailures,
+      connections: server.connections.size,
+      watches: server.watches.size,
+      outstandingRequests: server.statistics.outstanding,
+      received: server.statistics.received,
+      sent: server.statistics.sent,
+      authFailures: server.statistics.authFailures,
     }),
     drain(done) {
       closePorts(done);
-      door.drain();
+      server.drain();
     },
     close(done) {
       closePorts(done);
-      door.close();
+      server.close();
     },
   };
 }
 
-function attach(door: Door, socket: Socket, clientAuth: ClientAuth): void {
-  const session: Session | undefined = door.accept(wireOf(socket, clientAuth));
+function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
+  const session: Session | undefined = server.accept(wireOf(socket, clientAuth));
   if (session === undefined) {
     socket.destroy();
     return;

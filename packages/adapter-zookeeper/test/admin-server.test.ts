@@ -3,7 +3,7 @@ import { freePort } from '../../../test/support/ports.ts';
 import { Distribution } from '../src/local/distribution.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { body } from './frames.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { SocketClient } from './socket-client.ts';
 
 /** Paths are bytes on the wire. */
@@ -14,7 +14,7 @@ nodejs_heap_space_size_used_bytes{space="old"} 9
 nodejs_gc_duration_seconds_count{kind="minor"} 4
 `;
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: SocketClient;
 let sessionId: bigint;
 let port: number;
@@ -25,15 +25,20 @@ beforeEach(async () => {
   logSyncs.add(3);
   const memberMetrics = async () => MEMBER_METRICS;
   const adminAddresses = [{ host: '127.0.0.1', port }];
-  door = await openDoor({ adminAddresses, logSyncs, memberMetrics, initialConfiguration: 'a=b' });
-  client = await SocketClient.dial(door.address);
+  server = await openServer({
+    adminAddresses,
+    logSyncs,
+    memberMetrics,
+    initialConfiguration: 'a=b',
+  });
+  client = await SocketClient.dial(server.address);
   ({ sessionId } = await client.handshake());
   await client.ask(OpCode.Create, body.create(PATH, 'x', 1));
   await client.ask(OpCode.GetData, body.read(PATH, true));
   await client.ask(OpCode.SetData, body.setData(PATH, 'y'));
 });
 
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 const page = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
 

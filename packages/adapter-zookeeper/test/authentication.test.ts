@@ -3,9 +3,9 @@ import { type AuthenticationOptions, identitiesOfSasl } from '../src/local/authe
 import { decodeIdentities, encodeIdentities, permits } from '../src/state/acl.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
-import { type Client, DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { answerChallenge } from './sasl-client.ts';
+import { type Client, ServerWorld } from './server-world.ts';
 
 const saslUsers = new Map([
   ['bob', 'secret'],
@@ -13,7 +13,7 @@ const saslUsers = new Map([
 ]);
 
 function connect(authentication: AuthenticationOptions): Client {
-  return new DoorWorld({ authentication }).connect();
+  return new ServerWorld({ authentication }).connect();
 }
 
 const token = (client: Client, bytes: Uint8Array) =>

@@ -14,9 +14,9 @@ import { zookeeperPlace } from '../src/state/locks/bridge.ts';
 import { ZOOKEEPER_KEYSPACE } from '../src/state/tree.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { LIBRARIES, type LibraryName } from './lock-libraries.ts';
+import { ServerWorld } from './server-world.ts';
 
 const [PERSISTENT, EPHEMERAL, SEQUENTIAL, BOTH, CONTAINER, TTL] = [0, 1, 2, 3, 4, 5];
 const ID = 'f'.repeat(32);
@@ -24,7 +24,7 @@ const LENIENT = STRICT_BRIDGE_LEVEL - 1;
 
 /** A lock at `/job`. Contenders at its second parent, `/far`, stand for another protocol's. */
 class Bridge {
-  readonly world = new DoorWorld();
+  readonly world = new ServerWorld();
   readonly client = this.world.connect();
 
   constructor(level: number, suffix?: '' | '/*') {

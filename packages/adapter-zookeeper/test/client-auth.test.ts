@@ -6,7 +6,7 @@ import { TestAuthority } from '../../../test/support/certificates.ts';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { connectFrame, requestFrame } from './frames.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 
 const [trusted, foreign] = [new TestAuthority(), new TestAuthority()];
 afterAll(() => {
@@ -43,9 +43,9 @@ test.each([
   const { cert: certFile, key: keyFile } = await trusted.issueLocal('server');
   const credentials = new Credentials({ certFile, keyFile, trustedCaFile: trusted.ca, log() {} });
   const secure = { address: '127.0.0.1:0', credentials };
-  const door = await openDoor({ address: undefined, secure, clientAuth });
+  const server = await openServer({ address: undefined, secure, clientAuth });
   const clients = [undefined, await trusted.issue('alice'), await foreign.issue('alice')];
-  const identities = await Promise.all(clients.map((files) => identityOf(door.address, files)));
-  await door.close();
+  const identities = await Promise.all(clients.map((files) => identityOf(server.address, files)));
+  await server.close();
   expect(identities).toEqual(seen);
 });

@@ -2,22 +2,22 @@ import { LeaseKind } from '@lockstep/model';
 import type { Tuning } from '@lockstep/replica';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { seededRandom, type TestMember, World } from '../../replica/test/test-world.ts';
-import { ZooKeeperDoorCore } from '../src/core.ts';
-import { resolveSettings, type ZooKeeperDoorOptions } from '../src/local/settings.ts';
+import { ZookeeperServer } from '../src/core.ts';
+import { resolveSettings, type ZookeeperServerOptions } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { Client, type Host, summary } from './door-world.ts';
 import { body, type ConnectOptions, connectFrame } from './frames.ts';
 import { RandomRequests } from './random-requests.ts';
+import { Client, type Host, summary } from './server-world.ts';
 
-/** Three members with a door each, on virtual time. */
+/** Three members with a server each, on virtual time. */
 class Cluster {
   readonly world: World;
   readonly hosts = new Map<TestMember, Host>();
 
-  readonly #options: Partial<ZooKeeperDoorOptions>;
+  readonly #options: Partial<ZookeeperServerOptions>;
 
-  constructor(tuning: Partial<Tuning> = {}, options: Partial<ZooKeeperDoorOptions> = {}) {
+  constructor(tuning: Partial<Tuning> = {}, options: Partial<ZookeeperServerOptions> = {}) {
     this.#options = options;
     const extensions = [zookeeperExtension];
     this.world = new World({ extensions, tuning: { hashCheckEntries: 50, ...tuning } });
@@ -35,13 +35,13 @@ class Cluster {
     const random = seededRandom(member.id);
     const given = { replica, clock: time, random, address, ...this.#options };
     const settings = resolveSettings(given, time, 2181);
-    const door = new ZooKeeperDoorCore(settings);
-    this.hosts.set(member, { door, settle: () => time.advance(30) });
+    const server = new ZookeeperServer(settings);
+    this.hosts.set(member, { server, settle: () => time.advance(30) });
   }
 
   dial(member: TestMember): Client {
     const host = this.hosts.get(member);
-    if (host === undefined) throw new Error(`no door at ${member.id}`);
+    if (host === undefined) throw new Error(`no server at ${member.id}`);
     return new Client(host);
   }
 

@@ -3,8 +3,8 @@ import { expect, test, vi } from 'vitest';
 import { permits } from '../src/state/acl.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode, Permission } from '../src/wire/opcodes.ts';
-import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
+import { ServerWorld } from './server-world.ts';
 
 const times = <T>(length: number, make: (i: number) => T) =>
   Array.from({ length }, (_, i) => make(i));
@@ -22,7 +22,7 @@ test('a long ACL is gone through once for the same identities and permission', (
 });
 
 test('`auth` does not make a huge command of a small request', () => {
-  const client = new DoorWorld().connect();
+  const client = new ServerWorld().connect();
   client.ask(OpCode.Auth, body.auth('digest', `${'u'.repeat(15_000)}:secret`));
   const auth = (entries: number) => times(entries, (perms) => ({ perms, scheme: 'auth', id: '' }));
   const create = (entries: number) => body.create('/n', '', 2, auth(entries));
@@ -35,7 +35,7 @@ test('`auth` does not make a huge command of a small request', () => {
 });
 
 test('each new quota of a multi pays for looking at the operations before it', () => {
-  const world = new DoorWorld({}, { 'transaction-steps': 10_000 });
+  const world = new ServerWorld({}, { 'transaction-steps': 10_000 });
   world.replica.submit(encodeRaiseFeatureLevel(2));
   const client = world.connect();
   const quotas = (count: number) => {

@@ -1,29 +1,29 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { startZookeeperDoor } from '../src/index.ts';
+import { startZookeeperServer } from '../src/index.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
-import { summary } from './door-world.ts';
 import { body, connectFrame, requestFrame } from './frames.ts';
 import { nodeClock, nodeRandom } from './node-ports.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
+import { summary } from './server-world.ts';
 import { SocketClient } from './socket-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 
 beforeEach(async () => {
-  door = await openDoor();
+  server = await openServer();
 });
 
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 async function connected(): Promise<SocketClient> {
-  const client = await SocketClient.dial(door.address);
+  const client = await SocketClient.dial(server.address);
   await client.handshake();
   return client;
 }
 
 /** Text of a four-letter word. */
-async function word(text: string, address = door.address): Promise<string> {
+async function word(text: string, address = server.address): Promise<string> {
   const client = await SocketClient.dial(address);
   client.socket.write(text);
   await client.closed;
@@ -71,10 +71,10 @@ describe('a real socket', () => {
   });
 
   test('a session outlives its connection and can be attached again', async () => {
-    const first = await SocketClient.dial(door.address);
+    const first = await SocketClient.dial(server.address);
     const { sessionId, password } = await first.handshake();
     await first.ask(OpCode.Create, body.create('/e', '', 1));
-    const second = await SocketClient.dial(door.address);
+    const second = await SocketClient.dial(server.address);
     const answer = await second.handshake({ sessionId, password });
     expect(answer.sessionId).toBe(sessionId);
     await first.closed;
@@ -84,7 +84,7 @@ describe('a real socket', () => {
 
 describe('bad input', () => {
   test('half a handshake and silence are closed after the handshake timeout', async () => {
-    const hasty = await openDoor({ handshakeTimeoutMs: 100 });
+    const hasty = await openServer({ handshakeTimeoutMs: 100 });
     const client = await SocketClient.dial(hasty.address);
     client.socket.write(connectFrame().subarray(0, 30));
     await client.closed;
@@ -92,14 +92,14 @@ describe('bad input', () => {
     await hasty.close();
   });
 
-  test('random bytes never harm the door', async () => {
+  test('random bytes never harm the server', async () => {
     let seed = 12_345;
     const next = () => {
       seed = (Math.imul(seed, 1_103_515_245) + 12_345) >>> 0;
       return seed >>> 24;
     };
     for (let round = 0; round < 40; round++) {
-      const client = round % 2 === 0 ? await SocketClient.dial(door.address) : await connected();
+      const client = round % 2 === 0 ? await SocketClient.dial(server.address) : await connected();
       const bytes = Buffer.from(Array.from({ length: 400 }, next));
       // Half of the rounds look like frames, so that bodies are reached.
       if (round % 4 >= 2) bytes.writeInt32BE(396, 0);
@@ -175,14 +175,14 @@ describe('four-letter words', () => {
   });
 
   test('without a majority ruok answers and srvr says why not', async () => {
-    door.replica.setContact(false);
+    server.replica.setContact(false);
     expect(await word('ruok')).toBe('imok');
     expect(await word('isro')).toBe('null');
     expect(await word('srvr')).toBe('This ZooKeeper instance is not currently serving requests\n');
   });
 
   test('a long answer takes several turns and reaches a client that closed its side', async () => {
-    const open = await openDoor({ words: new Set(['wchp']) });
+    const open = await openServer({ words: new Set(['wchp']) });
     const client = await SocketClient.dial(open.address);
     const { sessionId } = await client.handshake();
     const paths = Array.from({ length: 4000 }, (_, i) => `/node-${i}`).sort();
@@ -199,7 +199,7 @@ describe('four-letter words', () => {
   });
 
   test('wchc and wchp name sessions and paths where they are allowed', async () => {
-    const open = await openDoor({ words: new Set(['wchc', 'wchp']) });
+    const open = await openServer({ words: new Set(['wchc', 'wchp']) });
     const client = await SocketClient.dial(open.address);
     const { sessionId } = await client.handshake();
     await client.ask(OpCode.Exists, body.read('/a', true));
@@ -212,7 +212,7 @@ describe('four-letter words', () => {
   });
 
   test('the trace mask is a number of eight bytes behind its word', async () => {
-    const client = await SocketClient.dial(door.address);
+    const client = await SocketClient.dial(server.address);
     client.socket.write('stmk');
     client.socket.write(Buffer.from('0000000000000102', 'hex'));
     await client.closed;
@@ -221,7 +221,7 @@ describe('four-letter words', () => {
   });
 
   test('a word that is not allowed says so', async () => {
-    const strict = await openDoor({ words: new Set(['srvr']) });
+    const strict = await openServer({ words: new Set(['srvr']) });
     expect(await word('mntr', strict.address)).toBe(
       'mntr is not executed because it is not in the whitelist.\n',
     );
@@ -232,13 +232,13 @@ describe('four-letter words', () => {
 describe('opening the port', () => {
   const failure = (address: string) =>
     new Promise((resolve) => {
-      const { replica } = door;
+      const { replica } = server;
       const options = { replica, address, clock: nodeClock, random: nodeRandom };
-      startZookeeperDoor(options, (error) => resolve(error?.code));
+      startZookeeperServer(options, (error) => resolve(error?.code));
     });
 
   test('an address in use and one that is none are told apart', async () => {
-    expect(await failure(door.address)).toBe('ADDRESS_IN_USE');
+    expect(await failure(server.address)).toBe('ADDRESS_IN_USE');
     expect(await failure('nowhere')).toBe('INVALID_OPTION');
     expect(await failure('127.0.0.1:99999')).toBe('INVALID_OPTION');
   });

@@ -16,7 +16,7 @@ import { childrenIndex, findNode, nodeCount } from '../src/state/tree.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { EventType, OpCode } from '../src/wire/opcodes.ts';
 import { body } from './frames.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { SocketClient } from './socket-client.ts';
 import { connectTo, dumpTree } from './tree-dump.ts';
 
@@ -24,15 +24,15 @@ const OWNER = 'ann:secret';
 const OWNED = { perms: 31, scheme: 'digest', id: digestIdentity(Buffer.from(OWNER)) };
 const READABLE = { perms: 1, scheme: 'world', id: 'anyone' };
 
-let from: OpenDoor;
-let to: OpenDoor;
+let from: OpenServer;
+let to: OpenServer;
 let writer: Awaited<ReturnType<typeof connectTo>>;
 let target: ReplicaImportTarget;
 
 beforeEach(async () => {
   const patient = { sessionTimeoutMaxMs: 600_000 };
-  [from, to] = [await openDoor(patient), await openDoor(patient)];
-  for (const door of [from, to]) await submit(door, encodeRaiseFeatureLevel(FEATURE_LEVEL));
+  [from, to] = [await openServer(patient), await openServer(patient)];
+  for (const server of [from, to]) await submit(server, encodeRaiseFeatureLevel(FEATURE_LEVEL));
   writer = await connectTo(from.address, OWNER);
   target = new ReplicaImportTarget(to.replica);
 });
@@ -59,7 +59,7 @@ const createMany = async (paths: string[]) => {
   await writer.must(OpCode.Multi, body.multi(...creates));
 };
 
-const submit = ({ replica }: OpenDoor, command: Uint8Array) =>
+const submit = ({ replica }: OpenServer, command: Uint8Array) =>
   new Promise((applied, failed) => replica.submit(command, { applied, failed }));
 const raiseSource = (zxid: number) => submit(from, encodeAdvanceRevision(zxid));
 
@@ -193,7 +193,7 @@ describe('a live import', () => {
   });
 
   it('waits for every member to be upgraded', async () => {
-    const old = await openDoor();
+    const old = await openServer();
     await expect(copy({}, new ReplicaImportTarget(old.replica))).rejects.toThrow('feature level 3');
     await old.close();
   });

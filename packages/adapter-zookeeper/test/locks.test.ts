@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { listZookeeperLocks } from '../src/index.ts';
-import { DoorWorld } from './door-world.ts';
+import { ServerWorld } from './server-world.ts';
 
 /** Each list of nodes is made by a session of its own; those that end in - or _ get a number. */
 function locksOf(parents: string[], ...sessions: string[][]): string[] {
-  const world = new DoorWorld();
+  const world = new ServerWorld();
   for (const parent of parents) world.connect().create(parent);
   for (const paths of sessions) {
     const client = world.connect();

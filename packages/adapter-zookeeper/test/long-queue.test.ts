@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { type Client, DoorWorld } from './door-world.ts';
+import { type Client, ServerWorld } from './server-world.ts';
 
 const EPHEMERAL_SEQUENTIAL = 3;
 
 function lockWith(contenders: number) {
-  const world = new DoorWorld();
+  const world = new ServerWorld();
   const hints = { hurry: vi.fn(), attend: vi.fn() };
   const submit = vi.spyOn(Object.assign(world.replica, hints), 'submit');
   const isUnhurried = (client: Client, path: string, flags = EPHEMERAL_SEQUENTIAL) => {
@@ -33,9 +33,9 @@ test('a session that watches does not wait, and keeps its member attentive', () 
   const { world, isUnhurried, attend } = lockWith(8);
   const client = world.connect();
   client.send(OpCode.Ping);
-  expect([world.door.idle, attend.mock.calls.length]).toEqual([true, 0]);
+  expect([world.server.idle, attend.mock.calls.length]).toEqual([true, 0]);
   exists(client, true);
-  expect([world.door.idle, attend.mock.calls.length]).toEqual([false, 1]);
+  expect([world.server.idle, attend.mock.calls.length]).toEqual([false, 1]);
   client.take();
   expect(isUnhurried(client, '/job/a-lock-')).toBe(false);
 });

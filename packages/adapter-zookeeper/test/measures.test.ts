@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { flatMeasures } from '../src/admin/measures.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
+import { ServerWorld } from './server-world.ts';
 
-const measured = ({ door }: DoorWorld) => Object.fromEntries(flatMeasures(door));
+const measured = ({ server }: ServerWorld) => Object.fromEntries(flatMeasures(server));
 
 test('of what a closed connection leaves, writes are carried out and reads dropped', () => {
-  const world = new DoorWorld();
+  const world = new ServerWorld();
   const client = world.connect();
   client.send(OpCode.Create, body.create('/a'));
   client.send(OpCode.Exists, body.read('/a'));
@@ -19,7 +19,7 @@ test('of what a closed connection leaves, writes are carried out and reads dropp
 
 test('a connection is certain to be dropped while the throttle has no token', () => {
   const connectionThrottle = { tokens: 1, refillMs: 1000, refillTokens: 1 };
-  const world = new DoorWorld({ connectionThrottle });
+  const world = new ServerWorld({ connectionThrottle });
   expect(measured(world).connection_drop_probability).toBe(0);
   world.dial();
   expect(measured(world).connection_drop_probability).toBe(1);
@@ -28,7 +28,7 @@ test('a connection is certain to be dropped while the throttle has no token', ()
 });
 
 test('requests, waits of a crowded member and watchers that left are counted', () => {
-  const world = new DoorWorld({ outstandingMax: 1 });
+  const world = new ServerWorld({ outstandingMax: 1 });
   const [watcher, writer] = [world.connect(), world.connect()];
   watcher.ask(OpCode.Exists, body.read('/b', true));
   writer.ask(OpCode.Create, body.create('/a'));

@@ -4,12 +4,12 @@ import { reportFigure } from '../../../test/support/figures.ts';
 import { enforceQuota } from '../src/state/quotas.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { type Client, DoorWorld } from './door-world.ts';
 import { body, readStat } from './frames.ts';
+import { type Client, ServerWorld } from './server-world.ts';
 
 const PLACE = '/zookeeper/quota/q';
 
-let world: DoorWorld;
+let world: ServerWorld;
 let client: Client;
 
 /** What `setquota` does: the nodes of a quota, as every client makes them. */
@@ -20,7 +20,7 @@ function setQuota(place: string, limits: string): void {
 }
 
 beforeEach(() => {
-  world = new DoorWorld();
+  world = new ServerWorld();
   world.replica.submit(encodeRaiseFeatureLevel(2));
   world.replica.submit(encodeSetOption(enforceQuota.name, true));
   client = world.connect();

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { DoorWorld, summary } from './door-world.ts';
 import { body } from './frames.ts';
+import { ServerWorld, summary } from './server-world.ts';
 
 describe('linearizable reads', () => {
   test('wait for their barrier, and neither they nor later writes change places', () => {
-    const world = new DoorWorld({ linearizableReads: true });
+    const world = new ServerWorld({ linearizableReads: true });
     const client = world.connect();
     client.create('/n', '0');
     client.segment(() => {
@@ -30,7 +30,7 @@ describe('linearizable reads', () => {
 
 describe('read-only mode', () => {
   test('without a majority, clients that ask for it read on and cannot write', () => {
-    const world = new DoorWorld({ readOnlyMode: true });
+    const world = new ServerWorld({ readOnlyMode: true });
     const before = world.connect();
     before.create('/n', 'x');
     world.replica.setContact(false);
@@ -43,15 +43,15 @@ describe('read-only mode', () => {
     const change = client.ask(OpCode.SetData, body.setData('/n', 'y'));
     expect(change.error).toBe(ErrorCode.NotReadOnly);
     expect(client.ask(OpCode.Sync, body.path('/n')).error).toBe(ErrorCode.NotReadOnly);
-    expect(world.door.answerWord('isro')).toBe('ro');
+    expect(world.server.answerWord('isro')).toBe('ro');
     world.replica.setContact(true);
     world.settle();
     expect(client.closed).toBe('destroy');
-    expect(world.door.answerWord('isro')).toBe('rw');
+    expect(world.server.answerWord('isro')).toBe('rw');
   });
 
   test('others are sent away without an answer', () => {
-    const world = new DoorWorld({ readOnlyMode: true });
+    const world = new ServerWorld({ readOnlyMode: true });
     world.replica.setContact(false);
     const client = world.dial();
     expect(() => client.handshake()).toThrow('no answer');
@@ -59,7 +59,7 @@ describe('read-only mode', () => {
   });
 
   test('a session that lives may be read under, with its password', () => {
-    const world = new DoorWorld({ readOnlyMode: true });
+    const world = new ServerWorld({ readOnlyMode: true });
     const first = world.connect();
     const { sessionId, password } = first.answer!;
     world.replica.setContact(false);

@@ -3,12 +3,12 @@ import { planReconfig } from '../src/requests/reconfig-plan.ts';
 import { configVersion, memberLines, NO_ENSEMBLE, serversOf } from '../src/state/cluster-config.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
+import { ServerWorld } from './server-world.ts';
 
 describe('a reconfig without authentication', () => {
   const errorOf = (change: Parameters<typeof body.reconfig>[0]) =>
-    new DoorWorld({ reconfigEnabled: true }).connect().ask(OpCode.Reconfig, body.reconfig(change))
+    new ServerWorld({ reconfigEnabled: true }).connect().ask(OpCode.Reconfig, body.reconfig(change))
       .error;
 
   test.each([
@@ -47,10 +47,10 @@ describe('a reconfig without authentication', () => {
 });
 
 test('srvr is answered whatever the whitelist says, and isro in read-only mode', () => {
-  const { door } = new DoorWorld({ words: new Set(['ruok']) });
-  expect(door.answerWord('srvr')).toContain('Mode: standalone');
-  expect(door.answerWord('isro')).toContain('not in the whitelist');
-  expect(new DoorWorld({ words: new Set(), readOnlyMode: true }).door.answerWord('isro')).toBe(
+  const { server } = new ServerWorld({ words: new Set(['ruok']) });
+  expect(server.answerWord('srvr')).toContain('Mode: standalone');
+  expect(server.answerWord('isro')).toContain('not in the whitelist');
+  expect(new ServerWorld({ words: new Set(), readOnlyMode: true }).server.answerWord('isro')).toBe(
     'rw',
   );
 });

@@ -9,9 +9,9 @@ import { expect, test } from 'vitest';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
 import { childrenIndex, findNode, readData, ZOOKEEPER_KEYSPACE } from '../src/state/tree.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { BOOTSTRAP, DoorWorld } from './door-world.ts';
 import { body } from './frames.ts';
 import { RandomRequests } from './random-requests.ts';
+import { BOOTSTRAP, ServerWorld } from './server-world.ts';
 
 /** All nodes with all that is known of them, by path. */
 function dump(state: StateReader, path = '/'): unknown[] {
@@ -27,7 +27,7 @@ function dump(state: StateReader, path = '/'): unknown[] {
 test.each([1, 2, 3, 4, 5])(
   'a machine loaded from its image has the same tree (seed %i)',
   (seed) => {
-    const world = new DoorWorld();
+    const world = new ServerWorld();
     const clients = [world.connect(), world.connect(), world.connect()];
     clients[0]!.create('/root');
     const random = new RandomRequests(seed, '/root');

@@ -3,14 +3,14 @@ import { beforeEach, expect, test } from 'vitest';
 import { seededRandom, type TestMember, World } from '../../replica/test/test-world.ts';
 import { answerCommand } from '../src/admin/admin-commands.ts';
 import { flatMeasures } from '../src/admin/measures.ts';
-import { ZooKeeperDoorCore } from '../src/core.ts';
+import { ZookeeperServer } from '../src/core.ts';
 import { ReplicationMeasures } from '../src/local/replication-measures.ts';
 import { resolveSettings } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
-import type { Door } from '../src/session/door.ts';
+import type { Server } from '../src/session/server.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { Client } from './door-world.ts';
 import { body } from './frames.ts';
+import { Client } from './server-world.ts';
 
 let world: World;
 let leader: TestMember;
@@ -18,24 +18,24 @@ let follower: TestMember;
 let client: Client;
 let frames = { sent: 0, received: 0 };
 const observers = new Map<number, ReplicationMeasures>();
-const doors = new Map<TestMember, Door>();
+const servers = new Map<TestMember, Server>();
 
-function doorOf(member: TestMember): Door {
-  if (doors.has(member)) return doors.get(member)!;
+function serverOf(member: TestMember): Server {
+  if (servers.has(member)) return servers.get(member)!;
   const { replica, id } = member;
   const given = { replica, clock: world.time, random: seededRandom(id), address: '127.0.0.1:0' };
   const measures = { replication: observers.get(id)!, framesOf: () => frames };
-  doors.set(
+  servers.set(
     member,
-    new ZooKeeperDoorCore(resolveSettings({ ...given, ...measures }, world.time, 2181)),
+    new ZookeeperServer(resolveSettings({ ...given, ...measures }, world.time, 2181)),
   );
-  return doorOf(member);
+  return serverOf(member);
 }
 const dial = (member: TestMember) =>
-  new Client({ door: doorOf(member), settle: () => world.time.advance(30) });
-const measured = (member: TestMember) => Object.fromEntries(flatMeasures(doorOf(member)));
+  new Client({ server: serverOf(member), settle: () => world.time.advance(30) });
+const measured = (member: TestMember) => Object.fromEntries(flatMeasures(serverOf(member)));
 const command = (name: string) =>
-  JSON.parse(answerCommand(name, doorOf(leader), new URLSearchParams()));
+  JSON.parse(answerCommand(name, serverOf(leader), new URLSearchParams()));
 const write = () => client.ask(OpCode.SetData, body.setData('/', 'x'));
 
 beforeEach(() => {

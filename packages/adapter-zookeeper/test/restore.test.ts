@@ -11,7 +11,7 @@ import { readZooKeeperData } from '../src/restore/zookeeper-data.ts';
 import { childrenIndex } from '../src/state/tree.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import { childPath, parentPath } from '../src/wire/paths.ts';
-import { DoorWorld } from './door-world.ts';
+import { ServerWorld } from './server-world.ts';
 import { logFile, snapshotFile, type Txn, txn, txnBytes } from './zookeeper-files.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'zookeeper-files-'));
@@ -230,7 +230,7 @@ describe('a restored tree', () => {
     source.addNode({ ...plain, path: '/ttl', owner: ownerOfTtl(1_000_000n), mtime: 100_000 });
     source.addNode({ ...plain, path: '/newest', mtime: 900_000 });
     const data = directoryOf({ 'snapshot.9': snapshotFile(source.nodes.values(), new Map()) });
-    const world = new DoorWorld();
+    const world = new ServerWorld();
     for (const command of (await readZooKeeperData({ data, log: data })).commands) {
       world.replica.submit(command);
       world.settle();

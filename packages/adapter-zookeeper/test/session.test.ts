@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
-import { type Client, DoorWorld, summary } from './door-world.ts';
 import { body, connectFrame, type MultiOperation, readStat } from './frames.ts';
+import { type Client, ServerWorld, summary } from './server-world.ts';
 
-let world: DoorWorld;
+let world: ServerWorld;
 let client: Client;
 
 beforeEach(() => {
-  world = new DoorWorld();
+  world = new ServerWorld();
   client = world.connect();
 });
 
@@ -472,14 +472,14 @@ describe('limits', () => {
       OpCode.Create,
       body.create(`/${i}`),
     ]);
-    const tight = new DoorWorld({}, { 'transaction-steps': 4000 });
+    const tight = new ServerWorld({}, { 'transaction-steps': 4000 });
     const one = tight.connect();
     expect(one.ask(OpCode.Multi, body.multi(...operations)).error).toBe(-100);
     expect(one.ask(OpCode.GetChildren, body.read('/')).body.strings()).toEqual(['zookeeper']);
   });
 
   test('watches that take too much memory close the connection', () => {
-    const small = new DoorWorld({ watchBytesMax: 10_000 });
+    const small = new ServerWorld({ watchBytesMax: 10_000 });
     const greedy = small.connect();
     for (let i = 0; i < 9; i++) {
       greedy.ask(OpCode.Exists, body.read(`/${'n'.repeat(1000)}${i}`, true));
@@ -488,7 +488,7 @@ describe('limits', () => {
     greedy.send(OpCode.Exists, body.read('/once-too-often', true));
     greedy.take();
     expect(greedy.closed).toBe('destroy');
-    expect(small.door.watches.size).toBe(0);
+    expect(small.server.watches.size).toBe(0);
   });
 
   test('identities beyond what a command should carry are refused', () => {
@@ -500,7 +500,7 @@ describe('limits', () => {
   test.each([{ connectionsPerAddressMax: 2 }, { connectionsMax: 2 }])(
     'no more connections than %o',
     (limit) => {
-      const small = new DoorWorld(limit);
+      const small = new ServerWorld(limit);
       small.dial();
       const second = small.dial();
       expect(() => small.dial()).toThrow('refused');
@@ -511,7 +511,7 @@ describe('limits', () => {
 
   test('connections beyond the throttle wait for their time', () => {
     const connectionThrottle = { tokens: 2, refillMs: 100, refillTokens: 1 };
-    const busy = new DoorWorld({ connectionThrottle });
+    const busy = new ServerWorld({ connectionThrottle });
     busy.dial();
     busy.dial();
     expect(() => busy.dial()).toThrow('refused');
@@ -521,7 +521,7 @@ describe('limits', () => {
   });
 
   test('with too many requests about, only who waits for nothing is read', () => {
-    const busy = new DoorWorld({ outstandingMax: 3 });
+    const busy = new ServerWorld({ outstandingMax: 3 });
     const [one, two] = [busy.connect(), busy.connect()];
     for (let i = 0; i < 5; i++) one.send(OpCode.Create, body.create(`/one-${i}`));
     two.send(OpCode.Create, body.create('/two'));

@@ -3,9 +3,9 @@ import { connect } from 'node:net';
 import { expect, test } from 'vitest';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { DoorWorld } from './door-world.ts';
 import { body, connectFrame, type MultiOperation, requestFrame } from './frames.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
+import { ServerWorld } from './server-world.ts';
 
 const watchAll = (frames) => frames.string('/').int(1);
 
@@ -31,8 +31,11 @@ async function countingClient(address: string) {
 }
 
 test('a recursive watcher sees a session with 50,000 ephemerals of 200-byte names close', async () => {
-  const door = await openDoor({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
-  const [owner, watcher] = [await countingClient(door.address), await countingClient(door.address)];
+  const server = await openServer({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
+  const [owner, watcher] = [
+    await countingClient(server.address),
+    await countingClient(server.address),
+  ];
   for (let batch = 0; batch < 50; batch++) {
     const creates = Array.from({ length: 1000 }, (_, i): MultiOperation => {
       return [OpCode.Create, body.create(`/${batch}-${i}`.padEnd(201, 'n'), '', 1)];
@@ -42,21 +45,21 @@ test('a recursive watcher sees a session with 50,000 ephemerals of 200-byte name
   await watcher([requestFrame(1, OpCode.AddWatch, watchAll)]);
   await owner([requestFrame(2, OpCode.CloseSession)]);
   expect(await watcher([], 50_002)).toBe(50_002);
-  await door.close();
+  await server.close();
 });
 
 test('300 MB of pipelined reads behind a write reach a client that reads', async () => {
-  const door = await openDoor({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
-  const client = await countingClient(door.address);
+  const server = await openServer({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
+  const client = await countingClient(server.address);
   await client([requestFrame(1, OpCode.Create, body.create('/large', 'x'.repeat(1_000_000)))]);
   const read = requestFrame(3, OpCode.GetData, body.read('/large'));
   const write = requestFrame(2, OpCode.Create, body.create('/small'));
   expect(await client([write, ...Array(300).fill(read)])).toBe(303);
-  await door.close();
+  await server.close();
 });
 
 test('reads that wait for room do not see a write that was sent after them', () => {
-  const client = new DoorWorld().connect();
+  const client = new ServerWorld().connect();
   client.create('/large', 'x'.repeat(600_000));
   client.stalled = true;
   client.segment(() => {
@@ -71,7 +74,7 @@ test('reads that wait for room do not see a write that was sent after them', () 
 });
 
 /** A watcher with 20 MB of events that it has not read. */
-function watcherBehind(world: DoorWorld) {
+function watcherBehind(world: ServerWorld) {
   const path = `/${'n'.repeat(100_000)}`;
   const [watcher, writer] = [world.connect({ timeoutMs: 40_000 }), world.connect()];
   watcher.ask(OpCode.AddWatch, watchAll);
@@ -82,7 +85,7 @@ function watcherBehind(world: DoorWorld) {
 }
 
 test('a watcher that reads slowly keeps its session, although its pings are not read', () => {
-  const world = new DoorWorld();
+  const world = new ServerWorld();
   const watcher = watcherBehind(world);
   for (let second = 0; second < 150; second++) {
     watcher.send(OpCode.Ping, undefined, -2);
@@ -93,7 +96,7 @@ test('a watcher that reads slowly keeps its session, although its pings are not 
 });
 
 test('a watcher that is behind and reads nothing is closed after a minute', () => {
-  const world = new DoorWorld({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
+  const world = new ServerWorld({ sessionTimeoutMinMs: 600_000, sessionTimeoutMaxMs: 600_000 });
   const watcher = watcherBehind(world);
   world.time.advance(55_000);
   expect(watcher.closed).toBeUndefined();

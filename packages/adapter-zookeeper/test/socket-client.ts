@@ -12,7 +12,7 @@ import {
   requestFrame,
 } from './frames.ts';
 
-/** A bare client over TCP, for this door and for a real ZooKeeper alike. */
+/** A bare client over TCP, for this server and for a real ZooKeeper alike. */
 export class SocketClient {
   readonly socket: Socket;
   /** Resolves when the server has closed the connection. */

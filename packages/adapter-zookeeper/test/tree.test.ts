@@ -3,14 +3,14 @@ import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { listZookeeperLocks } from '../src/index.ts';
 import { digestIdentity } from '../src/local/authentication.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
-import { type Client, DoorWorld, summary } from './door-world.ts';
 import { body, type MultiOperation, OPEN, readMulti, readStat } from './frames.ts';
+import { type Client, ServerWorld, summary } from './server-world.ts';
 
-let world: DoorWorld;
+let world: ServerWorld;
 let client: Client;
 
 beforeEach(() => {
-  world = new DoorWorld();
+  world = new ServerWorld();
   client = world.connect();
 });
 
@@ -318,7 +318,7 @@ describe('ephemeral nodes', () => {
     const id = client.answer?.sessionId.toString(16);
     expect(listZookeeperLocks(world.machine)).toEqual([
       {
-        door: 'zookeeper',
+        server: 'zookeeper',
         name: '/lock',
         holder: `0x${id} x-0000000000`,
         token: statOf('/lock/x-0000000000').czxid,
@@ -426,7 +426,7 @@ describe('watches over the wire', () => {
   test('a missing node leaves a watch by exists only', () => {
     client.ask(OpCode.GetData, body.read('/n', true));
     client.ask(OpCode.GetChildren, body.read('/n', true));
-    expect(world.door.watches.size).toBe(0);
+    expect(world.server.watches.size).toBe(0);
     client.ask(OpCode.Exists, body.read('/n', true));
     client.send(OpCode.Create, body.create('/n'), 50);
     expect(summary(client.take())).toEqual(['created /n', '50 ok']);
@@ -456,7 +456,7 @@ describe('watches over the wire', () => {
       'deleted /gone',
       '-8 ok',
     ]);
-    expect(world.door.watches.size).toBe(3);
+    expect(world.server.watches.size).toBe(3);
     client.send(OpCode.Delete, body.version('/same'), 60);
     expect(summary(client.take())).toEqual(['deleted /same', '60 ok']);
   });
@@ -483,7 +483,7 @@ describe('watches over the wire', () => {
   test('watches go with their connection', () => {
     client.ask(OpCode.Exists, body.read('/n', true));
     client.session.close();
-    expect(world.door.watches.size).toBe(0);
+    expect(world.server.watches.size).toBe(0);
   });
 });
 

@@ -9,7 +9,10 @@ import {
   readMessage,
   requestFrame,
 } from '../../../packages/adapter-zookeeper/test/frames.ts';
-import { type OpenDoor, openDoor } from '../../../packages/adapter-zookeeper/test/open-door.ts';
+import {
+  type OpenServer,
+  openServer,
+} from '../../../packages/adapter-zookeeper/test/open-server.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { hasZooKeeper, RealZooKeeper } from './real-zookeeper.ts';
 
@@ -104,11 +107,11 @@ const DIFFERENT: Readonly<Record<string, string>> = {
 
 describe.runIf(isThere)('bad input beside ZooKeeper 3.9', () => {
   let real: RealZooKeeper;
-  let door: OpenDoor;
+  let door: OpenServer;
 
   beforeAll(async () => {
     real = await RealZooKeeper.start('3.9');
-    door = await openDoor({ tickMs: 500, electionTimeoutMs: 100 });
+    door = await openServer({ tickMs: 500, electionTimeoutMs: 100 });
   });
   afterAll(async () => {
     await real?.stop();

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { openDoor } from '../../../packages/adapter-zookeeper/test/open-door.ts';
+import { openServer } from '../../../packages/adapter-zookeeper/test/open-server.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { runProgram } from './program.ts';
@@ -100,7 +100,7 @@ const PROGRAMS: readonly [library: string, command: string[], recipes: Recipes][
 ];
 
 async function transcriptOf(commandOf: (address: string) => string[], input = '') {
-  const door = await openDoor();
+  const door = await openServer();
   const transcript = new WireTranscript();
   const tap = await WireTap.open(transcript);
   tap.target = Number(door.address.split(':')[1]);

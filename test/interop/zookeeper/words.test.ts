@@ -2,7 +2,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { FOUR_LETTER_WORDS } from '../../../packages/adapter-zookeeper/src/index.ts';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { body, requestFrame } from '../../../packages/adapter-zookeeper/test/frames.ts';
-import { type OpenDoor, openDoor } from '../../../packages/adapter-zookeeper/test/open-door.ts';
+import {
+  type OpenServer,
+  openServer,
+} from '../../../packages/adapter-zookeeper/test/open-server.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { hasZooKeeper, RealZooKeeper } from './real-zookeeper.ts';
 import { keysOf, shapeOf } from './word-shapes.ts';
@@ -33,11 +36,11 @@ const RULES: readonly [word: string, what: string, rule: RegExp][] = [
 
 describe.runIf(isThere)('four-letter words beside ZooKeeper 3.9', () => {
   let real: RealZooKeeper;
-  let door: OpenDoor;
+  let door: OpenServer;
 
   beforeAll(async () => {
     real = await RealZooKeeper.start('3.9');
-    door = await openDoor({ words: new Set(FOUR_LETTER_WORDS) });
+    door = await openServer({ words: new Set(FOUR_LETTER_WORDS) });
     for (const { address } of [real, door]) {
       const client = await SocketClient.dial(address);
       await client.handshake();

@@ -2,8 +2,8 @@ import { ETCD } from '@lockstep/adapter-etcd';
 import {
   EventType,
   NodeMode,
-  ZOOKEEPER_DOOR,
   ZOOKEEPER_KEYSPACE,
+  ZOOKEEPER_PROTOCOL,
 } from '@lockstep/adapter-zookeeper';
 import { EntryKind, LeaseKind } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, StateEvent } from '@lockstep/state-machine';
@@ -66,7 +66,7 @@ class Past {
     this.transaction(
       this.change(ZOOKEEPER_KEYSPACE, `n${path}`, text && node(0n)),
       this.change(ZOOKEEPER_KEYSPACE, `d${path}`, text && { kind: 'data', bytes: bytes(text) }),
-      { kind: 'door', door: ZOOKEEPER_DOOR, payload },
+      { kind: 'door', door: ZOOKEEPER_PROTOCOL, payload },
     );
   }
 

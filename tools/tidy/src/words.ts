@@ -20,7 +20,7 @@ const RETIRED: readonly (readonly [word: RegExp, instead: string])[] = [
 ];
 
 /** The packages whose names follow the docs. The glossary maps the names of the others. */
-const SOURCE = /^(apps|packages)\/(?!adapter-redis|adapter-zookeeper)[\w-]+\/src\//;
+const SOURCE = /^(apps|packages)\/(?!adapter-redis)[\w-]+\/src\//;
 /** Aliases of released names. */
 const EXEMPT = /\/src\/deprecated\.ts$/;
 const WORD = /[A-Z]+(?![a-z])|[A-Z]?[a-z]+/g;

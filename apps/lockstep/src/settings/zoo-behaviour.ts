@@ -2,7 +2,7 @@
 import {
   FOUR_LETTER_WORDS,
   type HostPort,
-  type ZooKeeperDoorOptions,
+  type ZookeeperServerOptions,
 } from '@lockstep/adapter-zookeeper';
 import type { JavaProperties } from './java-properties.ts';
 
@@ -12,7 +12,7 @@ const TICK_MS = 3000;
 /** Larger frames would not fit into a log entry. */
 export const FRAME_BYTES_MAX = 4_000_000;
 
-export function serverOptions(file: JavaProperties): Partial<ZooKeeperDoorOptions> {
+export function serverOptions(file: JavaProperties): Partial<ZookeeperServerOptions> {
   const words = file
     .text('4lw.commands.whitelist')
     ?.split(',')
@@ -40,7 +40,7 @@ export function serverOptions(file: JavaProperties): Partial<ZooKeeperDoorOption
   });
 }
 
-function connectionThrottle(file: JavaProperties): ZooKeeperDoorOptions['connectionThrottle'] {
+function connectionThrottle(file: JavaProperties): ZookeeperServerOptions['connectionThrottle'] {
   const refillMs = file.systemNumber('connection_throttle_fill_time') ?? 1;
   const refillTokens = file.systemNumber('connection_throttle_fill_count') ?? 1;
   const tokens = file.systemNumber('connection_throttle_tokens');

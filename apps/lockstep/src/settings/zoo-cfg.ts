@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { enforceQuota, type ZooKeeperDoorOptions } from '@lockstep/adapter-zookeeper';
+import { enforceQuota, type ZookeeperServerOptions } from '@lockstep/adapter-zookeeper';
 import type { JaasRules } from './jaas.ts';
 import { JavaProperties } from './java-properties.ts';
 import type { Seeds } from './option-seeds.ts';
@@ -18,7 +18,7 @@ export interface ZooCfg {
   readonly options: Partial<Record<OptionName, string>>;
   /** The file, line and key that each option comes from. */
   readonly origins: Readonly<Record<string, string>>;
-  readonly server: Partial<ZooKeeperDoorOptions>;
+  readonly server: Partial<ZookeeperServerOptions>;
   /** Where ZooKeeper keeps its snapshots and its log. */
   readonly dataDirectories: readonly string[];
   /** Initial values for cluster options that are still unset. */

@@ -13,9 +13,9 @@ import {
 } from '@lockstep/model';
 import { listLeaseKeys, listLeases } from '@lockstep/state-machine';
 import type { Sizes } from '../local/statistics.ts';
-import type { Door } from '../session/door.ts';
+import type { Server } from '../session/server.ts';
 import { Session } from '../session/session.ts';
-import { type Server, serversOf } from '../state/cluster-config.ts';
+import { type EnsembleServer, serversOf } from '../state/cluster-config.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
 import { operationName } from '../wire/opcodes.ts';
 import { electionPortOf, formatHostPort } from '../wire/server-line.ts';
@@ -24,7 +24,7 @@ import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { serverMode, serverOf } from './server-mode.ts';
 
 type Answer = Readonly<Record<string, unknown>>;
-type Command = (door: Door, query: URLSearchParams) => Answer | Sliced<Answer>;
+type Command = (server: Server, query: URLSearchParams) => Answer | Sliced<Answer>;
 
 const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
   Symbol.iterator in answer;
@@ -36,7 +36,7 @@ const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
  */
 export function beginCommand(
   name: string,
-  door: Door,
+  server: Server,
   query: URLSearchParams,
 ): string | Sliced<Buffer[]> {
   const command = ALIASES[name] ?? name;
@@ -45,7 +45,7 @@ export function beginCommand(
   if (run === undefined) {
     return JSON.stringify({ command: name, error: `Unknown command: ${name}` }, null, 2);
   }
-  const answer = run(door, query);
+  const answer = run(server, query);
   if (!isSliced(answer)) return [...pieces(answer)].join('');
   return (function* () {
     return yield* mapSliced(chunksOf(pieces(yield* answer)), (chunk) => Buffer.from(chunk));
@@ -53,8 +53,8 @@ export function beginCommand(
 }
 
 /** Like `beginCommand`, but runs sliced work to completion. */
-export function answerCommand(name: string, door: Door, query: URLSearchParams): string {
-  const answer = beginCommand(name, door, query);
+export function answerCommand(name: string, server: Server, query: URLSearchParams): string {
+  const answer = beginCommand(name, server, query);
   return typeof answer === 'string' ? answer : Buffer.concat(runWhole(answer)).toString();
 }
 
@@ -85,8 +85,8 @@ const ALIASES: Readonly<Record<string, string>> = {
   wchs: 'watch_summary',
 };
 
-function configuration(door: Door): Answer {
-  const { settings } = door;
+function configuration(server: Server): Answer {
+  const { settings } = server;
   return {
     client_port: settings.clientPort,
     data_dir: settings.dataDirectory,
@@ -95,7 +95,7 @@ function configuration(door: Door): Answer {
     max_client_cnxns: settings.connectionsPerAddressMax,
     min_session_timeout: settings.sessionTimeoutMinMs,
     max_session_timeout: settings.sessionTimeoutMaxMs,
-    server_id: serverIdOf(door, settings.replica.member),
+    server_id: serverIdOf(server, settings.replica.member),
     client_port_listen_backlog: -1,
   };
 }
@@ -130,19 +130,19 @@ function connectionRow(session: Session): Answer {
   };
 }
 
-function* connectionsBy(door: Door, row: (session: Session) => Answer): Sliced<Answer> {
+function* connectionsBy(server: Server, row: (session: Session) => Answer): Sliced<Answer> {
   const of = (isSecure: boolean): Sliced<Answer[]> =>
-    mapSliced(door.connections, (session) =>
+    mapSliced(server.connections, (session) =>
       (session.wire.isSecure === true) === isSecure ? row(session) : undefined,
     );
   return { connections: yield* of(false), secure_connections: yield* of(true) };
 }
 
-function* stats(door: Door): Sliced<Answer> {
-  return { ...serverStats(door), ...(yield* connectionsBy(door, connectionHead)) };
+function* stats(server: Server): Sliced<Answer> {
+  return { ...serverStats(server), ...(yield* connectionsBy(server, connectionHead)) };
 }
 
-function* dump({ state }: Door): Sliced<Answer> {
+function* dump({ state }: Server): Sliced<Answer> {
   const sessions = yield* listLeases(state, LeaseKind.ZooKeeper);
   const byExpiry = yield* groupSliced(sessions, ({ deadline }) => Math.round(deadline));
   const expiries = yield* mapSliced(
@@ -168,57 +168,57 @@ const sizesOf = ({ last, min, max }: Sizes): Answer => ({
   max_buffer_size: max,
 });
 
-function serverStats(door: Door): Answer {
-  const { statistics, settings } = door;
+function serverStats(server: Server): Answer {
+  const { statistics, settings } = server;
   const { latency } = statistics;
   const { imageBytes, logBytes } = settings.replica.status();
   const responses = sizesOf(statistics.responseSizes);
   return {
     version: settings.version,
-    read_only: door.isReadOnly,
+    read_only: server.isReadOnly,
     server_stats: {
       packets_sent: statistics.sent,
       packets_received: statistics.received,
       client_response_stats: responses,
-      uptime: Math.floor(settings.clock.monotonicMs() - door.startedMs),
+      uptime: Math.floor(settings.clock.monotonicMs() - server.startedMs),
       data_dir_size: imageBytes,
       log_dir_size: logBytes,
-      last_processed_zxid: door.zxid,
+      last_processed_zxid: server.zxid,
       outstanding_requests: statistics.outstanding,
-      server_state: serverMode(door),
+      server_state: serverMode(server),
       avg_latency: fourPlaces(latency.average),
       max_latency: latency.max,
       min_latency: latency.min,
-      num_alive_client_connections: door.connections.size,
+      num_alive_client_connections: server.connections.size,
       auth_failed_count: statistics.authFailures,
     },
     client_response: responses,
-    ...(serverMode(door) === 'leader' && { proposal_stats: sizesOf(statistics.proposalSizes) }),
-    node_count: nodeCount(door.state),
+    ...(serverMode(server) === 'leader' && { proposal_stats: sizesOf(statistics.proposalSizes) }),
+    node_count: nodeCount(server.state),
   };
 }
 
 /** AdminServer writes server ids as JSON numbers. */
-const serverIdOf = (door: Door, member: MemberId): number =>
-  Number(serverOf(door, member)?.id ?? member);
+const serverIdOf = (server: Server, member: MemberId): number =>
+  Number(serverOf(server, member)?.id ?? member);
 
-function leader(door: Door): Answer {
-  const { leader: id, member } = door.settings.replica.status();
-  const host = serverOf(door, id)?.peer.host ?? '';
-  return { is_leader: id === member, leader_id: serverIdOf(door, id), leader_ip: host };
+function leader(server: Server): Answer {
+  const { leader: id, member } = server.settings.replica.status();
+  const host = serverOf(server, id)?.peer.host ?? '';
+  return { is_leader: id === member, leader_id: serverIdOf(server, id), leader_ip: host };
 }
 
-function observers(door: Door): Answer {
-  const { settings, statistics } = door;
+function observers(server: Server): Answer {
+  const { settings, statistics } = server;
   const { peers, configuration: now } = settings.replica.status();
   const learners = peers.filter(({ id, connected }) => connected && now.learners.includes(id));
   const rows = learners.map(({ id }) => {
     const frames = settings.framesOf?.(id);
     const reset = statistics.observerResets.get(id);
-    const server = serverOf(door, id);
+    const own = serverOf(server, id);
     return {
-      sid: serverIdOf(door, id),
-      remote_socket_address: server && formatHostPort(server.peer),
+      sid: serverIdOf(server, id),
+      remote_socket_address: own && formatHostPort(own.peer),
       packets_sent: frames && frames.sent - (reset?.sent ?? 0),
       packets_received: frames && frames.received - (reset?.received ?? 0),
     };
@@ -226,7 +226,7 @@ function observers(door: Door): Answer {
   return { synced_observers: rows.length, observers: rows };
 }
 
-function resetObservers({ settings, statistics }: Door): Answer {
+function resetObservers({ settings, statistics }: Server): Answer {
   for (const id of settings.replica.status().configuration.learners) {
     const frames = settings.framesOf?.(id);
     if (frames !== undefined) statistics.observerResets.set(id, frames);
@@ -235,7 +235,7 @@ function resetObservers({ settings, statistics }: Door): Answer {
 }
 
 /** Both fields are -1 before the first checkpoint, as in ZooKeeper before its first snapshot. */
-function lastSnapshot({ settings }: Door): Answer {
+function lastSnapshot({ settings }: Server): Answer {
   const { zxid = -1, timestamp = -1 } = settings.replication?.lastSnapshot ?? {};
   return { zxid: BigInt.asUintN(64, BigInt(zxid)).toString(16), timestamp };
 }
@@ -243,31 +243,31 @@ function lastSnapshot({ settings }: Door): Answer {
 const sessionIdOf = (watcher: unknown): bigint =>
   watcher instanceof Session ? watcher.sessionId : 0n;
 
-function* watches(door: Door): Sliced<Answer> {
+function* watches(server: Server): Sliced<Answer> {
   const rows: [string, string[]][] = [];
-  for (const [watcher, paths] of yield* door.watches.byWatcher()) {
+  for (const [watcher, paths] of yield* server.watches.byWatcher()) {
     rows.push([String(sessionIdOf(watcher)), yield* mapSliced(paths, textOf)]);
   }
   return { session_id_to_watched_paths: new JsonEntries(rows) };
 }
 
-function* watchesByPath(door: Door): Sliced<Answer> {
+function* watchesByPath(server: Server): Sliced<Answer> {
   const rows = yield* mapSliced(
-    yield* door.watches.byPath(),
+    yield* server.watches.byPath(),
     ([path, watchers]) => [textOf(path), watchers.map(sessionIdOf)] as const,
   );
   return { path_to_session_ids: new JsonEntries(rows) };
 }
 
-function* watchSummary(door: Door): Sliced<Answer> {
-  const { connections, paths, watches: total } = yield* door.watches.summary();
+function* watchSummary(server: Server): Sliced<Answer> {
+  const { connections, paths, watches: total } = yield* server.watches.summary();
   return { num_connections: connections, num_paths: paths, num_total_watches: total };
 }
 
-const electionAddress = (server: Server): string =>
+const electionAddress = (server: EnsembleServer): string =>
   formatHostPort({ ...server.peer, port: electionPortOf(server) });
 
-function votingRow(server: Server): Answer {
+function votingRow(server: EnsembleServer): Answer {
   return {
     server_addresses: [formatHostPort(server.peer)],
     election_addresses: [electionAddress(server)],
@@ -276,8 +276,8 @@ function votingRow(server: Server): Answer {
   };
 }
 
-function addressesOf(door: Door, member: MemberId): Answer {
-  const own = serverOf(door, member);
+function addressesOf(server: Server, member: MemberId): Answer {
+  const own = serverOf(server, member);
   return {
     quorum_address: { all_addresses: own === undefined ? [] : [formatHostPort(own.peer)] },
     election_address: { all_addresses: own === undefined ? [] : [electionAddress(own)] },
@@ -286,26 +286,26 @@ function addressesOf(door: Door, member: MemberId): Answer {
 }
 
 /** Like `stmk`, this only stores the mask. Nothing is traced. */
-function setTraceMask(door: Door, query: URLSearchParams): Answer {
+function setTraceMask(server: Server, query: URLSearchParams): Answer {
   const mask = query.get('traceMask') ?? '';
   if (!/^-?\d{1,18}$/.test(mask)) {
     return { error: 'setTraceMask requires long traceMask argument' };
   }
-  door.traceMask = BigInt(mask);
-  return { tracemask: door.traceMask };
+  server.traceMask = BigInt(mask);
+  return { tracemask: server.traceMask };
 }
 
-function zabState(door: Door): Answer {
-  const { replica } = door.settings;
+function zabState(server: Server): Answer {
+  const { replica } = server.settings;
   const { role, term, configuration: now } = replica.status();
   return {
-    myid: serverIdOf(door, replica.member),
+    myid: serverIdOf(server, replica.member),
     is_leader: role === 'leader',
-    ...addressesOf(door, replica.member),
+    ...addressesOf(server, replica.member),
     voting: now.voters.includes(replica.member),
-    last_zxid: `0x${door.zxid.toString(16)}`,
+    last_zxid: `0x${server.zxid.toString(16)}`,
     zab_epoch: term,
-    zab_counter: door.zxid,
+    zab_counter: server.zxid,
     zabstate: replica.inContact ? 'broadcast' : 'election',
   };
 }
@@ -315,12 +315,12 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ['configuration', configuration],
   [
     'connection_stat_reset',
-    (door) => {
-      for (const session of door.connections) session.statistics.reset();
+    (server) => {
+      for (const session of server.connections) session.statistics.reset();
       return {};
     },
   ],
-  ['connections', (door) => connectionsBy(door, connectionRow)],
+  ['connections', (server) => connectionsBy(server, connectionRow)],
   [
     'dirs',
     ({ settings }) => {
@@ -330,16 +330,16 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ],
   ['dump', dump],
   ['environment', environmentOf],
-  ['get_trace_mask', (door) => ({ tracemask: door.traceMask })],
-  ['hash', (door) => ({ digests: [{ zxid: door.zxid, digest: digestOf(door) }] })],
+  ['get_trace_mask', (server) => ({ tracemask: server.traceMask })],
+  ['hash', (server) => ({ digests: [{ zxid: server.zxid, digest: digestOf(server) }] })],
   [
     'initial_configuration',
-    (door) => ({ initial_configuration: door.settings.initialConfiguration }),
+    (server) => ({ initial_configuration: server.settings.initialConfiguration }),
   ],
-  ['is_read_only', (door) => ({ read_only: door.isReadOnly })],
+  ['is_read_only', (server) => ({ read_only: server.isReadOnly })],
   ['last_snapshot', lastSnapshot],
   ['leader', leader],
-  ['monitor', (door) => Object.fromEntries(flatMeasures(door))],
+  ['monitor', (server) => Object.fromEntries(flatMeasures(server))],
   ['observer_connection_stat_reset', resetObservers],
   ['observers', observers],
   ['ruok', () => ({})],
@@ -347,8 +347,8 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ['set_trace_mask', setTraceMask],
   [
     'stat_reset',
-    (door) => {
-      door.statistics.reset();
+    (server) => {
+      server.statistics.reset();
       return {};
     },
   ],
@@ -356,9 +356,9 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   ['system_properties', systemProperties],
   [
     'voting_view',
-    (door) => ({
+    (server) => ({
       current_config: Object.fromEntries(
-        serversOf(door.state, door.settings.ensemble).map((one) => [one.id, votingRow(one)]),
+        serversOf(server.state, server.settings.ensemble).map((one) => [one.id, votingRow(one)]),
       ),
     }),
   ],

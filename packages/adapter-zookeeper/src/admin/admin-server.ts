@@ -1,8 +1,8 @@
-import { createServer, type Server } from 'node:http';
+import { createServer, type Server as HttpServer } from 'node:http';
 import { isFromForeignPage } from '@lockstep/listener';
 import { LockstepError, type Sliced } from '@lockstep/model';
 import type { HostPort } from '../local/settings.ts';
-import type { Door } from '../session/door.ts';
+import type { Server } from '../session/server.ts';
 import { ADMIN_COMMANDS, beginCommand } from './admin-commands.ts';
 import { metricFamilies } from './measures.ts';
 import { prometheusText } from './prometheus.ts';
@@ -17,18 +17,18 @@ const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
  * Only GET is accepted, and no command changes data. If one address fails, all servers are closed.
  */
 export function startAdminServers(
-  door: Door,
+  server: Server,
   addresses: readonly HostPort[],
-  done: (error: LockstepError | undefined, servers: readonly Server[]) => void,
+  done: (error: LockstepError | undefined, servers: readonly HttpServer[]) => void,
 ): void {
-  const servers: Server[] = [];
+  const servers: HttpServer[] = [];
   const next = (): void => {
     const address = addresses[servers.length];
     if (address === undefined) {
       done(undefined, servers);
       return;
     }
-    const server = createServer({ requestTimeout: 10_000 }, (request, response) => {
+    const http = createServer({ requestTimeout: 10_000 }, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
       const send = ({ status, type, text }: Page): void => {
         response.writeHead(status, { 'content-type': type });
@@ -37,19 +37,19 @@ export function startAdminServers(
           response.end('\n');
         };
         if (typeof text === 'string') response.end(text);
-        else door.slicer.run(text, sendChunks, () => response.destroyed);
+        else server.slicer.run(text, sendChunks, () => response.destroyed);
       };
-      if (request.method === 'GET' && path === METRICS) void metricsPage(door).then(send);
+      if (request.method === 'GET' && path === METRICS) void metricsPage(server).then(send);
       // Some commands reset counters, and a page can send a GET without a preflight.
       else if (path.startsWith(`${PREFIX}/`) && isFromForeignPage(request)) send(FOREIGN_PAGE);
-      else send(answer(door, request.method, path, query));
+      else send(answer(server, request.method, path, query));
     });
-    server.once('error', (error: NodeJS.ErrnoException) => {
+    http.once('error', (error: NodeJS.ErrnoException) => {
       for (const open of servers) open.close();
       done(listenError(error, address), []);
     });
-    server.listen(address.port, address.host, () => {
-      servers.push(server);
+    http.listen(address.port, address.host, () => {
+      servers.push(http);
       next();
     });
   };
@@ -57,10 +57,10 @@ export function startAdminServers(
 }
 
 function listenError(error: NodeJS.ErrnoException, { host, port }: HostPort): LockstepError {
-  const place = `${host}:${port}`;
+  const address = `${host}:${port}`;
   const flag = 'admin.serverPort';
-  if (error.code === 'EADDRINUSE') return new LockstepError('ADDRESS_IN_USE', place, flag);
-  return new LockstepError('INVALID_OPTION', flag, place, error.message);
+  if (error.code === 'EADDRINUSE') return new LockstepError('ADDRESS_IN_USE', address, flag);
+  return new LockstepError('INVALID_OPTION', flag, address, error.message);
 }
 
 interface Page {
@@ -69,9 +69,9 @@ interface Page {
   readonly text: string | Sliced<Buffer[]>;
 }
 
-async function metricsPage(door: Door): Promise<Page> {
-  const own = metricFamilies(door);
-  const member = await door.settings.memberMetrics?.().catch(() => undefined);
+async function metricsPage(server: Server): Promise<Page> {
+  const own = metricFamilies(server);
+  const member = await server.settings.memberMetrics?.().catch(() => undefined);
   const runtime = member === undefined ? [] : runtimeFamilies(member);
   const text = await prometheusText([...own, ...runtime]);
   return { status: 200, type: PLAIN, text: text + (member ?? '') };
@@ -83,7 +83,7 @@ const FOREIGN_PAGE: Page = {
   text: 'requests from web pages of another origin are refused\n',
 };
 
-function answer(door: Door, method: string | undefined, path: string, query?: string): Page {
+function answer(server: Server, method: string | undefined, path: string, query?: string): Page {
   if (method !== 'GET') return { status: 405, type: PLAIN, text: 'method not allowed; use GET\n' };
   if (path === PREFIX || path === `${PREFIX}/`) {
     return { status: 200, type: 'text/html;charset=utf-8', text: INDEX };
@@ -96,7 +96,7 @@ function answer(door: Door, method: string | undefined, path: string, query?: st
     };
   }
   const name = path.slice(PREFIX.length + 1);
-  const text = beginCommand(name, door, new URLSearchParams(query));
+  const text = beginCommand(name, server, new URLSearchParams(query));
   return {
     status: 200,
     type: 'application/json',

@@ -1,5 +1,5 @@
 import { arch, freemem, homedir, hostname, release, totalmem, type, userInfo } from 'node:os';
-import type { Door } from '../session/door.ts';
+import type { Server } from '../session/server.ts';
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -7,7 +7,7 @@ const MEBIBYTE = 1024 * 1024;
 const PROCESSORS: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'aarch64' };
 
 /** The output of `envi`, with ZooKeeper's keys where they apply. */
-export function environmentOf({ settings }: Door): Record<string, string> {
+export function environmentOf({ settings }: Server): Record<string, string> {
   return {
     'zookeeper.version': settings.version,
     'host.name': hostname(),

@@ -1,7 +1,7 @@
 import { chunksOf, groupSliced, LeaseKind, mapSliced, type Sliced } from '@lockstep/model';
 import { listLeaseKeys, listLeases } from '@lockstep/state-machine';
 import type { Watcher } from '../local/watches.ts';
-import type { Door, WordAnswer } from '../session/door.ts';
+import type { Server, WordAnswer } from '../session/server.ts';
 import { Session } from '../session/session.ts';
 import { configVersion, memberLines } from '../state/cluster-config.ts';
 import { nodeCount, pathOfNodeKey } from '../state/tree.ts';
@@ -11,7 +11,7 @@ import { environmentOf } from './environment.ts';
 import { digestOf, flatMeasures, fourPlaces } from './measures.ts';
 import { serverMode, serverOf } from './server-mode.ts';
 
-type Word = (door: Door, argument: Buffer) => WordAnswer;
+type Word = (server: Server, argument: Buffer) => WordAnswer;
 
 /** Words that are answered even while the member is not serving requests. */
 const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'dirs']);
@@ -20,19 +20,19 @@ const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'di
  * Answers a four-letter word on a new connection. Returns undefined for an unknown word; the caller
  * then reads the bytes as a frame length.
  */
-export function answerWord(word: string, door: Door, argument: Buffer): WordAnswer | undefined {
+export function answerWord(word: string, server: Server, argument: Buffer): WordAnswer | undefined {
   const answer = WORDS.get(word);
   if (answer === undefined) return undefined;
-  const { words } = door.settings;
+  const { words } = server.settings;
   if (!words.has(word)) return `${word} is not executed because it is not in the whitelist.\n`;
-  if (!ALWAYS.has(word) && access(door) === undefined) {
+  if (!ALWAYS.has(word) && access(server) === undefined) {
     return 'This ZooKeeper instance is not currently serving requests\n';
   }
-  return answer(door, argument);
+  return answer(server, argument);
 }
 
 /** The answer to `isro`; undefined when not serving. Read-only clients search for `rw`. */
-function access({ isReadOnly, settings }: Door): 'ro' | 'rw' | undefined {
+function access({ isReadOnly, settings }: Server): 'ro' | 'rw' | undefined {
   if (isReadOnly) return 'ro';
   const { serving, inContact } = settings.replica;
   return serving && inContact ? 'rw' : undefined;
@@ -53,25 +53,25 @@ function* eachLine(list: readonly Lines[]): Generator<string, void> {
 const manyLines = (list: readonly Lines[]): Sliced<Buffer[]> =>
   mapSliced(chunksOf(eachLine(list)), (chunk) => Buffer.from(chunk, 'latin1'));
 
-function srvr(door: Door): string {
-  return lines([`Zookeeper version: ${door.settings.version}`, ...serverLines(door)]);
+function srvr(server: Server): string {
+  return lines([`Zookeeper version: ${server.settings.version}`, ...serverLines(server)]);
 }
 
-function serverLines(door: Door): string[] {
-  const { latency, proposalSizes, received, sent, outstanding } = door.statistics;
-  const mode = serverMode(door);
+function serverLines(server: Server): string[] {
+  const { latency, proposalSizes, received, sent, outstanding } = server.statistics;
+  const mode = serverMode(server);
   const { last, min, max } = proposalSizes;
   const sizes = mode === 'leader' ? [`Proposal sizes last/min/max: ${last}/${min}/${max}`] : [];
   return [
-    ...(door.isReadOnly ? ['READ-ONLY mode; serving only read-only clients'] : []),
+    ...(server.isReadOnly ? ['READ-ONLY mode; serving only read-only clients'] : []),
     `Latency min/avg/max: ${latency.min}/${decimal(latency.average)}/${latency.max}`,
     `Received: ${received}`,
     `Sent: ${sent}`,
-    `Connections: ${door.connections.size}`,
+    `Connections: ${server.connections.size}`,
     `Outstanding: ${outstanding}`,
-    `Zxid: ${hex(door.zxid)}`,
+    `Zxid: ${hex(server.zxid)}`,
     `Mode: ${mode}`,
-    `Node count: ${nodeCount(door.state)}`,
+    `Node count: ${nodeCount(server.state)}`,
     ...sizes,
   ];
 }
@@ -92,14 +92,14 @@ function connectionHead(session: Session): string {
   return ` ${addressOf(session)}[${reading}](${counts}`;
 }
 
-function* stat(door: Door): Sliced<Buffer[]> {
-  const clients = yield* mapSliced(door.connections, (session) => `${connectionHead(session)})`);
-  const head = [`Zookeeper version: ${door.settings.version}`, 'Clients:'];
-  return yield* manyLines([head, clients, '', serverLines(door)]);
+function* stat(server: Server): Sliced<Buffer[]> {
+  const clients = yield* mapSliced(server.connections, (session) => `${connectionHead(session)})`);
+  const head = [`Zookeeper version: ${server.settings.version}`, 'Clients:'];
+  return yield* manyLines([head, clients, '', serverLines(server)]);
 }
 
-function* cons(door: Door): Sliced<Buffer[]> {
-  const rows = yield* mapSliced(door.connections, (session) => {
+function* cons(server: Server): Sliced<Buffer[]> {
+  const rows = yield* mapSliced(server.connections, (session) => {
     const head = connectionHead(session);
     if (!session.isOpen) return `${head})`;
     const { statistics: counts, sessionId, timeoutMs, openedMs } = session;
@@ -126,8 +126,8 @@ function* cons(door: Door): Sliced<Buffer[]> {
 /** Java prints a long of -1 in hex as sixteen `f`s. */
 const hexOrNone = (zxid: number): string => (zxid < 0 ? `0x${'f'.repeat(16)}` : hex(zxid));
 
-function conf(door: Door): string {
-  const { settings, state } = door;
+function conf(server: Server): string {
+  const { settings, state } = server;
   const { replica, dataDirectory } = settings;
   const { imageBytes, logBytes } = replica.status();
   const pairs = [
@@ -142,37 +142,37 @@ function conf(door: Door): string {
     `minSessionTimeout=${settings.sessionTimeoutMinMs}`,
     `maxSessionTimeout=${settings.sessionTimeoutMaxMs}`,
     'clientPortListenBacklog=-1',
-    `serverId=${serverOf(door)?.id ?? replica.member}`,
+    `serverId=${serverOf(server)?.id ?? replica.member}`,
   ];
   const members = memberLines(state, settings.ensemble);
   if (members.length === 0) return lines(pairs);
   const version = `version=${configVersion(state).toString(16)}`;
   // The rest is the text of `/zookeeper/config`, which has no final newline.
-  return lines([...pairs, ...peerPairs(door), 'membership: ', ...members]) + version;
+  return lines([...pairs, ...peerPairs(server), 'membership: ', ...members]) + version;
 }
 
-function peerPairs(door: Door): string[] {
-  const { electionTimeoutMs, tickMs } = door.settings;
-  const own = serverOf(door);
+function peerPairs(server: Server): string[] {
+  const { electionTimeoutMs, tickMs } = server.settings;
+  const own = serverOf(server);
   const patience = Math.ceil(electionTimeoutMs / tickMs);
   return [
     ...[`initLimit=${patience}`, `syncLimit=${patience}`, 'electionAlg=3'],
     ...[`electionPort=${own ? electionPortOf(own) : -1}`, `quorumPort=${own?.peer.port ?? -1}`],
-    `peerType=${serverMode(door) === 'observer' ? 1 : 0}`,
+    `peerType=${serverMode(server) === 'observer' ? 1 : 0}`,
   ];
 }
 
-function envi(door: Door): string {
-  const rows = Object.entries(environmentOf(door)).map(([key, value]) => `${key}=${value}`);
+function envi(server: Server): string {
+  const rows = Object.entries(environmentOf(server)).map(([key, value]) => `${key}=${value}`);
   return lines(['Environment:', ...rows]);
 }
 
-function mntr(door: Door): string {
-  return lines(flatMeasures(door).map(([key, value]) => `zk_${key}\t${value}`));
+function mntr(server: Server): string {
+  return lines(flatMeasures(server).map(([key, value]) => `zk_${key}\t${value}`));
 }
 
-function* wchs(door: Door): Sliced<Buffer[]> {
-  const { connections, paths, watches } = yield* door.watches.summary();
+function* wchs(server: Server): Sliced<Buffer[]> {
+  const { connections, paths, watches } = yield* server.watches.summary();
   const head = `${connections} connections watching ${paths} paths`;
   return yield* manyLines([head, `Total watches:${watches}`]);
 }
@@ -182,28 +182,28 @@ function sessionName(watcher: Watcher): string {
 }
 
 /** Watched paths by session. Off by default, because its cost grows with the number of watches. */
-function* wchc(door: Door): Sliced<Buffer[]> {
+function* wchc(server: Server): Sliced<Buffer[]> {
   const rows: Lines[] = [];
-  for (const [watcher, paths] of yield* door.watches.byWatcher()) {
+  for (const [watcher, paths] of yield* server.watches.byWatcher()) {
     rows.push(sessionName(watcher), yield* mapSliced(paths, (path) => `\t${path}`));
   }
   return yield* manyLines([rows, '']);
 }
 
 /** Watching sessions by path. */
-function* wchp(door: Door): Sliced<Buffer[]> {
+function* wchp(server: Server): Sliced<Buffer[]> {
   const rows: Lines[] = [];
-  for (const [path, watchers] of yield* door.watches.byPath()) {
+  for (const [path, watchers] of yield* server.watches.byPath()) {
     rows.push(path, yield* mapSliced(watchers, (watcher) => `\t${sessionName(watcher)}`));
   }
   return yield* manyLines([rows, '']);
 }
 
-function* dump(door: Door): Sliced<Buffer[]> {
-  const { state } = door;
+function* dump(server: Server): Sliced<Buffer[]> {
+  const { state } = server;
   const { time } = state;
   const sessions = yield* listLeases(state, LeaseKind.ZooKeeper);
-  const tracked = yield* expiries('Session', door, sessions, ({ id, deadline }) => [
+  const tracked = yield* expiries('Session', server, sessions, ({ id, deadline }) => [
     deadline - time,
     `\t${hex(id)}`,
   ]);
@@ -214,7 +214,7 @@ function* dump(door: Door): Sliced<Buffer[]> {
     if (paths.length > 0) owners.push([`${hex(id)}:`, paths]);
     yield;
   }
-  const connections = yield* expiries('Connections', door, [...door.connections], (session) => [
+  const connections = yield* expiries('Connections', server, [...server.connections], (session) => [
     connectionLeftMs(session),
     `\tip: ${addressOf(session)} sessionId: ${hex(session.sessionId)}`,
   ]);
@@ -226,8 +226,8 @@ function* dump(door: Door): Sliced<Buffer[]> {
 }
 
 /** Time until an idle connection's session expires, or until its handshake times out. */
-function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Session): number {
-  const { clock, handshakeTimeoutMs } = door.settings;
+function connectionLeftMs({ server, isOpen, openedMs, renewedAtMs, timeoutMs }: Session): number {
+  const { clock, handshakeTimeoutMs } = server.settings;
   return isOpen
     ? renewedAtMs + timeoutMs - clock.monotonicMs()
     : openedMs + handshakeTimeoutMs - clock.wallMs();
@@ -236,7 +236,7 @@ function connectionLeftMs({ door, isOpen, openedMs, renewedAtMs, timeoutMs }: Se
 /** Groups items by the second in which they expire. `of` returns an item's time left and line. */
 function* expiries<T>(
   what: string,
-  { settings }: Door,
+  { settings }: Server,
   all: readonly T[],
   of: (one: T) => [leftMs: number, line: string],
 ): Sliced<Lines> {
@@ -262,14 +262,14 @@ function javaDate(ms: number): string {
   return `${day} ${month} ${date} ${time} UTC ${year}`;
 }
 
-function dirs(door: Door): string {
-  const { imageBytes, logBytes } = door.settings.replica.status();
+function dirs(server: Server): string {
+  const { imageBytes, logBytes } = server.settings.replica.status();
   return lines([`datadir_size: ${imageBytes}`, `logdir_size: ${logBytes}`]);
 }
 
 const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ['ruok', () => 'imok'],
-  ['isro', (door) => access(door) ?? 'null'],
+  ['isro', (server) => access(server) ?? 'null'],
   ['srvr', srvr],
   ['stat', stat],
   ['cons', cons],
@@ -281,27 +281,27 @@ const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ['wchp', wchp],
   ['dump', dump],
   ['dirs', dirs],
-  ['hash', (door) => lines([`${door.zxid.toString(16)}: ${digestOf(door)}`])],
+  ['hash', (server) => lines([`${server.zxid.toString(16)}: ${digestOf(server)}`])],
   // The mask is stored for scripts that set it and read it back. Nothing is traced.
-  ['gtmk', (door) => String(door.traceMask)],
+  ['gtmk', (server) => String(server.traceMask)],
   [
     'stmk',
-    (door, argument) => {
-      door.traceMask = argument.readBigInt64BE();
-      return String(door.traceMask);
+    (server, argument) => {
+      server.traceMask = argument.readBigInt64BE();
+      return String(server.traceMask);
     },
   ],
   [
     'crst',
-    (door) => {
-      for (const session of door.connections) session.statistics.reset();
+    (server) => {
+      for (const session of server.connections) session.statistics.reset();
       return 'Connection stats reset.\n';
     },
   ],
   [
     'srst',
-    (door) => {
-      door.statistics.reset();
+    (server) => {
+      server.statistics.reset();
       return 'Server stats reset.\n';
     },
   ],

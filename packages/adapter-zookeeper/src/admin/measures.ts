@@ -1,7 +1,7 @@
 import { openFiles, openFilesMax } from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
 import type { Distribution } from '../local/distribution.ts';
-import type { Door } from '../session/door.ts';
+import type { Server } from '../session/server.ts';
 import { childrenIndex, nodeCount, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { MetricFamily } from './prometheus.ts';
@@ -20,37 +20,37 @@ export type Measure =
     };
 
 /** The ZooKeeper metrics that have an equivalent here. */
-function measuresOf(door: Door): Measure[] {
+function measuresOf(server: Server): Measure[] {
   const text = { kind: 'text' } as const;
-  const mode = serverMode(door);
+  const mode = serverMode(server);
   const peer = peerState(mode);
   return [
-    { name: 'version', ...text, value: door.settings.version },
+    { name: 'version', ...text, value: server.settings.version },
     { name: 'server_state', ...text, value: mode },
     ...(peer === undefined ? [] : [{ name: 'peer_state', ...text, value: peer }]),
-    ...named('gauge', gauges(door)),
-    ...named('gauge', leaderGauges(door)),
-    ...named('counter', counters(door)),
-    ...summaries(door),
+    ...named('gauge', gauges(server)),
+    ...named('gauge', leaderGauges(server)),
+    ...named('counter', counters(server)),
+    ...summaries(server),
   ];
 }
 
 const named = (kind: 'gauge' | 'counter', values: Readonly<Record<string, number>>): Measure[] =>
   Object.entries(values).map(([name, value]) => ({ name, kind, value }));
 
-function gauges(door: Door): Record<string, number> {
-  const { statistics, state, settings, watches } = door;
+function gauges(server: Server): Record<string, number> {
+  const { statistics, state, settings, watches } = server;
   const { latency, responseSizes } = statistics;
   const { begun, done, failed } = statistics.tlsHandshakes;
-  const local = [...door.connections].filter(({ readOnly }) => readOnly).length;
+  const local = [...server.connections].filter(({ readOnly }) => readOnly).length;
   return {
-    uptime: Math.floor(settings.clock.monotonicMs() - door.startedMs),
+    uptime: Math.floor(settings.clock.monotonicMs() - server.startedMs),
     avg_latency: fourPlaces(latency.average),
     min_latency: latency.min,
     max_latency: latency.max,
     packets_received: statistics.received,
     packets_sent: statistics.sent,
-    num_alive_connections: door.connections.size,
+    num_alive_connections: server.connections.size,
     outstanding_requests: statistics.outstanding,
     znode_count: nodeCount(state),
     watch_count: watches.size,
@@ -59,7 +59,7 @@ function gauges(door: Door): Record<string, number> {
     global_sessions: state.leaseCount(LeaseKind.ZooKeeper),
     local_sessions: local,
     auth_failed_count: statistics.authFailures,
-    connection_drop_probability: door.isThrottling ? 1 : 0,
+    connection_drop_probability: server.isThrottling ? 1 : 0,
     outstanding_tls_handshake: begun - done - failed,
     non_mtls_local_conn_count: statistics.clearLocal,
     non_mtls_remote_conn_count: statistics.clearRemote,
@@ -71,7 +71,7 @@ function gauges(door: Door): Record<string, number> {
 }
 
 /** The state hash, which covers all protocols, cut to a non-negative Java long. */
-export const digestOf = ({ state }: Door): bigint =>
+export const digestOf = ({ state }: Server): bigint =>
   BigInt.asUintN(63, BigInt(`0x${state.stateHash()}`));
 
 export const fourPlaces = (value: number): number => Math.round(value * 10_000) / 10_000;
@@ -83,10 +83,10 @@ function fileDescriptors(): Record<string, number> {
   return { open_file_descriptor_count: open, max_file_descriptor_count: openFilesMax() };
 }
 
-function leaderGauges(door: Door): Record<string, number> {
-  const { role, peers, configuration } = door.settings.replica.status();
+function leaderGauges(server: Server): Record<string, number> {
+  const { role, peers, configuration } = server.settings.replica.status();
   if (role !== 'leader' || peers.length === 0) return {};
-  const { statistics, availability, settings } = door;
+  const { statistics, availability, settings } = server;
   const { proposalSizes } = statistics;
   const { voters } = configuration;
   const nowMs = settings.clock.monotonicMs();
@@ -109,7 +109,7 @@ function leaderGauges(door: Door): Record<string, number> {
   };
 }
 
-function counters({ statistics, settings, availability }: Door): Record<string, number> {
+function counters({ statistics, settings, availability }: Server): Record<string, number> {
   const { commitIndex, scrub } = settings.replica.status();
   const answered = statistics.readLatency.count + statistics.updateLatency.count;
   return {
@@ -142,7 +142,7 @@ function counters({ statistics, settings, availability }: Door): Record<string, 
   };
 }
 
-function summaries({ statistics, availability, settings }: Door): Measure[] {
+function summaries({ statistics, availability, settings }: Server): Measure[] {
   const { readLatency, updateLatency, watchCounts } = statistics;
   const summary = (name: string, values: Distribution, isLatency = false): Measure => ({
     name,
@@ -150,12 +150,12 @@ function summaries({ statistics, availability, settings }: Door): Measure[] {
     values,
     isLatency,
   });
-  const { logSyncs, imageWrites, loads, replication } = settings;
+  const { logSyncs, checkpointWrites, loads, replication } = settings;
   return [
     ...Object.entries(replication?.latencies ?? {}).map((row) => summary(...row, true)),
     ...Object.entries(replication?.summaries ?? {}).map((row) => summary(...row)),
     ...(logSyncs === undefined ? [] : [summary('fsynctime', logSyncs)]),
-    ...(imageWrites === undefined ? [] : [summary('snapshottime', imageWrites)]),
+    ...(checkpointWrites === undefined ? [] : [summary('snapshottime', checkpointWrites)]),
     ...(loads === undefined ? [] : [summary('dbinittime', loads)]),
     summary('election_time', availability.elections),
     summary('unavailable_time', availability.outages),
@@ -170,8 +170,8 @@ function summaries({ statistics, availability, settings }: Door): Measure[] {
 }
 
 /** Names and values for `mntr` and the `monitor` command. A summary becomes several rows. */
-export function flatMeasures(door: Door): [string, string | number][] {
-  return measuresOf(door).flatMap((measure): [string, string | number][] => {
+export function flatMeasures(server: Server): [string, string | number][] {
+  return measuresOf(server).flatMap((measure): [string, string | number][] => {
     const { name } = measure;
     if (measure.kind !== 'summary') return [[name, measure.value]];
     const { values, isLatency } = measure;
@@ -196,8 +196,8 @@ const quantileName = (share: number, name: string): string =>
   `p${String(share * 100).replace('.', '')}_${name}`;
 
 /** The metrics for Prometheus, named as in ZooKeeper's own exporter. */
-export function metricFamilies(door: Door): MetricFamily[] {
-  return measuresOf(door).flatMap((measure): MetricFamily[] => {
+export function metricFamilies(server: Server): MetricFamily[] {
+  return measuresOf(server).flatMap((measure): MetricFamily[] => {
     if (measure.kind === 'text') return [];
     const { name, kind: type } = measure;
     if (measure.kind !== 'summary') return [{ name, type, samples: [{ value: measure.value }] }];

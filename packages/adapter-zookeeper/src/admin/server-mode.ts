@@ -1,6 +1,6 @@
 import type { MemberId } from '@lockstep/model';
-import type { Door } from '../session/door.ts';
-import { type Server, serversOf } from '../state/cluster-config.ts';
+import type { Server } from '../session/server.ts';
+import { type EnsembleServer, serversOf } from '../state/cluster-config.ts';
 
 /** The member's role in ZooKeeper's terms. */
 export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 'read-only';
@@ -12,10 +12,10 @@ export function peerState(mode: ServerMode): string | undefined {
   return mode === 'observer' ? 'observing - broadcast' : undefined;
 }
 
-export function serverMode(door: Door): ServerMode {
-  const { replica, ensemble } = door.settings;
+export function serverMode(server: Server): ServerMode {
+  const { replica, ensemble } = server.settings;
   const { role, peers, configuration } = replica.status();
-  if (door.isReadOnly) return 'read-only';
+  if (server.isReadOnly) return 'read-only';
   if (peers.length === 0 && ensemble?.standaloneEnabled !== false) return 'standalone';
   if (role === 'leader') return 'leader';
   return configuration.voters.includes(replica.member) ? 'follower' : 'observer';
@@ -23,8 +23,8 @@ export function serverMode(door: Door): ServerMode {
 
 /** A member as a ZooKeeper server; this member by default. */
 export function serverOf(
-  door: Door,
-  id: MemberId = door.settings.replica.member,
-): Server | undefined {
-  return serversOf(door.state, door.settings.ensemble).find(({ member }) => member.id === id);
+  server: Server,
+  id: MemberId = server.settings.replica.member,
+): EnsembleServer | undefined {
+  return serversOf(server.state, server.settings.ensemble).find(({ member }) => member.id === id);
 }

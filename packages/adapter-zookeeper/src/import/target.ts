@@ -1,6 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { BinaryFormatError, BinaryReader, LockstepError, type Revision } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import { encodeAdvanceRevision } from '@lockstep/state-machine';
 import {
   clearTreeCommand,
@@ -53,7 +53,7 @@ export const BATCH_BYTES_MAX = 4_150_000;
  */
 const SPARE_EPOCHS = 16;
 const SYSTEM_NODES = 4;
-const NODES_PER_TURN = 1000;
+const NODES_PER_ITERATION = 1000;
 
 const CONFLICTS: Record<ImportConflict['reason'], string> = {
   exists: 'a client of this cluster created it during the import',
@@ -127,12 +127,12 @@ export class ReplicaImportTarget implements ImportTarget {
     for (let nodes = 1; ; nodes++) {
       const step = work.next();
       if (step.done) return { count: step.value.count, sum: step.value.sum };
-      if (nodes % NODES_PER_TURN === 0) await nextTurn();
+      if (nodes % NODES_PER_ITERATION === 0) await nextIteration();
     }
   }
 
   #catchUp(): Promise<unknown> {
-    return new Promise((reached, failed) => this.#replica.barrier({ reached, failed }));
+    return new Promise((reached, failed) => readIndex(this.#replica, { reached, failed }));
   }
 
   #submit(command: Uint8Array): Promise<unknown> {

@@ -1,7 +1,7 @@
 import { Distribution } from './distribution.ts';
 
 /** A member's view of the cluster at one moment. */
-export interface Standing {
+export interface ClusterView {
   readonly hasLeader: boolean;
   readonly leads: boolean;
   /** The member is in contact with a majority and can serve requests. */
@@ -22,7 +22,7 @@ export class Availability {
   #leaderlessSinceMs: number | undefined;
   #outSinceMs: number | undefined;
 
-  look({ hasLeader, leads, inService }: Standing, nowMs: number): void {
+  look({ hasLeader, leads, inService }: ClusterView, nowMs: number): void {
     if (!hasLeader && this.#leaderlessSinceMs === undefined) {
       this.lookingCount++;
       this.#leaderlessSinceMs = nowMs;

@@ -1,5 +1,5 @@
 import type { Clock, ClusterTimeMs, Timer } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import { reapCommand } from '../procedures/changes.ts';
 import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
 
@@ -32,7 +32,7 @@ export class Reaper {
       if (this.#replica.status().role !== 'leader') return;
       // The state's time may be old, so get the current cluster time from a read index.
       const reached = ({ clusterMs }: { clusterMs: ClusterTimeMs }) => this.#round(clusterMs);
-      this.#replica.barrier({ reached, failed: () => undefined });
+      readIndex(this.#replica, { reached, failed: () => undefined });
     });
   }
 

@@ -15,7 +15,7 @@ export type { HostPort };
 export type ClientAuth = 'need' | 'want' | 'none';
 
 /** Options of the ZooKeeper adapter. Times are in milliseconds. */
-export interface ZooKeeperDoorOptions {
+export interface ZookeeperServerOptions {
   readonly replica: Replica;
   /** `host:port`; port 0 picks a free one. If omitted, only the TLS port opens. */
   readonly address?: string | undefined;
@@ -89,7 +89,7 @@ export interface ZooKeeperDoorOptions {
 }
 
 /** The options with defaults filled in, without those that only the listener needs. */
-export interface DoorSettings {
+export interface ServerSettings {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly random: Random;
@@ -121,7 +121,7 @@ export interface DoorSettings {
   readonly version: string;
   readonly dataDirectory: string;
   readonly logSyncs: Distribution | undefined;
-  readonly imageWrites: Distribution | undefined;
+  readonly checkpointWrites: Distribution | undefined;
   readonly loads: Distribution | undefined;
   readonly replication: ReplicationMeasures | undefined;
   readonly framesOf: ((peer: number) => PeerFrames) | undefined;
@@ -142,12 +142,12 @@ const NO_THROTTLE: ConnectionThrottle = { tokens: 0, refillMs: 1, refillTokens: 
 const OUTSTANDING_MAX = LIMITS.memberCommandsPendingMax / 4;
 
 /** `zkServer.sh status` needs `srvr`, and read-only clients need `isro`. */
-function allowedWords({ words, readOnlyMode }: ZooKeeperDoorOptions): ReadonlySet<string> {
+function allowedWords({ words, readOnlyMode }: ZookeeperServerOptions): ReadonlySet<string> {
   if (words === undefined) return CHEAP_WORDS;
   return new Set([...words, 'srvr', ...(readOnlyMode === true ? ['isro'] : [])]);
 }
 
-function aclSchemes({ authentication, secure }: ZooKeeperDoorOptions): ReadonlySet<string> {
+function aclSchemes({ authentication, secure }: ZookeeperServerOptions): ReadonlySet<string> {
   const schemes = ['world', 'ip', ...(authentication?.otherSchemes ?? [])];
   if (authentication?.refusesDigest !== true) schemes.push('digest');
   if (authentication?.saslUsers !== undefined) schemes.push('sasl');
@@ -157,10 +157,10 @@ function aclSchemes({ authentication, secure }: ZooKeeperDoorOptions): ReadonlyS
 
 /** `scheduler` is the default, used when the options have none. */
 export function resolveSettings(
-  options: ZooKeeperDoorOptions,
+  options: ZookeeperServerOptions,
   scheduler: Scheduler,
   clientPort: number,
-): DoorSettings {
+): ServerSettings {
   const tickMs = options.tickMs ?? 2000;
   return {
     replica: options.replica,
@@ -193,7 +193,7 @@ export function resolveSettings(
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',
     logSyncs: options.logSyncs,
-    imageWrites: options.imageWrites,
+    checkpointWrites: options.imageWrites,
     loads: options.loads,
     replication: options.replication,
     framesOf: options.framesOf,

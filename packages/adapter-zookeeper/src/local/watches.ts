@@ -128,8 +128,8 @@ export class Watches {
     this.#measure = measure;
   }
 
-  #fired(type: EventType, told: ReadonlySet<Watcher> | undefined): void {
-    if (told !== undefined && told.size > 0) this.#measure(type, told.size);
+  #fired(type: EventType, watchers: ReadonlySet<Watcher> | undefined): void {
+    if (watchers !== undefined && watchers.size > 0) this.#measure(type, watchers.size);
   }
 
   #table(): WatchTable {
@@ -173,20 +173,20 @@ export class Watches {
    */
   fire(change: NodeChanged): void {
     const { type, path, zxid, acl, parentAcl } = change;
-    const told = this.#dataGroup(path);
-    this.#fired(type, told);
-    for (const watcher of told ?? []) watcher.notify(type, path, zxid, acl);
+    const watchers = this.#dataGroup(path);
+    this.#fired(type, watchers);
+    for (const watcher of watchers ?? []) watcher.notify(type, path, zxid, acl);
     if (type === EventType.DataChanged) return;
     if (type === EventType.Deleted) {
       for (const watcher of this.#childGroup(path) ?? []) {
-        if (told?.has(watcher) !== true) watcher.notify(type, path, zxid, acl);
+        if (watchers?.has(watcher) !== true) watcher.notify(type, path, zxid, acl);
       }
     }
     if (path === '/') return;
     const parent = parentPath(path);
-    const parentTold = this.#childGroup(parent);
-    this.#fired(EventType.ChildrenChanged, parentTold);
-    for (const watcher of parentTold ?? []) {
+    const parentWatchers = this.#childGroup(parent);
+    this.#fired(EventType.ChildrenChanged, parentWatchers);
+    for (const watcher of parentWatchers ?? []) {
       watcher.notify(EventType.ChildrenChanged, parent, zxid, parentAcl);
     }
   }

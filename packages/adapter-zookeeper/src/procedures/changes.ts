@@ -10,8 +10,8 @@ import {
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
 import { decodeIdentities, type Identity } from '../state/acl.ts';
-import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { createBridgedParent } from '../state/locks/bridge.ts';
+import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { isSequential } from '../state/locks/recognize.ts';
 import {
   decodeOperation,

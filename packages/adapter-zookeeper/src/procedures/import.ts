@@ -8,7 +8,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
-import { DOOR, type NodeChanged } from '../state/events.ts';
+import { type NodeChanged, ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { smallest } from '../state/fresh-node.ts';
 import {
   type ImportedNode,
@@ -130,7 +130,7 @@ function notify(
   parentAcl: NodeChanged['parentAcl'],
 ): void {
   const event: NodeChanged = { kind: 'node', type, path, zxid: tx.nextRevision, acl, parentAcl };
-  tx.emit(DOOR, event);
+  tx.emit(ZOOKEEPER_PROTOCOL, event);
 }
 
 const importTypes: Procedure<readonly ImportedType[], undefined> = {

@@ -11,7 +11,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
-import { DOOR, type SessionAttached } from '../state/events.ts';
+import { type SessionAttached, ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { type Requester, TreeChange } from '../state/tree-change.ts';
 
@@ -66,7 +66,7 @@ export const attachSession: Procedure<SessionArguments, SessionResult> = {
       lease: attached.handle,
       epoch: attached.epoch,
     };
-    tx.emit(DOOR, event);
+    tx.emit(ZOOKEEPER_PROTOCOL, event);
     return attached;
   },
 };

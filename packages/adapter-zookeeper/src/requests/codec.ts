@@ -66,11 +66,11 @@ export interface ReconfigRequest {
 export function needsOf(
   { kind }: Request,
   linearizableReads: boolean,
-): 'log' | 'barrier' | undefined {
+): 'log' | 'read-index' | undefined {
   if (kind === 'change' || kind === 'multi' || kind === 'closeSession') return 'log';
-  if (kind === 'sync' || kind === 'reconfig') return 'barrier';
+  if (kind === 'sync' || kind === 'reconfig') return 'read-index';
   const reads = kind === 'read' || kind === 'multiRead';
-  return reads && linearizableReads ? 'barrier' : undefined;
+  return reads && linearizableReads ? 'read-index' : undefined;
 }
 
 export type Request =

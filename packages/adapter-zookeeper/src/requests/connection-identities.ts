@@ -7,7 +7,7 @@ import {
   type WireNames,
 } from '../local/authentication.ts';
 import { DigestMd5Exchange } from '../local/sasl.ts';
-import type { DoorSettings } from '../local/settings.ts';
+import type { ServerSettings } from '../local/settings.ts';
 import { encodeIdentities, type Identity } from '../state/acl.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { FrameWriter } from '../wire/jute.ts';
@@ -25,13 +25,13 @@ type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
 /** A connection's identities, starting with its address and certificate. None is ever removed. */
 export class ConnectionIdentities {
   readonly #options: AuthenticationOptions;
-  readonly #settings: DoorSettings;
+  readonly #settings: ServerSettings;
   readonly #address: string;
   #list: readonly Identity[];
   #encoded: Uint8Array;
   #sasl: DigestMd5Exchange | undefined;
 
-  constructor(wire: WireNames, settings: DoorSettings) {
+  constructor(wire: WireNames, settings: ServerSettings) {
     this.#options = settings.authentication;
     this.#settings = settings;
     this.#address = wire.address;

@@ -1,6 +1,6 @@
 import { utf8Text } from '@lockstep/model';
 import { isPeerAddress, type MembershipChange } from '@lockstep/replica';
-import type { Ensemble, Server } from '../state/cluster-config.ts';
+import type { Ensemble, EnsembleServer } from '../state/cluster-config.ts';
 import {
   formatHostPort,
   formatServerLine,
@@ -17,7 +17,7 @@ import type { ReconfigRequest } from './codec.ts';
  */
 export function planReconfig(
   request: ReconfigRequest,
-  present: readonly Server[],
+  present: readonly EnsembleServer[],
   ensemble: Ensemble,
   newEtcdId: () => bigint,
 ): MembershipChange[] | undefined {
@@ -26,8 +26,11 @@ export function planReconfig(
   const changes = [...wanted.values()].flatMap((line) => changesTo(line, present, newEtcdId));
   const addresses = new Set([...wanted.values()].map(({ peer }) => formatHostPort(peer)));
   const leaving = present.filter(({ id }) => !wanted.has(id));
-  const isInTheWay = ({ peer }: Server): boolean => addresses.has(formatHostPort(peer));
-  const removal = ({ member }: Server): MembershipChange => ({ kind: 'remove', member: member.id });
+  const isInTheWay = ({ peer }: EnsembleServer): boolean => addresses.has(formatHostPort(peer));
+  const removal = ({ member }: EnsembleServer): MembershipChange => ({
+    kind: 'remove',
+    member: member.id,
+  });
   return [
     ...leaving.filter(isInTheWay).map(removal),
     ...changes.filter(({ kind }) => kind !== 'demote'),
@@ -45,7 +48,7 @@ const partsOf = (bytes: string, separator: RegExp): string[] =>
 /** The servers after the change, by id. */
 function wantedServers(
   { members, joining, leaving }: ReconfigRequest,
-  present: readonly Server[],
+  present: readonly EnsembleServer[],
 ): Map<bigint, ServerLine> | undefined {
   const isIncremental = members === '';
   const wanted = new Map<bigint, ServerLine>();
@@ -75,7 +78,7 @@ const canBePublished = ({ peer, client }: ServerLine): boolean =>
 
 function isSound(
   wanted: readonly ServerLine[],
-  present: readonly Server[],
+  present: readonly EnsembleServer[],
   { servers, standaloneEnabled }: Ensemble,
 ): boolean {
   const addresses = wanted.filter(({ peer }) => !isWildcard(peer)).map(({ peer }) => peer);
@@ -89,7 +92,7 @@ function isSound(
 /** Returns no changes for a server that already matches the line. */
 function changesTo(
   line: ServerLine,
-  present: readonly Server[],
+  present: readonly EnsembleServer[],
   newEtcdId: () => bigint,
 ): MembershipChange[] {
   const zookeeperServer = formatServerLine(line);

@@ -40,10 +40,10 @@ const OTHER_SERVER = "use another server's directories";
 /** Oldest first. */
 function listFiles(directory: string, name: RegExp): DataFile[] {
   const inner = join(directory, 'version-2');
-  const place = existsSync(inner) ? inner : directory;
-  const files = readdirSync(place).flatMap((entry) => {
+  const folder = existsSync(inner) ? inner : directory;
+  const files = readdirSync(folder).flatMap((entry) => {
     const hex = name.exec(entry)?.[1];
-    return hex === undefined ? [] : [{ path: join(place, entry), zxid: Number.parseInt(hex, 16) }];
+    return hex === undefined ? [] : [{ path: join(folder, entry), zxid: Number.parseInt(hex, 16) }];
   });
   return files.sort((a, b) => a.zxid - b.zxid);
 }

@@ -8,7 +8,7 @@ import {
 } from '@lockstep/model';
 import type { CommandWaiter } from '@lockstep/replica';
 import type { CommandOutcome, Lease, VoidReason } from '@lockstep/state-machine';
-import type { DoorSettings } from '../local/settings.ts';
+import type { ServerSettings } from '../local/settings.ts';
 import {
   attachSessionCommand,
   closeSessionCommand,
@@ -27,7 +27,7 @@ import type { Session } from './session.ts';
 const PASSWORD_BYTES = 16;
 const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES);
 
-const clampTimeout = (askedMs: number, settings: DoorSettings): number =>
+const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
   Math.min(Math.max(askedMs, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs);
 
 /**
@@ -45,9 +45,9 @@ export class Handshake implements CommandWaiter {
 
   constructor(session: Session) {
     this.#session = session;
-    const { clock, handshakeTimeoutMs } = session.door.settings;
+    const { clock, handshakeTimeoutMs } = session.server.settings;
     this.#timeout = clock.setTimer(handshakeTimeoutMs, () => {
-      session.door.statistics.handshakesExpired++;
+      session.server.statistics.handshakesExpired++;
       session.close();
     });
   }
@@ -68,9 +68,9 @@ export class Handshake implements CommandWaiter {
     }
     // The password is a view on the frame and is needed later.
     this.#request = { ...request, password: copyBytes(request.password) };
-    const { door } = this.#session;
-    if (door.isReadOnly) this.#openReadOnly(this.#request);
-    else door.whenCaughtUp(request.lastZxidSeen, this.#session, () => this.#submit());
+    const { server } = this.#session;
+    if (server.isReadOnly) this.#openReadOnly(this.#request);
+    else server.whenCaughtUp(request.lastZxidSeen, this.#session, () => this.#submit());
   }
 
   /**
@@ -80,7 +80,7 @@ export class Handshake implements CommandWaiter {
    */
   #openReadOnly({ readOnly, lastZxidSeen, sessionId, password, timeoutMs }: ConnectRequest): void {
     const session = this.#session;
-    const { state, zxid, settings } = session.door;
+    const { state, zxid, settings } = session.server;
     const lease = state.leaseById(LeaseKind.ZooKeeper, sessionId);
     const own = lease !== undefined && equalBytes(lease.payload, password);
     if (readOnly !== true || lastZxidSeen > zxid || (sessionId !== 0n && !own)) {
@@ -92,13 +92,13 @@ export class Handshake implements CommandWaiter {
     const ttlMs = clampTimeout(timeoutMs, settings);
     session.openedReadOnly({ id, handle: lease?.handle ?? 0, ttlMs });
     this.#write(ttlMs, id, password);
-    session.door.markDirty(session);
+    session.server.markDirty(session);
   }
 
   #submit(): void {
     const request = this.#request;
     if (this.#cancelled || request === undefined) return;
-    const { settings, statistics } = this.#session.door;
+    const { settings, statistics } = this.#session.server;
     const { replica } = settings;
     const timeoutMs = clampTimeout(request.timeoutMs, settings);
     this.#submittedMs = settings.clock.monotonicMs();
@@ -116,13 +116,13 @@ export class Handshake implements CommandWaiter {
   }
 
   #seen(id: bigint): CommandSession | undefined {
-    const lease = this.#session.door.state.leaseById(LeaseKind.ZooKeeper, id);
+    const lease = this.#session.server.state.leaseById(LeaseKind.ZooKeeper, id);
     return lease && { lease: lease.handle, epoch: lease.epoch };
   }
 
   /** A positive id with the member in its top byte, as in ZooKeeper. Apply refuses a duplicate. */
   #drawId(): bigint {
-    const { replica, random } = this.#session.door.settings;
+    const { replica, random } = this.#session.server.settings;
     const member = BigInt(replica.member & 0x7f);
     const high = BigInt(random.u32() & 0xffffff);
     const low = BigInt(random.u32() || 1);
@@ -147,7 +147,7 @@ export class Handshake implements CommandWaiter {
     if (reason === 'session-expired') this.#refuse();
     else if (reason === 'session-moved') {
       // The client has often moved to another member. Retry later, so its disconnect is seen first.
-      session.door.settings.scheduler.post(() => this.#submit());
+      session.server.settings.scheduler.post(() => this.#submit());
     } else session.close();
   }
 
@@ -157,7 +157,7 @@ export class Handshake implements CommandWaiter {
 
   /** On a lagging member, the session may have expired by the time its command is applied. */
   #isLate(lease: Lease): boolean {
-    return this.#session.door.renewals.isUncertain(this.#submittedMs, lease.ttlMs);
+    return this.#session.server.renewals.isUncertain(this.#submittedMs, lease.ttlMs);
   }
 
   #giveUp(lease: Lease): void {
@@ -170,7 +170,7 @@ export class Handshake implements CommandWaiter {
     this.cancel();
     const { password = NO_PASSWORD } = this.#arguments ?? {};
     this.#write(lease.ttlMs, lease.id, password);
-    session.door.markDirty(session);
+    session.server.markDirty(session);
     session.opened(lease, this.#submittedMs);
   }
 
@@ -193,7 +193,7 @@ export class Handshake implements CommandWaiter {
   /** Closes a new session whose id the client never received, since no client can use it. */
   #abandon(lease: Lease | undefined): void {
     if (lease === undefined || this.#request?.sessionId !== 0n) return;
-    const { replica } = this.#session.door.settings;
+    const { replica } = this.#session.server.settings;
     replica.submit(closeSessionCommand({ lease: lease.handle, epoch: lease.epoch }));
   }
 }

@@ -1,5 +1,5 @@
 import type { Timer } from '@lockstep/model';
-import type { Door } from './door.ts';
+import type { Server } from './server.ts';
 import type { Session } from './session.ts';
 
 /** The fraction of its session timeout for which a connection waits for the majority to return. */
@@ -13,22 +13,22 @@ const SESSIONS_PER_ROUND = 250;
  * all connections at once would send thousands of clients to the other members and stall those too.
  */
 export class Outage {
-  readonly #door: Door;
+  readonly #server: Server;
   #sinceMs: number | undefined;
   #timer: Timer | undefined;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(server: Server) {
+    this.#server = server;
   }
 
   /** Reading this also starts or ends the outage, if the member's state has changed. */
   get isOn(): boolean {
-    if (this.#door.inService) {
+    if (this.#server.inService) {
       if (this.#sinceMs !== undefined) this.#end();
       return false;
     }
     if (this.#sinceMs === undefined) {
-      this.#sinceMs = this.#door.settings.clock.monotonicMs();
+      this.#sinceMs = this.#server.settings.clock.monotonicMs();
       this.#arm();
     }
     return true;
@@ -39,15 +39,15 @@ export class Outage {
   }
 
   #arm(): void {
-    this.#timer = this.#door.settings.clock.setTimer(LOOK_MS, () => {
+    this.#timer = this.#server.settings.clock.setTimer(LOOK_MS, () => {
       if (!this.isOn) return;
-      this.#closeImpatient(this.#door.settings.clock.monotonicMs() - this.#sinceMs!);
+      this.#closeImpatient(this.#server.settings.clock.monotonicMs() - this.#sinceMs!);
       this.#arm();
     });
   }
 
   #closeImpatient(passedMs: number): void {
-    for (const session of this.#door.connections) {
+    for (const session of this.#server.connections) {
       if (passedMs >= session.timeoutMs * PATIENCE && isHeld(session)) session.close();
     }
   }
@@ -55,12 +55,12 @@ export class Outage {
   #end(): void {
     this.#sinceMs = undefined;
     this.#timer?.cancel();
-    this.#goOn([...this.#door.connections].filter(isHeld));
+    this.#goOn([...this.#server.connections].filter(isHeld));
   }
 
   /** Resumes sessions in batches, so that their queued requests do not all run in one iteration. */
   #goOn(sessions: Session[]): void {
-    const { renewals, settings } = this.#door;
+    const { renewals, settings } = this.#server;
     for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
       // The member itself may have stalled for longer than the session's timeout.
       if (renewals.isUncertain(session.confirmedAtMs, session.timeoutMs)) session.close();

@@ -5,6 +5,7 @@ import {
   changeMembership,
   type MembershipChange,
   newEtcdId,
+  readIndex,
 } from '@lockstep/replica';
 import { isSuperDigest } from '../local/authentication.ts';
 import type { ReconfigRequest } from '../requests/codec.ts';
@@ -37,17 +38,17 @@ const RETRY_MS = 250;
  * has started and caught up.
  */
 export function reconfigure(session: Session, request: ReconfigRequest, pending: Pending): void {
-  const { replica, reconfigEnabled } = session.door.settings;
+  const { replica, reconfigEnabled } = session.server.settings;
   const end = (error: number): void => session.settle(pending, { error });
   if (!reconfigEnabled) {
     end(ErrorCode.ReconfigDisabled);
     return;
   }
-  replica.barrier({
+  readIndex(replica, {
     reached: () => {
       const changes = changesOf(session, request);
       if (typeof changes === 'number') end(changes);
-      else inTurn(session, changes, pending);
+      else applyInOrder(session, changes, pending);
     },
     failed: (error) => pending.failed(error),
   });
@@ -55,7 +56,7 @@ export function reconfigure(session: Session, request: ReconfigRequest, pending:
 
 /** The changes to make, or an error code. The checks run in ZooKeeper's order. */
 function changesOf(session: Session, request: ReconfigRequest): MembershipChange[] | number {
-  const { state, settings } = session.door;
+  const { state, settings } = session.server;
   const { ensemble = NO_ENSEMBLE, random, isProtected } = settings;
   const { version } = request;
   if (version !== -1 && version !== configVersion(state)) return ErrorCode.BadVersion;
@@ -75,8 +76,8 @@ function callerOf({ identities, wire }: Session): string {
 }
 
 /** Any client can claim a digest identity, so only one that the operator named authenticates it. */
-function provedSecret({ identities, door }: Session, acl: Acl): boolean {
-  const { authentication } = door.settings;
+function provedSecret({ identities, server }: Session, acl: Acl): boolean {
+  const { authentication } = server.settings;
   const { everybodyIsSuper } = authentication;
   // With skipACL any client can write its own digest into the ACL.
   const named = everybodyIsSuper === true ? [] : acl.filter(({ scheme }) => scheme === 'digest');
@@ -89,7 +90,7 @@ function provedSecret({ identities, door }: Session, acl: Acl): boolean {
 }
 
 /** A change that needs a server which is still starting is tried again until `retryUntilMs`. */
-function inTurn(
+function applyInOrder(
   session: Session,
   changes: readonly MembershipChange[],
   pending: Pending,
@@ -100,9 +101,9 @@ function inTurn(
     session.settle(pending, { error: ErrorCode.Ok });
     return;
   }
-  const { replica, clock } = session.door.settings;
+  const { replica, clock } = session.server.settings;
   const record = auditMembership(replica.state, next, (act) =>
-    session.door.settings.audit?.({ ...act, caller: callerOf(session) }),
+    session.server.settings.audit?.({ ...act, caller: callerOf(session) }),
   );
   changeMembership(replica, clock, next, (result) => {
     record(result);
@@ -110,10 +111,10 @@ function inTurn(
     if (result.kind === 'changed') {
       // Pings wait behind this request, and clients give up after two thirds of the timeout.
       const untilMs = pending.head.arrivedMs + session.timeoutMs / 2;
-      inTurn(session, later, pending, next.kind === 'add' ? untilMs : retryUntilMs);
+      applyInOrder(session, later, pending, next.kind === 'add' ? untilMs : retryUntilMs);
     } else if (result.kind === 'failed') pending.failed(result.error);
     else if (NOT_YET.has(result.reason) && nowMs < retryUntilMs) {
-      clock.setTimer(RETRY_MS, () => inTurn(session, changes, pending, retryUntilMs));
+      clock.setTimer(RETRY_MS, () => applyInOrder(session, changes, pending, retryUntilMs));
     } else session.settle(pending, { error: CODES[result.reason] });
   });
 }

@@ -25,14 +25,14 @@ export type Then = 'go-on' | 'finish' | 'close';
 export function writeReply(session: Session, pending: Pending): Then {
   const { request } = pending;
   const { xid } = pending.head;
-  const { frames, door } = session;
+  const { frames, server } = session;
   if (session.readOnly && needsOf(request, false) !== undefined && !isClose(request)) {
-    head(frames, xid, door.zxid, ErrorCode.NotReadOnly).end();
+    head(frames, xid, server.zxid, ErrorCode.NotReadOnly).end();
     return 'go-on';
   }
   if (isThrottled(session, pending)) {
-    door.statistics.requestsThrottled++;
-    head(frames, xid, door.zxid, ErrorCode.Throttled).end();
+    server.statistics.requestsThrottled++;
+    head(frames, xid, server.zxid, ErrorCode.Throttled).end();
     return 'go-on';
   }
   switch (request.kind) {
@@ -43,24 +43,24 @@ export function writeReply(session: Session, pending: Pending): Then {
       writeMulti(frames, xid, pending.zxid, request, pending.result as MultiResult);
       return 'go-on';
     case 'sync':
-      head(frames, xid, door.zxid, ErrorCode.Ok).string(request.path).end();
+      head(frames, xid, server.zxid, ErrorCode.Ok).string(request.path).end();
       return 'go-on';
     case 'closeSession':
-      head(frames, xid, session.readOnly ? door.zxid : pending.zxid, ErrorCode.Ok).end();
+      head(frames, xid, session.readOnly ? server.zxid : pending.zxid, ErrorCode.Ok).end();
       return 'finish';
     case 'unknown':
       head(frames, xid, -1, ErrorCode.Unimplemented).end();
       return 'finish';
     case 'ping':
-      if (!session.readOnly && door.renewals.isInDoubt(session)) return 'close';
-      head(frames, xid, door.zxid, ErrorCode.Ok).end();
+      if (!session.readOnly && server.renewals.isInDoubt(session)) return 'close';
+      head(frames, xid, server.zxid, ErrorCode.Ok).end();
       return 'go-on';
     case 'read':
       writeRead(session, xid, request);
       return 'go-on';
     case 'multiRead': {
-      head(frames, xid, door.zxid, ErrorCode.Ok);
-      const complete = writeMultiRead(frames, door.state, request.reads, session);
+      head(frames, xid, server.zxid, ErrorCode.Ok);
+      const complete = writeMultiRead(frames, server.state, request.reads, session);
       frames.end();
       return complete ? 'go-on' : 'close';
     }
@@ -74,8 +74,8 @@ export function writeReply(session: Session, pending: Pending): Then {
  * Whether a read waited too long for earlier requests. Writes are never throttled: they are already
  * in the log, so their outcome must be reported.
  */
-function isThrottled({ door }: Session, { head: asked, request }: Pending): boolean {
-  const { throttledWaitMs, clock } = door.settings;
+function isThrottled({ server }: Session, { head: asked, request }: Pending): boolean {
+  const { throttledWaitMs, clock } = server.settings;
   if (throttledWaitMs === 0 || (request.kind !== 'read' && request.kind !== 'multiRead')) {
     return false;
   }
@@ -141,12 +141,12 @@ function writeMultiEntry(frames: FrameWriter, type: number, { path, stat }: Oper
 }
 
 function writeRead(session: Session, xid: number, request: ReadRequest): void {
-  const { frames, door } = session;
-  const { error, watch, writeBody } = evaluateRead(door.state, request, session);
-  head(frames, xid, door.zxid, error);
+  const { frames, server } = session;
+  const { error, watch, writeBody } = evaluateRead(server.state, request, session);
+  head(frames, xid, server.zxid, error);
   writeBody?.(frames);
   frames.end();
-  if (request.watch && watch !== undefined) door.watches.add(watch, request.path, session);
+  if (request.watch && watch !== undefined) server.watches.add(watch, request.path, session);
 }
 
 /** A reconfig's reply has the same body as a getData of the config node. */
@@ -159,16 +159,16 @@ const CONFIG_READ = {
 
 /** Replies about the connection and its watches. */
 function writeConnectionReply(session: Session, { head: asked, request, result }: Pending): void {
-  const { frames, door } = session;
-  const { watches } = door;
-  const reply = (error: number) => head(frames, asked.xid, door.zxid, error);
+  const { frames, server } = session;
+  const { watches } = server;
+  const reply = (error: number) => head(frames, asked.xid, server.zxid, error);
   switch (request.kind) {
     case 'refused':
       reply(request.error).end();
       return;
     case 'reconfig': {
       const { error } = result as OperationResult;
-      const config = evaluateRead(door.state, CONFIG_READ, session);
+      const config = evaluateRead(server.state, CONFIG_READ, session);
       reply(error);
       if (error === ErrorCode.Ok) config.writeBody?.(frames);
       frames.end();

@@ -1,5 +1,5 @@
 import type { LockstepError, Revision } from '@lockstep/model';
-import type { BarrierWaiter, CommandWaiter } from '@lockstep/replica';
+import type { CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Request } from '../requests/codec.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -20,11 +20,11 @@ export interface RequestHead {
  * An unanswered request. It may wait for the log or a read index. A request that needs neither is
  * evaluated once all earlier requests of its connection are answered.
  */
-export class Pending implements CommandWaiter, BarrierWaiter {
+export class Pending implements CommandWaiter, ReadIndexWaiter {
   readonly session: Session;
   readonly head: RequestHead;
   readonly request: Request;
-  readonly needs: 'log' | 'barrier' | undefined;
+  readonly needs: 'log' | 'read-index' | undefined;
   /** The encoded command, until it is submitted. */
   command: Uint8Array | undefined;
   waiting: boolean;
@@ -39,7 +39,7 @@ export class Pending implements CommandWaiter, BarrierWaiter {
     session: Session,
     head: RequestHead,
     request: Request,
-    needs: 'log' | 'barrier' | undefined,
+    needs: 'log' | 'read-index' | undefined,
   ) {
     this.session = session;
     this.head = head;
@@ -80,7 +80,7 @@ export class RequestQueue {
   readonly #start: (pending: Pending) => void;
   #head: Pending | undefined;
   #tail: Pending | undefined;
-  #barriers = 0;
+  #readIndexes = 0;
   #held = 0;
   count = 0;
   bytes = 0;
@@ -107,11 +107,11 @@ export class RequestQueue {
   }
 
   #mustWait({ needs }: Pending): boolean {
-    return needs === 'log' && this.#barriers > 0;
+    return needs === 'log' && this.#readIndexes > 0;
   }
 
   #begin(pending: Pending): void {
-    if (pending.needs === 'barrier') this.#barriers++;
+    if (pending.needs === 'read-index') this.#readIndexes++;
     this.#start(pending);
   }
 
@@ -144,7 +144,7 @@ export class RequestQueue {
     if (first.next === undefined) this.#tail = undefined;
     this.count--;
     this.bytes -= first.head.bytes;
-    if (first.needs === 'barrier') this.#barriers--;
+    if (first.needs === 'read-index') this.#readIndexes--;
     return first;
   }
 
@@ -162,7 +162,7 @@ export class RequestQueue {
     const { count } = this;
     this.#head = undefined;
     this.#tail = undefined;
-    this.#barriers = 0;
+    this.#readIndexes = 0;
     this.#held = 0;
     this.count = 0;
     this.bytes = 0;

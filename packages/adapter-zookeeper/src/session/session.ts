@@ -7,6 +7,7 @@ import {
   type Revision,
   type Timer,
 } from '@lockstep/model';
+import { readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { ConnectionStatistics } from '../local/statistics.ts';
 import type { Watcher } from '../local/watches.ts';
@@ -22,11 +23,11 @@ import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
 import { type EventType, Permission } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
-import type { Door } from './door.ts';
 import { Handshake } from './handshake.ts';
 import { reconfigure } from './reconfiguration.ts';
 import { writeReply } from './replies.ts';
 import { Pending, type RequestHead, RequestQueue } from './request-queue.ts';
+import type { Server } from './server.ts';
 
 /**
  * closing: no more requests are read, but replies are still due. finished: all replies are written,
@@ -43,7 +44,7 @@ const LINGER_MS = 5000;
  * A read gets its value and zxid, sets its watch and queues its reply in one synchronous step.
  */
 export class Session implements Watcher, AclAuthor, Consumer {
-  readonly door: Door;
+  readonly server: Server;
   readonly wire: Wire;
   /** Replies and events that are not written yet. */
   readonly frames = new FrameWriter();
@@ -78,11 +79,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
   #readsWait = false;
   #linger: Timer | undefined;
 
-  constructor(door: Door, wire: Wire) {
-    this.door = door;
+  constructor(server: Server, wire: Wire) {
+    this.server = server;
     this.wire = wire;
-    const { clock, frameBytesMax } = door.settings;
-    this.#identities = new ConnectionIdentities(wire, door.settings);
+    const { clock, frameBytesMax } = server.settings;
+    this.#identities = new ConnectionIdentities(wire, server.settings);
     this.openedMs = clock.wallMs();
     this.#input = new FrameAssembler(frameBytesMax);
     this.#handshake = new Handshake(this);
@@ -94,11 +95,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
 
   /** Schemes that ACLs may name here. */
   get schemes(): ReadonlySet<string> {
-    return this.door.settings.aclSchemes;
+    return this.server.settings.aclSchemes;
   }
 
   get ensemble(): Ensemble | undefined {
-    return this.door.settings.ensemble;
+    return this.server.settings.ensemble;
   }
 
   get isOpen(): boolean {
@@ -123,9 +124,9 @@ export class Session implements Watcher, AclAuthor, Consumer {
   /** The client has read some of what was written. */
   drained(): void {
     if (this.#isOver) return;
-    this.door.backlogs.progressed(this);
+    this.server.backlogs.progressed(this);
     // A slow client's pings are not read, so its progress on replies renews the session instead.
-    if (this.#isBehind && this.isOpen && !this.readOnly) this.door.renewals.touch(this);
+    if (this.#isBehind && this.isOpen && !this.readOnly) this.server.renewals.touch(this);
     this.#postPump();
   }
 
@@ -142,7 +143,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
   cutOff(): void {
     this.#isCutOff = true;
     this.frames.take();
-    this.door.closeSoon(this);
+    this.server.closeSoon(this);
   }
 
   /** Ends the connection at once; the session lives on until it expires. */
@@ -150,7 +151,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     if (this.#phase === 'closed') return;
     this.#stop('closed');
     this.#linger?.cancel();
-    this.door.hangUp(this.wire);
+    this.server.hangUp(this.wire);
   }
 
   /** Accepts no more requests, and closes after the last pending reply. */
@@ -168,14 +169,14 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#stop('finished');
     this.wire.end();
     this.wire.resume();
-    this.#linger = this.door.settings.clock.setTimer(LINGER_MS, () => this.close());
+    this.#linger = this.server.settings.clock.setTimer(LINGER_MS, () => this.close());
   }
 
   #stop(phase: 'finished' | 'closed'): void {
     this.#phase = phase;
     this.#handshake.cancel();
-    this.door.forget(this);
-    this.door.statistics.outstanding -= this.queue.clear();
+    this.server.forget(this);
+    this.server.statistics.outstanding -= this.queue.clear();
     this.#input.clear();
   }
 
@@ -188,24 +189,24 @@ export class Session implements Watcher, AclAuthor, Consumer {
   #pump(): void {
     if (this.#readsWait) this.#answerReady();
     const { received } = this.statistics;
-    this.#held = this.isOpen && !this.readOnly && this.door.outage.isOn;
+    this.#held = this.isOpen && !this.readOnly && this.server.outage.isOn;
     while (!this.#isBlocked()) {
       if (this.#phase === 'handshake' && this.#answerWord()) return;
       const frame = this.#input.next();
       if (frame === 'incomplete') break;
       if (frame === 'oversized') {
-        this.door.statistics.requestsTooLarge++;
+        this.server.statistics.requestsTooLarge++;
         this.close();
         return;
       }
       this.statistics.received++;
-      this.door.statistics.received++;
-      this.door.statistics.bytesReceived += frame.length;
+      this.server.statistics.received++;
+      this.server.statistics.bytesReceived += frame.length;
       if (this.#phase === 'handshake') this.#beginHandshake(frame);
       else this.#accept(frame);
     }
     const touched = this.statistics.received !== received && this.isOpen;
-    if (touched && !this.readOnly) this.door.renewals.touch(this);
+    if (touched && !this.readOnly) this.server.renewals.touch(this);
     this.#adjustReading();
   }
 
@@ -216,7 +217,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
       this.#isCutOff ||
       this.queue.count >= LIMITS.connectionRequestsInFlightMax ||
       this.queue.bytes >= LIMITS.connectionBytesInFlightMax ||
-      (this.door.isCrowded && !this.queue.isEmpty) ||
+      (this.server.isCrowded && !this.queue.isEmpty) ||
       this.#isBehind
     );
   }
@@ -236,7 +237,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     const blocked = this.#isBlocked() && !isReadOn;
     if (this.#isOver || blocked === this.#paused) return;
     this.#paused = blocked;
-    if (blocked && this.door.isCrowded) this.door.statistics.throttleWaits++;
+    if (blocked && this.server.isCrowded) this.server.statistics.throttleWaits++;
     if (blocked) this.wire.pause();
     else this.wire.resume();
   }
@@ -246,7 +247,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     const isIdle = !this.#paused && !this.#readsWait && this.#input.length === 0;
     if (this.#pumpPosted || isIdle) return;
     this.#pumpPosted = true;
-    this.door.settings.scheduler.post(() => {
+    this.server.settings.scheduler.post(() => {
       this.#pumpPosted = false;
       this.#pump();
     });
@@ -259,7 +260,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     // `stmk` is followed by an 8-byte mask.
     const bytes = this.#input.peek(word === 'stmk' ? 12 : 4);
     if (bytes === undefined) return true;
-    const answer = this.door.beginWord(word, bytes.subarray(4));
+    const answer = this.server.beginWord(word, bytes.subarray(4));
     if (answer === undefined) return false;
     const send = (chunks: readonly Buffer[]): void => {
       this.wire.write(chunks);
@@ -272,7 +273,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
       this.#phase = 'closing';
       this.#handshake.cancel();
       this.wire.allowHalfOpen?.();
-      this.door.slicer.run(answer, send, () => this.#isOver);
+      this.server.slicer.run(answer, send, () => this.#isOver);
     }
     return true;
   }
@@ -289,7 +290,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.timeoutMs = ttlMs;
     this.#command = { lease: handle, epoch };
     this.confirmedAtMs = this.renewedAtMs = submittedMs;
-    this.door.register(this);
+    this.server.register(this);
     this.#postPump();
   }
 
@@ -311,7 +312,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     const reader = new JuteReader(frame);
     const xid = reader.int();
     const type = reader.int();
-    const arrivedMs = this.door.settings.clock.monotonicMs();
+    const arrivedMs = this.server.settings.clock.monotonicMs();
     const head = { xid, type, bytes: frame.length, arrivedMs };
     if (!this.#identities.allows(type)) {
       this.frames.begin().int(xid).long(0).int(ErrorCode.SessionClosedRequiresAuth).end();
@@ -335,19 +336,19 @@ export class Session implements Watcher, AclAuthor, Consumer {
     }
     const needs = this.readOnly
       ? undefined
-      : needsOf(request, this.door.settings.linearizableReads);
+      : needsOf(request, this.server.settings.linearizableReads);
     const pending = new Pending(this, head, request, needs);
-    if (needs === undefined && request.kind !== 'ping') this.door.settings.replica.attend?.();
+    if (needs === undefined && request.kind !== 'ping') this.server.settings.replica.attend?.();
     if (needs === undefined && this.queue.isEmpty) {
       this.#answer(pending, head.arrivedMs);
       return;
     }
-    if (this.#isUnhurried && !this.queue.isEmpty) this.door.settings.replica.hurry?.();
+    if (this.#isUnhurried && !this.queue.isEmpty) this.server.settings.replica.hurry?.();
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
       pending.command = commandOf(request, this.#command, this.#identities.encoded);
     }
-    this.door.statistics.outstanding++;
+    this.server.statistics.outstanding++;
     this.queue.push(pending);
     if (request.kind !== 'closeSession') return;
     this.#phase = 'closing';
@@ -357,24 +358,24 @@ export class Session implements Watcher, AclAuthor, Consumer {
   /** Sends an authentication reply outside the request order, and closes on an error. */
   #identify(error: number): void {
     this.countSent();
-    this.door.markDirty(this);
+    this.server.markDirty(this);
     if (error === ErrorCode.Ok) return;
-    this.door.statistics.authFailures++;
+    this.server.statistics.authFailures++;
     this.finish();
   }
 
   #start(pending: Pending): void {
-    const { replica } = this.door.settings;
+    const { replica } = this.server.settings;
     const { command, request } = pending;
     pending.command = undefined;
     if (command !== undefined) {
-      this.door.statistics.proposalSizes.add(command.length);
+      this.server.statistics.proposalSizes.add(command.length);
       // A session with watches may be shared with the next holder, whose reads would wait too.
-      const isAlone = this.queue.count === 1 && this.door.watches.bytesOf(this) === 0;
+      const isAlone = this.queue.count === 1 && this.server.watches.bytesOf(this) === 0;
       this.#isUnhurried = isAlone && joinsLongQueue(replica.state, request);
       replica.submit(command, pending, this.#isUnhurried);
     } else if (request.kind === 'reconfig') reconfigure(this, request, pending);
-    else replica.barrier(pending);
+    else readIndex(replica, pending);
   }
 
   /** Called inside apply, when a request's command or read index is done. */
@@ -382,7 +383,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     if (this.#isOver) return;
     pending.waiting = false;
     pending.result = result;
-    pending.zxid = this.door.zxid;
+    pending.zxid = this.server.zxid;
     this.#answerReady();
     this.#postPump();
   }
@@ -393,7 +394,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
   #answerReady(): void {
     this.#readsWait = false;
     if (this.#isOver) return;
-    const { statistics, settings } = this.door;
+    const { statistics, settings } = this.server;
     const nowMs = settings.clock.monotonicMs();
     while (!this.queue.isEmpty) {
       this.#readsWait = this.#isBehind && !this.queue.isWaiting;
@@ -402,7 +403,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
       statistics.outstanding--;
       this.#answer(one, nowMs);
       if (this.#isOver || this.#isCutOff) return;
-      if (one.needs === 'barrier') settings.scheduler.post(() => this.queue.release());
+      if (one.needs === 'read-index') settings.scheduler.post(() => this.queue.release());
     }
     if (this.#phase === 'closing') this.finish();
   }
@@ -413,18 +414,18 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.countSent();
     const then = writeReply(this, pending);
     const latencyMs = nowMs - head.arrivedMs;
-    const { statistics, zxid, settings } = this.door;
+    const { statistics, zxid, settings } = this.server;
     settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', this.frames.length - before);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    this.door.markDirty(this);
+    this.server.markDirty(this);
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
-    else this.door.backlogs.grew(this);
+    else this.server.backlogs.grew(this);
   }
 
   #watchesTooMuch(): boolean {
-    return this.door.watches.bytesOf(this) > this.door.settings.watchBytesMax;
+    return this.server.watches.bytesOf(this) > this.server.settings.watchBytesMax;
   }
 
   notify(type: EventType, path: ByteString, zxid: Revision, acl: Acl): void {
@@ -433,14 +434,14 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.countSent();
     const before = this.frames.length;
     writeWatchEvent(this.frames, type, path, zxid);
-    this.door.statistics.watchBytes += this.frames.length - before;
-    this.door.markDirty(this);
-    this.door.backlogs.grew(this);
+    this.server.statistics.watchBytes += this.frames.length - before;
+    this.server.markDirty(this);
+    this.server.backlogs.grew(this);
   }
 
   countSent(): void {
     this.statistics.sent++;
-    this.door.statistics.sent++;
+    this.server.statistics.sent++;
   }
 
   /** The session expired or was closed. After closeSession, the connection awaits its reply. */

@@ -12,25 +12,25 @@ const NO_ZXID = -1;
  * and is registered again otherwise. As in ZooKeeper, persistent watches get no missed events.
  */
 export function catchUp(session: Session, request: SetWatchesRequest): void {
-  const { door } = session;
-  const { state, watches } = door;
-  const tell = (type: EventType, path: string, acl = OPEN_ACL) =>
+  const { server } = session;
+  const { state, watches } = server;
+  const notify = (type: EventType, path: string, acl = OPEN_ACL) =>
     session.notify(type, path, NO_ZXID, acl);
   for (const path of request.data) {
     const node = findNode(state, path);
-    if (node === undefined) tell(EventType.Deleted, path);
-    else if (node.mzxid > request.since) tell(EventType.DataChanged, path, node.acl);
+    if (node === undefined) notify(EventType.Deleted, path);
+    else if (node.mzxid > request.since) notify(EventType.DataChanged, path, node.acl);
     else watches.add('data', path, session);
   }
   for (const path of request.exist) {
     const node = findNode(state, path);
     if (node === undefined) watches.add('data', path, session);
-    else tell(EventType.Created, path, node.acl);
+    else notify(EventType.Created, path, node.acl);
   }
   for (const path of request.child) {
     const node = findNode(state, path);
-    if (node === undefined) tell(EventType.Deleted, path);
-    else if (node.pzxid > request.since) tell(EventType.ChildrenChanged, path, node.acl);
+    if (node === undefined) notify(EventType.Deleted, path);
+    else if (node.pzxid > request.since) notify(EventType.ChildrenChanged, path, node.acl);
     else watches.add('child', path, session);
   }
   for (const path of request.persistent) watches.add('persistent', path, session);

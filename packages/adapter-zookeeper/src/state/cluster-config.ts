@@ -23,12 +23,12 @@ export interface Ensemble {
 
 export const NO_ENSEMBLE: Ensemble = { servers: [], standaloneEnabled: true };
 
-export interface Server extends ServerLine {
+export interface EnsembleServer extends ServerLine {
   readonly member: MemberRecord;
 }
 
 /** All members, in ascending order of server id. */
-export function serversOf(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE): Server[] {
+export function serversOf(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE): EnsembleServer[] {
   const members = reader.members();
   const ids = serverIds(members);
   const lines = members.map(
@@ -36,7 +36,7 @@ export function serversOf(reader: StateReader, ensemble: Ensemble = NO_ENSEMBLE)
   );
   // Curator would drop the members that have no line from its connect string.
   const showsClients = !lines.includes(undefined);
-  const servers = members.map((member, i): Server => {
+  const servers = members.map((member, i): EnsembleServer => {
     const line = lines[i];
     return {
       member,

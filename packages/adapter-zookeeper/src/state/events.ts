@@ -3,7 +3,7 @@ import type { EventType } from '../wire/opcodes.ts';
 import type { Acl } from './acl.ts';
 
 /** The name under which procedures emit events to this adapter on every member. */
-export const DOOR = 'zookeeper';
+export const ZOOKEEPER_PROTOCOL = 'zookeeper';
 
 /** A node was created, deleted or given data. */
 export interface NodeChanged {
@@ -23,4 +23,4 @@ export interface SessionAttached {
   readonly epoch: number;
 }
 
-export type DoorPayload = NodeChanged | SessionAttached;
+export type ZookeeperEvent = NodeChanged | SessionAttached;

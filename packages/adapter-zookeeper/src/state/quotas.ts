@@ -60,10 +60,10 @@ export class Quotas {
   /** Whether adding `more` at a path stays within the hard limits. */
   allows(path: ByteString, more: Usage): boolean {
     if (!this.#isCounting || !this.#drafts.tx.option(enforceQuota)) return true;
-    const place = this.#placeOf(path);
-    if (place === undefined) return true;
-    const limits = this.#numbers(`${place}/${LIMITS}`);
-    const used = this.#numbers(`${place}/${STATS}`);
+    const quota = this.#quotaPathOf(path);
+    if (quota === undefined) return true;
+    const limits = this.#numbers(`${quota}/${LIMITS}`);
+    const used = this.#numbers(`${quota}/${STATS}`);
     const fits = (key: string, limit: string, added: number): boolean => {
       const most = limits.get(limit) ?? -1;
       return added <= 0 || most < 0 || (used.get(key) ?? 0) + added <= most;
@@ -75,9 +75,9 @@ export class Quotas {
 
   count(path: ByteString, more: Usage): void {
     if (more.count === 0 && more.bytes === 0) return;
-    const place = this.#isCounting ? this.#placeOf(path) : undefined;
-    if (place === undefined) return;
-    const stats = `${place}/${STATS}`;
+    const quota = this.#isCounting ? this.#quotaPathOf(path) : undefined;
+    if (quota === undefined) return;
+    const stats = `${quota}/${STATS}`;
     if (this.#drafts.find(nodeKey(stats)) === undefined) return;
     const used = this.#numbers(stats);
     const count = (used.get('count') ?? 0) + more.count;
@@ -93,12 +93,12 @@ export class Quotas {
   }
 
   /** The path under `/zookeeper/quota` of the innermost quota that covers `path`, if any. */
-  #placeOf(path: ByteString): ByteString | undefined {
+  #quotaPathOf(path: ByteString): ByteString | undefined {
     const drafts = this.#drafts;
     if (drafts.find(QUOTA_KEY)?.children === 0) return undefined;
     for (let at = path; at !== '/'; at = parentPath(at)) {
-      const place = `${QUOTA_PATH}${at}`;
-      if (drafts.find(nodeKey(`${place}/${LIMITS}`)) !== undefined) return place;
+      const quota = `${QUOTA_PATH}${at}`;
+      if (drafts.find(nodeKey(`${quota}/${LIMITS}`)) !== undefined) return quota;
     }
     return undefined;
   }

@@ -10,7 +10,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import { EventType, Permission } from '../wire/opcodes.ts';
 import { parentPath, sequenceSuffix } from '../wire/paths.ts';
 import { type Acl, type Identity, OPEN_ACL, permits } from './acl.ts';
-import { DOOR, type NodeChanged } from './events.ts';
+import { type NodeChanged, ZOOKEEPER_PROTOCOL } from './events.ts';
 import { smallest } from './fresh-node.ts';
 import { withAcl, withChildren, withData, withFields } from './node-changes.ts';
 import type {
@@ -105,7 +105,7 @@ export class TreeChange implements Drafts {
   /** Writes the drafts, then emits the watch events. */
   commit(): void {
     for (const [key, draft] of this.#drafts) this.#write(key, draft);
-    for (const event of this.#events) this.tx.emit(DOOR, event);
+    for (const event of this.#events) this.tx.emit(ZOOKEEPER_PROTOCOL, event);
   }
 
   find(key: ByteString): NodeValue | undefined {

@@ -157,8 +157,8 @@ function aclMemory(acl: Acl): number {
 
 function encodeNode(writer: BinaryWriter, node: NodeValue): void {
   const { mode, data } = node;
-  const place = data === undefined ? 0 : data === null ? NULL_WITHIN : DATA_WITHIN;
-  writer.u8(mode | place);
+  const dataTag = data === undefined ? 0 : data === null ? NULL_WITHIN : DATA_WITHIN;
+  writer.u8(mode | dataTag);
   writer.varint(node.czxid).varint(node.mzxid).varint(node.pzxid);
   writer.varint(node.ctime).varint(node.mtime);
   writer.u32(node.version >>> 0).u32(node.aversion >>> 0);
@@ -172,8 +172,8 @@ function encodeNode(writer: BinaryWriter, node: NodeValue): void {
 
 function decodeNode(reader: BinaryReader, tag: number): NodeValue {
   const mode = (tag & 3) as NodeMode;
-  const place = tag - mode;
-  if (place !== 0 && place !== DATA_WITHIN && place !== NULL_WITHIN) {
+  const dataTag = tag - mode;
+  if (dataTag !== 0 && dataTag !== DATA_WITHIN && dataTag !== NULL_WITHIN) {
     throw new UnknownFormatError(`tree record of kind ${tag}`);
   }
   const czxid = reader.varint();
@@ -190,7 +190,7 @@ function decodeNode(reader: BinaryReader, tag: number): NodeValue {
   const owner = mode === NodeMode.Ephemeral ? reader.i64() : 0n;
   const ttlMs = mode === NodeMode.Ttl ? reader.varint() : 0;
   const modifiedAt = mode === NodeMode.Ttl ? reader.f64() : 0;
-  const data = place === DATA_WITHIN ? reader.byteString() : place === 0 ? undefined : null;
+  const data = dataTag === DATA_WITHIN ? reader.byteString() : dataTag === 0 ? undefined : null;
   // All literals of a node name its fields in this order, so that they share one hidden class.
   return {
     kind: 'node',

@@ -8,7 +8,7 @@ import {
   WatchHub,
 } from '@lockstep/adapter-etcd';
 import { RedisDoorCore } from '@lockstep/adapter-redis';
-import { resolveSettings, ZooKeeperDoorCore } from '@lockstep/adapter-zookeeper';
+import { resolveSettings, ZookeeperServer } from '@lockstep/adapter-zookeeper';
 import type { Clock, Random, Scheduler } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { schedulerOf } from '../clock.ts';
@@ -37,7 +37,7 @@ export class MemberDoors {
   readonly #stream: Stream;
   readonly #meanUs: number;
   readonly #redis: RedisDoorCore;
-  readonly #zookeeper: ZooKeeperDoorCore;
+  readonly #zookeeper: ZookeeperServer;
   readonly #etcd: EtcdServer;
   readonly #consul: ConsulApi;
   readonly #open = new Set<SimSocket | EtcdConnection>();
@@ -71,7 +71,7 @@ export class MemberDoors {
       electionTimeoutMs: electionMs,
       reapIntervalMs: 1000,
     };
-    this.#zookeeper = new ZooKeeperDoorCore(resolveSettings(options, ports.scheduler, 2181));
+    this.#zookeeper = new ZookeeperServer(resolveSettings(options, ports.scheduler, 2181));
     const etcd = { ...DEFAULT_SETTINGS, electionTimeoutMs: electionMs };
     this.#etcd = etcdServer(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
     this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });

@@ -1,4 +1,8 @@
-import { attachSession, type DoorPayload, ZOOKEEPER_DOOR } from '@lockstep/adapter-zookeeper';
+import {
+  attachSession,
+  ZOOKEEPER_PROTOCOL,
+  type ZookeeperEvent,
+} from '@lockstep/adapter-zookeeper';
 import {
   type CommandSession,
   decodeCommand,
@@ -45,8 +49,8 @@ export class Attachments {
 
   #transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind !== 'door' || event.door !== ZOOKEEPER_DOOR) continue;
-      const payload = event.payload as DoorPayload;
+      if (event.kind !== 'door' || event.door !== ZOOKEEPER_PROTOCOL) continue;
+      const payload = event.payload as ZookeeperEvent;
       if (payload.kind === 'attached') this.#newest.set(payload.lease, payload.epoch);
     }
   }

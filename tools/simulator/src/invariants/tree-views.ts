@@ -1,8 +1,8 @@
 import {
-  type DoorPayload,
   EventType,
-  ZOOKEEPER_DOOR,
   ZOOKEEPER_KEYSPACE,
+  ZOOKEEPER_PROTOCOL,
+  type ZookeeperEvent,
 } from '@lockstep/adapter-zookeeper';
 import type { Revision } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
@@ -62,8 +62,8 @@ export class TreeViews {
 
   #transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind !== 'door' || event.door !== ZOOKEEPER_DOOR) continue;
-      const payload = event.payload as DoorPayload;
+      if (event.kind !== 'door' || event.door !== ZOOKEEPER_PROTOCOL) continue;
+      const payload = event.payload as ZookeeperEvent;
       if (payload.kind !== 'node') continue;
       const { type, path, zxid } = payload;
       const atUs = this.world.nowUs;

@@ -11,6 +11,9 @@ import {
 } from '@lockstep/state-machine';
 import { ErrorCode } from '../../wire/errors.ts';
 import { baseName, childPath, parentPath, sequenceSuffix } from '../../wire/paths.ts';
+import type { CreateOperation } from '../operations.ts';
+import { childrenIndex, findNode, NodeMode, nodeKey, ZOOKEEPER_KEYSPACE } from '../tree.ts';
+import type { TreeChange } from '../tree-change.ts';
 import {
   CONTENDER,
   isKazooReader,
@@ -20,9 +23,6 @@ import {
   recipeOf,
 } from './bridge-recipes.ts';
 import { isSequential, KAZOO_GATE } from './recognize.ts';
-import type { CreateOperation } from '../operations.ts';
-import { childrenIndex, findNode, NodeMode, nodeKey, ZOOKEEPER_KEYSPACE } from '../tree.ts';
-import type { TreeChange } from '../tree-change.ts';
 
 const CAUSE = {
   atPath:
@@ -137,15 +137,15 @@ export function disturbedLock(
 ): ByteString | undefined {
   let added: ByteString | undefined;
   for (let at = path; findNode(reader, at) === undefined; at = parentPath(at)) added = at;
-  const spot = added && bindingIndex(reader).placeAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
-  if (!spot) return undefined;
+  const bridged = added && bindingIndex(reader).placeAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
+  if (!bridged) return undefined;
   // kazoo's leases keep their holder in a child, which they write while they have the lock.
   const isRecord = hasData && added === path;
-  const isDisturbed = contendersOf(reader, spot.lock.name).some(
+  const isDisturbed = contendersOf(reader, bridged.lock.name).some(
     ({ place, key }) =>
-      place === spot.place && (isRecord || misreads(baseName(key), baseName(added!))),
+      place === bridged.place && (isRecord || misreads(baseName(key), baseName(added!))),
   );
-  return isDisturbed ? spot.lock.name : undefined;
+  return isDisturbed ? bridged.lock.name : undefined;
 }
 
 /** The children of a parent that are no mirrors, with those of a multi's earlier operations. */

@@ -4,6 +4,18 @@ import { BRIDGED_OWNER_BYTES_MAX, bindingIndex, hasBindings } from '@lockstep/st
 import { ErrorCode } from '../../wire/errors.ts';
 import { baseName, isValidPath, parentPath, sequenceSuffix } from '../../wire/paths.ts';
 import { adminChange, createWithParents } from '../admin-change.ts';
+import type { CreateOperation } from '../operations.ts';
+import {
+  childrenIndex,
+  findNode,
+  NodeMode,
+  nodeAt,
+  nodeKey,
+  pathOfNodeKey,
+  readData,
+  ZOOKEEPER_KEYSPACE,
+} from '../tree.ts';
+import type { TreeChange } from '../tree-change.ts';
 import { zookeeperAddress } from './bridge-address.ts';
 import {
   disturbedLock,
@@ -24,18 +36,6 @@ import {
   recipeOf,
   renamedMirrors,
 } from './bridge-recipes.ts';
-import type { CreateOperation } from '../operations.ts';
-import {
-  childrenIndex,
-  findNode,
-  NodeMode,
-  nodeAt,
-  nodeKey,
-  pathOfNodeKey,
-  readData,
-  ZOOKEEPER_KEYSPACE,
-} from '../tree.ts';
-import type { TreeChange } from '../tree-change.ts';
 
 /** Parents go when they are empty, or each name under a `*` would leave a node for ever. */
 const MIRROR_MODES = { node: NodeMode.Persistent, parents: NodeMode.Container };

@@ -1,23 +1,23 @@
 import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import {
-  startZookeeperDoor,
-  type ZooKeeperDoor,
-  type ZooKeeperDoorOptions,
+  startZookeeperServer,
+  type ZookeeperServerHandle,
+  type ZookeeperServerOptions,
   zookeeperExtension,
 } from '../src/index.ts';
-import { BOOTSTRAP } from './door-world.ts';
 import { hello } from './hello.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from './node-ports.ts';
+import { BOOTSTRAP } from './server-world.ts';
 
-export interface OpenDoor {
+export interface OpenServer {
   readonly address: string;
   readonly replica: LocalReplica;
   close(): Promise<void>;
 }
 
-/** A door on a real socket over a local replica with the real clock. */
-export function openDoor(options: Partial<ZooKeeperDoorOptions> = {}): Promise<OpenDoor> {
+/** A server on a real socket over a local replica with the real clock. */
+export function openServer(options: Partial<ZookeeperServerOptions> = {}): Promise<OpenServer> {
   const image = new LocalImage();
   const extensions = [zookeeperExtension];
   const stateMachine = createStateMachine({ extensions, image, bootstrap: BOOTSTRAP });
@@ -30,16 +30,16 @@ export function openDoor(options: Partial<ZooKeeperDoorOptions> = {}): Promise<O
   });
   const given = { replica, clock: nodeClock, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {
-    startZookeeperDoor({ ...given, ...options }, (error, door) => {
-      if (error !== undefined || door === undefined) reject(error);
-      else resolve({ address: door.address, replica, close: () => closeDoor(door, replica) });
+    startZookeeperServer({ ...given, ...options }, (error, server) => {
+      if (error !== undefined || server === undefined) reject(error);
+      else resolve({ address: server.address, replica, close: () => closeServer(server, replica) });
     });
   });
 }
 
-function closeDoor(door: ZooKeeperDoor, replica: LocalReplica): Promise<void> {
+function closeServer(server: ZookeeperServerHandle, replica: LocalReplica): Promise<void> {
   return new Promise((resolve) => {
-    door.close(() => {
+    server.close(() => {
       replica.close();
       resolve();
     });

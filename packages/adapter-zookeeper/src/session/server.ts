@@ -1,4 +1,4 @@
-import { Backlogs, TimeSlicer, Turns } from '@lockstep/listener';
+import { Backlogs, TimeSlicer, WorkQueue } from '@lockstep/listener';
 import {
   type LeaseHandle,
   LeaseKind,
@@ -12,12 +12,12 @@ import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { Availability } from '../local/availability.ts';
 import { ConnectionTokens } from '../local/connection-tokens.ts';
 import { Reaper } from '../local/reaper.ts';
-import type { DoorSettings } from '../local/settings.ts';
+import type { ServerSettings } from '../local/settings.ts';
 import { Statistics } from '../local/statistics.ts';
 import { Watches } from '../local/watches.ts';
 import { READ_ACL } from '../state/acl.ts';
 import { CONFIG_PATH, configVersion } from '../state/cluster-config.ts';
-import { DOOR, type DoorPayload } from '../state/events.ts';
+import { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from '../state/events.ts';
 import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -36,14 +36,14 @@ const FLUSH_MS = 10;
 const FLUSHES_PER_LOOK = 32;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
-export type AnswerWord = (word: string, door: Door, argument: Buffer) => WordAnswer | undefined;
+export type AnswerWord = (word: string, server: Server, argument: Buffer) => WordAnswer | undefined;
 
 /** Text, or sliced work for an answer that grows with the store. */
 export type WordAnswer = string | Sliced<Buffer[]>;
 
 /** What a member's ZooKeeper connections share: attached sessions, watches and pending output. */
-export class Door implements EventSink {
-  readonly settings: DoorSettings;
+export class Server implements EventSink {
+  readonly settings: ServerSettings;
   readonly statistics = new Statistics();
   readonly watches = new Watches((type, watchers) =>
     this.statistics.watchCounts[type].add(watchers),
@@ -64,13 +64,13 @@ export class Door implements EventSink {
   readonly #reaper: Reaper;
   /** Runs the long answers to four-letter words and AdminServer commands. */
   readonly slicer: TimeSlicer;
-  readonly #hangUps: Turns;
+  readonly #hangUps: WorkQueue;
   readonly #unsubscribe: () => void;
   readonly #answerWord: AnswerWord;
   #configVersion: number;
   #dirty: Session[] = [];
 
-  constructor(settings: DoorSettings, answerWord: AnswerWord) {
+  constructor(settings: ServerSettings, answerWord: AnswerWord) {
     this.#answerWord = answerWord;
     this.settings = settings;
     const { replica, clock, tickMs } = settings;
@@ -80,10 +80,10 @@ export class Door implements EventSink {
     this.backlogs = new Backlogs(clock);
     this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
     this.slicer = new TimeSlicer(settings);
-    this.#hangUps = new Turns(settings);
+    this.#hangUps = new WorkQueue(settings);
     this.#configVersion = configVersion(replica.state);
     this.#unsubscribe = replica.subscribe(this);
-    this.#lookAround();
+    this.#recordAvailability();
   }
 
   get state(): StateView {
@@ -249,7 +249,8 @@ export class Door implements EventSink {
 
   transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind === 'door' && event.door === DOOR) this.#told(event.payload as DoorPayload);
+      if (event.kind === 'door' && event.door === ZOOKEEPER_PROTOCOL)
+        this.#receive(event.payload as ZookeeperEvent);
       else if (event.kind === 'lease-ended' && event.lease.kind === LeaseKind.ZooKeeper) {
         if (event.cause === 'expired') this.statistics.sessionsExpired++;
         this.#byLease.get(event.lease.handle)?.ended();
@@ -258,7 +259,7 @@ export class Door implements EventSink {
     if (this.#catchingUp.size > 0) this.settings.scheduler.post(() => this.#wakeCaughtUp());
   }
 
-  #told(payload: DoorPayload): void {
+  #receive(payload: ZookeeperEvent): void {
     if (payload.kind === 'node') {
       this.watches.fire(payload);
       return;
@@ -285,24 +286,24 @@ export class Door implements EventSink {
 
   /** Once the majority is back, closes read-only connections so that they get real sessions. */
   changed(): void {
-    this.#lookAround();
+    this.#recordAvailability();
     if (this.outage.isOn) return;
     for (const session of this.#connections) {
       if (session.isOpen && session.readOnly) session.close();
     }
     this.#wakeCaughtUp();
-    this.#tellOfMembers();
+    this.#fireConfigWatches();
   }
 
-  #lookAround(): void {
+  #recordAvailability(): void {
     const { replica, clock } = this.settings;
     const { leader, role } = replica.status();
-    const standing = { hasLeader: leader !== 0, leads: role === 'leader' };
-    this.availability.look({ ...standing, inService: this.inService }, clock.monotonicMs());
+    const leadership = { hasLeader: leader !== 0, leads: role === 'leader' };
+    this.availability.look({ ...leadership, inService: this.inService }, clock.monotonicMs());
   }
 
   /** Fires the watches on `/zookeeper/config` if the membership has changed. */
-  #tellOfMembers(): void {
+  #fireConfigWatches(): void {
     const version = configVersion(this.state);
     if (version === this.#configVersion) return;
     this.#configVersion = version;

@@ -2,10 +2,10 @@ import type { Random } from '@lockstep/model';
 import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { VirtualTime } from '../../replica/test/virtual-time.ts';
-import { ZooKeeperDoorCore } from '../src/core.ts';
-import { resolveSettings, type ZooKeeperDoorOptions } from '../src/local/settings.ts';
+import { ZookeeperServer } from '../src/core.ts';
+import { resolveSettings, type ZookeeperServerOptions } from '../src/local/settings.ts';
 import { zookeeperExtension } from '../src/procedures/extension.ts';
-import type { Door } from '../src/session/door.ts';
+import type { Server } from '../src/session/server.ts';
 import type { Session } from '../src/session/session.ts';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import type { FrameWriter } from '../src/wire/jute.ts';
@@ -41,16 +41,16 @@ class CountingRandom implements Random {
   }
 }
 
-/** A door over a local replica in virtual time, with clients on memory wires. */
-export class DoorWorld implements Host {
+/** A server over a local replica in virtual time, with clients on memory wires. */
+export class ServerWorld implements Host {
   readonly time = new VirtualTime();
   readonly image = new LocalImage();
   readonly machine: StateMachine;
   readonly replica: LocalReplica;
-  readonly door: Door;
+  readonly server: Server;
 
   constructor(
-    options: Partial<ZooKeeperDoorOptions> = {},
+    options: Partial<ZookeeperServerOptions> = {},
     clusterOptions: Readonly<Record<string, number>> = {},
   ) {
     const bootstrap = { ...BOOTSTRAP, options: clusterOptions };
@@ -67,7 +67,7 @@ export class DoorWorld implements Host {
     const { time, replica } = this;
     const random = new CountingRandom();
     const given = { address: '127.0.0.1:0', replica, clock: time, random, ...options };
-    this.door = new ZooKeeperDoorCore(resolveSettings(given, time, 2181));
+    this.server = new ZookeeperServer(resolveSettings(given, time, 2181));
   }
 
   settle(): void {
@@ -87,9 +87,9 @@ export class DoorWorld implements Host {
   }
 }
 
-/** Where a client dials: a door, and a way to let everything come to rest. */
+/** Where a client dials: a server, and a way to let everything come to rest. */
 export interface Host {
-  readonly door: Door;
+  readonly server: Server;
   settle(): void;
 }
 
@@ -114,7 +114,7 @@ export class Client implements Wire {
 
   constructor(host: Host) {
     this.host = host;
-    const session = host.door.accept(this);
+    const session = host.server.accept(this);
     if (session === undefined) throw new Error('connection refused');
     this.session = session;
   }
