@@ -5,7 +5,7 @@ import { childPath, isValidPath, parentPath } from '../../wire/paths.ts';
 import { permits } from '../acl.ts';
 import { childrenIndex, findNode, isSystemPath } from '../tree.ts';
 
-/** To see the contenders, to become one, and to remove one. */
+/** What a client needs to list, add and remove contenders. */
 const LOCK_PERMISSIONS = [Permission.Read, Permission.Create, Permission.Delete];
 const NOBODY = [] as const;
 
@@ -14,7 +14,7 @@ function keepsOut(reader: StateReader, path: ByteString, needed: readonly number
   return acl !== undefined && needed.some((one) => !permits(acl, one, () => NOBODY));
 }
 
-/** The nodes of the locks and of their contenders. The state may change between two of them. */
+/** Yields the paths of locks and contenders, or undefined for a skipped node. May span writes. */
 function* nodesAt(reader: StateReader, location: ByteString, isPattern: boolean) {
   const parents = [isPattern ? parentPath(location) : location];
   for (let parent = parents.pop(); parent !== undefined; parent = parents.pop()) {
@@ -40,14 +40,14 @@ export const zookeeperAddress: PlaceAddress = {
     return isValidPath(instead) ? { why, instead } : { why };
   },
   isRestricted(reader, location, isPattern) {
-    // Missing nodes get the ACL of the nearest one above.
+    // Missing nodes will inherit the ACL of their nearest ancestor.
     let path = isPattern ? parentPath(location) : location;
     while (findNode(reader, path) === undefined) path = parentPath(path);
     return keepsOut(reader, path, LOCK_PERMISSIONS);
   },
   *isRestrictedBelow(reader, location, isPattern): Sliced<boolean> {
     for (const path of nodesAt(reader, location, isPattern)) {
-      // A contender has no children, but its data is shown to the other places.
+      // A contender has no children, but its mirrors show its data to other protocols.
       const isContender = path !== undefined && findNode(reader, path)?.owner !== 0n;
       const needed = isContender ? [Permission.Read] : LOCK_PERMISSIONS;
       if (path !== undefined && keepsOut(reader, path, needed)) return true;

@@ -1,4 +1,4 @@
-// A new node at or below a bridged path is queued, is a parent, or is refused.
+// A new node at or below a bridged path must be a contender or a parent. Others are refused.
 import type { ByteString } from '@lockstep/model';
 import {
   bindingIndex,
@@ -49,10 +49,9 @@ const CAUSE = {
   long: 'A client created a node under a bridged path that is longer than 4 KiB.',
 } as const;
 
-/** Finding and creating a lock's missing parents takes time that grows with the square of this. */
+/** Bounds the work of creating a lock's missing parents, which is quadratic in the path length. */
 export const LOCK_PATH_BYTES_MAX = 4096;
 
-/** A step of the budget pays for looking at so many children. */
 const CHILDREN_PER_STEP = 4;
 
 export const isStrict = (reader: StateReader): boolean =>
@@ -64,7 +63,7 @@ interface NewNode {
   readonly sequential: boolean;
 }
 
-/** The name of the lock that has this path as a place, and of one that is bridged above it. */
+/** Finds the name of the lock that is bridged at a path, or at one of its ancestors. */
 interface Bridged {
   at(path: ByteString): ByteString | undefined;
   above(path: ByteString): ByteString | undefined;
@@ -116,8 +115,8 @@ function unservedNode(bridged: Bridged, node: NewNode): UnservedClaim | undefine
 }
 
 /**
- * Whether the parent has a claim from before the strict rules. It is in no queue, so nobody may
- * join until it has gone.
+ * Whether a child from before feature level 4 may hold the lock. The bridge never queued that
+ * child, so it admits no contender until the child is deleted.
  */
 export function isOccupied(reader: StateReader, parent: ByteString): boolean {
   return childrenIndex(reader)
@@ -129,7 +128,7 @@ export function isOccupied(reader: StateReader, parent: ByteString): boolean {
     });
 }
 
-/** The lock whose contenders would get a new sibling that disturbs them, if `path` were created. */
+/** The lock whose contenders would misread the sibling that creating `path` adds, if any. */
 export function disturbedLock(
   reader: StateReader,
   path: ByteString,
@@ -139,7 +138,7 @@ export function disturbedLock(
   for (let at = path; findNode(reader, at) === undefined; at = parentPath(at)) added = at;
   const bridged = added && bindingIndex(reader).placeAt(ZOOKEEPER_KEYSPACE.id, parentPath(added));
   if (!bridged) return undefined;
-  // kazoo's leases keep their holder in a child, which they write while they have the lock.
+  // kazoo's lease recipes record their holder in a child, which they write under the lock.
   const isRecord = hasData && added === path;
   const isDisturbed = contendersOf(reader, bridged.lock.name).some(
     ({ place, key }) =>
@@ -148,7 +147,7 @@ export function disturbedLock(
   return isDisturbed ? bridged.lock.name : undefined;
 }
 
-/** The children of a parent that are no mirrors, with those of a multi's earlier operations. */
+/** A parent's children without mirrors, after the earlier operations of the same multi. */
 function siblingsIn(change: TreeChange, parent: ByteString): ByteString[] {
   const names = new Set(childrenIndex(change.tx).list(parent));
   let visits = names.size;
@@ -171,7 +170,7 @@ function contenderCause(
   if (disturbedLock(reader, parent) !== undefined) return CAUSE.nested;
   if (isOccupied(reader, parent)) return CAUSE.occupied;
   const parsesAll = recipeOf(name) === 'go' || recipeOf(name) === 'plain';
-  // Curator may take an earlier contender for a later one: that one's mirror keeps it waiting.
+  // Curator may sort an earlier contender after its own node, but still waits for its mirror.
   const clashes = (other: ByteString): boolean =>
     CONTENDER.test(other)
       ? misreads(other, name) || (parsesAll && misreads(name, other))
@@ -180,8 +179,8 @@ function contenderCause(
 }
 
 /**
- * Call it before a client's create. It undoes the transaction if the node could be a claim that the
- * bridge cannot queue. Otherwise it returns the operation to apply.
+ * Runs before a client's create, and returns the operation to apply. Undoes the transaction if the
+ * node could be a claim that the bridge cannot queue.
  */
 export function admitCreate(change: TreeChange, operation: CreateOperation): CreateOperation {
   const { tx } = change;
@@ -190,7 +189,7 @@ export function admitCreate(change: TreeChange, operation: CreateOperation): Cre
   const parent = parentPath(operation.path);
   const number = sequential ? sequenceSuffix(change.find(nodeKey(parent))?.creates ?? 0) : '';
   const node = { path: operation.path + number, mode, sequential };
-  // Libraries make sure of a parent by creating it, and expect NodeExists.
+  // Libraries create a parent without checking for it first, and expect NodeExists.
   if (isPlain(node) && change.find(nodeKey(node.path)) !== undefined) return operation;
   const bridged = bridgedPaths(tx);
   const unserved = unservedNode(bridged, node);
@@ -203,7 +202,7 @@ export function admitCreate(change: TreeChange, operation: CreateOperation): Cre
     return outer ? tx.bridge!.reject!(claimOf(outer, node.path, CAUSE.nested)) : operation;
   }
   const siblings = siblingsIn(change, parent);
-  // A LeaderLatch would only log a refusal. It uses the name that the reply gives it.
+  // A LeaderLatch only logs a refusal, but accepts the name in the reply. So rename its node.
   const isRenamed =
     recipeOf(baseName(node.path)) === 'latch' && siblings.some((one) => recipeOf(one) === 'go');
   const stem = isRenamed ? readableByGo(operation.path, number) : operation.path;

@@ -5,7 +5,7 @@ import type { ByteString } from '@lockstep/model';
 export const DIGITS = 10;
 export const numberOf = (name: ByteString): string => name.slice(-DIGITS);
 
-/** The queued nodes of every feature level. From level 4 on, a new one needs a `Recipe` too. */
+/** The nodes that a bridge queues. From feature level 4, a new node must also match a `Recipe`. */
 export const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
 
 /**
@@ -14,7 +14,7 @@ export const CONTENDER = /(?:lock-|latch-|__r?lock__|__READ__|__WRIT__)\d{10}$/;
  */
 export type Recipe = 'kazoo' | 'go' | 'mutex' | 'latch' | 'read-write' | 'plain';
 
-/** The first match counts. `_c_` begins a name that Curator or Go protects with a random id. */
+/** The first match wins. Curator and Go begin a name with `_c_` and a random id. */
 const RECIPES: readonly (readonly [Recipe, RegExp])[] = [
   ['kazoo', /__lock__\d{10}$/],
   ['latch', /^_c_.*-latch-(?:\d{10}-lock-)?\d{10}$/],
@@ -24,34 +24,34 @@ const RECIPES: readonly (readonly [Recipe, RegExp])[] = [
   ['plain', /^lock-\d{10}$/],
 ];
 
-/** The recipe of a child that is no mirror. */
+/** `name` must not be a mirror's. */
 export const recipeOf = (name: ByteString): Recipe | undefined =>
   RECIPES.find(([, pattern]) => pattern.test(name))?.[0];
 
 export const isKazooReader = (name: ByteString): boolean => /__rlock__\d{10}$/.test(name);
 
 /**
- * For Curator, both Go libraries and the plain recipe; kazoo ignores it. It is listed after the
- * contender with the same number, and Curator's sort keeps that order.
+ * The mirror that Curator, both Go libraries and the plain recipe wait for; kazoo ignores it. It is
+ * listed after the contender with the same number, and Curator's sort keeps that order.
  */
 export const commonMirror = (number: string): ByteString =>
   `lock-${number}-latch-${number}__WRIT__${number}-lock-${number}`;
 
 /**
- * For kazoo, Curator and go-zookeeper/zk. No name serves kazoo and samuel/go-zookeeper: one needs
- * a hyphen before the number, which the other takes for a minus.
+ * The mirror that kazoo, Curator and go-zookeeper/zk wait for. samuel/go-zookeeper needs a hyphen
+ * before the number, which kazoo reads as a minus sign, so no name serves both.
  */
 export const kazooMirror = (number: string): ByteString =>
   `${number}__WRIT__${number}__lock__${number}`;
 
-/** They match a name, and any path that passes through one. */
+/** These patterns match a mirror's name, and any path that contains one. */
 export const KAZOO_MIRROR = /(?:^|\/)\d{10}__WRIT__\d{10}__lock__\d{10}(?:\/|$)/;
 export const COMMON_MIRROR = /(?:^|\/)lock-\d{10}-latch-\d{10}__WRIT__\d{10}-lock-\d{10}(?:\/|$)/;
 
 export const isMirrorName = (name: ByteString): boolean =>
   COMMON_MIRROR.test(name) || KAZOO_MIRROR.test(name);
 
-/** A name that Curator sorts as before and that Go can parse, before its sequence number. */
+/** Extends a name's prefix so that Go can parse the name. Curator's order does not change. */
 export const readableByGo = (stem: ByteString, number: string): ByteString =>
   `${stem}${number}-lock-`;
 
@@ -66,7 +66,7 @@ function curatorRank(recipe: Recipe, name: ByteString): ByteString {
 
 /**
  * Whether a contender's library fails on a sibling, or waits for it. The sibling is a later
- * contender, or a child that is none.
+ * contender, or a child that is not a contender.
  */
 export function misreads(contender: ByteString, sibling: ByteString): boolean {
   const recipe = recipeOf(contender);

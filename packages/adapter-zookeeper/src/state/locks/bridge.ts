@@ -37,11 +37,11 @@ import {
   renamedMirrors,
 } from './bridge-recipes.ts';
 
-/** Parents go when they are empty, or each name under a `*` would leave a node for ever. */
+/** Parents are containers. Otherwise each lock name under a `*` would leave a node for ever. */
 const MIRROR_MODES = { node: NodeMode.Persistent, parents: NodeMode.Container };
 const CONTAINERS = { node: NodeMode.Container, parents: NodeMode.Container };
 
-/** The lock recipes: of a parent's children, the one with the lowest sequence number holds. */
+/** In ZooKeeper's lock recipes, the child with the lowest sequence number holds the lock. */
 export const zookeeperPlace: QueuePlace = {
   name: 'zookeeper',
   form: 'queue',
@@ -84,14 +84,14 @@ export const zookeeperPlace: QueuePlace = {
     const change = adminChange(tx);
     if (createWithParents(change, path, fromByteString(owner), MIRROR_MODES) !== ErrorCode.Ok)
       return undefined;
-    // An older ticket comes from a new binding, which has no other mirrors than these.
+    // An older ticket means that a new bridge is adopting its contenders: no mirror needs renaming.
     const joins = strict && ownKey !== undefined && ticket === tx.nextRevision;
     if (joins && !renameMirrorsFor(change, ownKey.slice(1))) return undefined;
     change.commit();
     return nodeKey(path);
   },
   holderLost(tx, location) {
-    // kazoo saw the holder's node, and must now see its mirror.
+    // kazoo waited for the holder's own node. Without that node, kazoo must recognize the mirror.
     const change = adminChange(tx);
     if (renameMirrors(change, location)) change.commit();
   },
@@ -128,7 +128,7 @@ function renameMirrors(change: TreeChange, parent: ByteString): boolean {
   });
 }
 
-/** The queue has the key that a mirror had at first. It may have been renamed since. */
+/** A mirror's current key. The queue stores its first key, and a mirror can be renamed. */
 function presentKey(reader: StateReader, key: ByteString): ByteString {
   const name = baseName(key);
   if (!isMirrorName(name) || nodeAt(reader, key) !== undefined) return key;
@@ -137,8 +137,8 @@ function presentKey(reader: StateReader, key: ByteString): ByteString {
 }
 
 /**
- * kazoo makes a lock's parent once and relies on it, but one that a mirror made goes when it is
- * empty. So a contender gets its missing parents, if its client may create them.
+ * Creates a contender's missing parents, if its client may. kazoo creates a lock's parent only
+ * once, but a parent that was created for a mirror is deleted when it is empty.
  */
 export function createBridgedParent(
   change: TreeChange,
