@@ -11,9 +11,9 @@ export {
   /** @deprecated Use `ZookeeperServerHandle`. */
   type ZookeeperServerHandle as ZooKeeperDoor,
 } from './listener.ts';
-export {
+export type {
   /** @deprecated Use `ZookeeperServerOptions`. */
-  type ZookeeperServerOptions as ZooKeeperDoorOptions,
+  ZookeeperServerOptions as ZooKeeperDoorOptions,
 } from './local/settings.ts';
 export {
   /** @deprecated Use `ZOOKEEPER_PROTOCOL`. */

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls';
+import { certificateFields, elementsOf, sequenceOf, TAG } from './der.ts';
 
 const CHAIN_LENGTH_MAX = 16;
 const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
@@ -10,15 +11,28 @@ export function allows(certificate: PeerCertificate, usage: keyof typeof USAGES)
   return certificate.ext_key_usage?.includes(USAGES[usage]) ?? true;
 }
 
-/** The key usage extension in DER, up to its first eight bits. */
-const KEY_USAGE = /^(?:..)*?0603551d0f(?:0101ff)?040[45]030[23]0[0-7](..)/;
+/** The object identifier 2.5.29.15. */
+const KEY_USAGE = '551d0f';
 const SIGNATURE_OR_AGREEMENT = 0x88;
+
+/** The first eight bits of the key usage. Undefined without that extension, or for invalid DER. */
+function keyUsageOf(certificate: Buffer): number | undefined {
+  try {
+    const usage = certificateFields(certificate)
+      .filter(({ tag }) => tag === TAG.certificateExtensions)
+      .flatMap(({ content }) => sequenceOf(elementsOf(content)[0]).map(sequenceOf))
+      .find(([id]) => id?.content.toString('hex') === KEY_USAGE);
+    // A bit string begins with the count of its unused bits.
+    return usage && (elementsOf(usage.at(-1)!.content)[0]!.content[1] ?? 0);
+  } catch {
+    return undefined;
+  }
+}
 
 /** Why OpenSSL rejects this as a client certificate, although etcd may accept it. */
 export function clientUsageFault(certificate: PeerCertificate): string | undefined {
   if (!allows(certificate, 'clientAuth')) return 'its extended key usage lacks clientAuth';
-  const [, bits = 'ff'] = KEY_USAGE.exec(certificate.raw.toString('hex')) ?? [];
-  const maySign = (Number.parseInt(bits, 16) & SIGNATURE_OR_AGREEMENT) !== 0;
+  const maySign = ((keyUsageOf(certificate.raw) ?? 0xff) & SIGNATURE_OR_AGREEMENT) !== 0;
   return maySign ? undefined : 'its key usage lacks digitalSignature';
 }
 

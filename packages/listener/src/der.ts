@@ -1,5 +1,5 @@
-// Just enough DER to walk a revocation list. A general ASN.1 library builds a tree of the whole
-// list, which stalls the member for seconds when the list is long.
+// Just enough DER to walk a certificate or a revocation list. A general ASN.1 library builds a tree
+// of the whole list, which stalls the member for seconds when the list is long.
 
 export interface Element {
   readonly tag: number;
@@ -33,12 +33,19 @@ export const TAG = {
   teletexString: 0x14,
   sequence: 0x30,
   firstOptional: 0xa0,
+  certificateExtensions: 0xa3,
 } as const;
 
 /** The elements of a SEQUENCE. Throws for anything else. */
 export function sequenceOf(element: Element | undefined): Element[] {
   if (element?.tag !== TAG.sequence) throw new RangeError('a sequence is missing');
   return elementsOf(element.content);
+}
+
+/** The signed fields of a certificate, from the serial number on. Throws for invalid DER. */
+export function certificateFields(certificate: Buffer): Element[] {
+  const [signed] = sequenceOf(elementsOf(certificate)[0]);
+  return sequenceOf(signed).filter(({ tag }) => tag !== TAG.firstOptional);
 }
 
 /** In ms since 1970; undefined for an element that is no time. */

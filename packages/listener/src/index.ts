@@ -5,6 +5,7 @@ export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
 export { keepFilesFree } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export * from './deprecated.ts';
+export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
 export { endSocket } from './end-socket.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer } from './http-server.ts';

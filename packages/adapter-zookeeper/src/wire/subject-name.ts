@@ -1,12 +1,6 @@
 // The id of an x509 ACL is compared as text, so a subject must be spelled exactly as Java's
 // X500Principal.getName() spells it. OpenSSL has other keywords, escapes and separators.
-
-interface Element {
-  readonly tag: number;
-  readonly content: Buffer;
-  /** With tag and length. */
-  readonly whole: Buffer;
-}
+import { certificateFields, type DerElement, elementsOf } from '@lockstep/listener';
 
 /** RFC 2253 names only these attributes. Any other, such as emailAddress, is written in hex. */
 const KEYWORDS: Readonly<Record<string, string>> = {
@@ -21,13 +15,12 @@ const KEYWORDS: Readonly<Record<string, string>> = {
   '0.9.2342.19200300.100.1.25': 'DC',
 };
 
-const VERSION_TAG = 0xa0;
 const UTF8_STRING = 12;
 const BMP_STRING = 30;
 /** Also PrintableString, T61String, IA5String and GeneralString. */
 const STRING_TAGS: ReadonlySet<number> = new Set([UTF8_STRING, BMP_STRING, 19, 20, 22, 27]);
 
-type Decode = (value: Element) => string;
+type Decode = (value: DerElement) => string;
 
 const byType: Decode = ({ tag, content }) => {
   if (tag === BMP_STRING) return new TextDecoder('utf-16be').decode(content);
@@ -40,10 +33,8 @@ const byType: Decode = ({ tag, content }) => {
  */
 export function subjectNames(certificate: Buffer): string[] {
   try {
-    const [signed] = elementsOf(elementsOf(certificate)[0]!.content);
-    const fields = elementsOf(signed!.content).filter(({ tag }) => tag !== VERSION_TAG);
     // After the serial number, the algorithm, the issuer and the validity.
-    const parts = elementsOf(fields[4]!.content).reverse();
+    const parts = elementsOf(certificateFields(certificate)[4]!.content).reverse();
     const spell = (decode: Decode): string =>
       parts
         .map(({ content }) => elementsOf(content).map((one) => attributeText(one, decode)))
@@ -55,26 +46,13 @@ export function subjectNames(certificate: Buffer): string[] {
   }
 }
 
-function elementsOf(bytes: Buffer): Element[] {
-  const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const first = bytes.readUInt8(at + 1);
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-    const start = at + 2 + lengthBytes;
-    const end = start + (first < 0x80 ? first : bytes.readUIntBE(at + 2, lengthBytes));
-    const [content, whole] = [bytes.subarray(start, end), bytes.subarray(at, end)];
-    elements.push({ tag: bytes[at]!, content, whole });
-    at = end;
-  }
-  return elements;
-}
-
-function attributeText({ content }: Element, decode: Decode): string {
-  const [type, value] = elementsOf(content) as [Element, Element];
+function attributeText({ content }: DerElement, decode: Decode): string {
+  const [type, value] = elementsOf(content) as [DerElement, DerElement];
   const oid = oidText(type.content);
   const keyword = KEYWORDS[oid];
   if (keyword === undefined || !STRING_TAGS.has(value.tag)) {
-    return `${keyword ?? oid}=#${value.whole.toString('hex')}`;
+    const typeEnd = type.content.byteOffset + type.content.length - content.byteOffset;
+    return `${keyword ?? oid}=#${content.toString('hex', typeEnd)}`;
   }
   const escaped = decode(value)
     .replace(/[,=+<>#;"\\]/g, '\\$&')
