@@ -318,7 +318,7 @@ describe('ephemeral nodes', () => {
     const id = client.answer?.sessionId.toString(16);
     expect(listZookeeperLocks(world.machine)).toEqual([
       {
-        server: 'zookeeper',
+        door: 'zookeeper',
         name: '/lock',
         holder: `0x${id} x-0000000000`,
         token: statOf('/lock/x-0000000000').czxid,
