@@ -19,7 +19,6 @@ export const KEPT_NAMES: KeptNames = {
   'apps/lockstep/src/commands/restore.ts': ['image-1', 'founders(state'],
   'apps/lockstep/src/member': ['formation:', 'found.image', 'formation?.ids', 'imageCommitted'],
   'apps/lockstep/src/member/ownership.ts': ['images|lock'],
-  'apps/lockstep/src/settings': ['ZooKeeperDoorOptions'],
   'packages/adapter-etcd/src': ['imageBytes'],
   'packages/adapter-etcd/src/backup/view-buckets.ts': ['image: {'],
   'packages/adapter-etcd/src/local/server.ts': ['barrier(...args'],
