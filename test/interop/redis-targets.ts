@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { redisExtension, startRedisDoor } from '@lockstep/adapter-redis';
+import { redisExtension, startRedisServer } from '@lockstep/adapter-redis';
 import { createLocalReplica, LocalImage } from '@lockstep/replica';
 import { createStateMachine, encodeHello, FEATURE_LEVEL } from '@lockstep/state-machine';
 import {
@@ -114,7 +114,7 @@ function startLocalDoor(): Promise<RedisTarget> {
   });
   const replica = createLocalReplica({ stateMachine, clock, scheduler, image, hello });
   return new Promise((resolve, reject) => {
-    startRedisDoor({ replica, clock, random, address: '127.0.0.1:0' }, (error, door) => {
+    startRedisServer({ replica, clock, random, address: '127.0.0.1:0' }, (error, door) => {
       if (error !== undefined || door === undefined) {
         reject(error);
         return;

@@ -10,7 +10,7 @@ import { ETCD, etcdExtension, startEtcdServer } from '../../packages/adapter-etc
 import {
   redisExtension,
   redisKeyspaces,
-  startRedisDoor,
+  startRedisServer,
 } from '../../packages/adapter-redis/src/index.ts';
 import {
   startZookeeperServer,
@@ -82,7 +82,7 @@ export async function bridgedMember(level: number, key = 'job', create = createS
 
   const ports = { clock, scheduler, random };
   const given = { replica, ...ports, ports, datacenter: 'dc1', address: '127.0.0.1:0' };
-  const redisPort = await opened(startRedisDoor, given);
+  const redisPort = await opened(startRedisServer, given);
   const zookeeperPort = await opened(startZookeeperServer, { ...given, sessionTimeoutMaxMs: LONG });
   const consulPort = await opened(openConsul, given);
   const etcd = kept(new Etcd(await opened(startEtcdServer, given)));

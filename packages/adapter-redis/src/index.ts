@@ -1,20 +1,21 @@
+export * from './deprecated.ts';
 export { isRedisOpen } from './acl/user-table.ts';
 export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
-export { type RedisDoor, type RedisDoorOptions, startRedisDoor } from './listener.ts';
-export { listRedisLocks } from './procedures/lock-inspector.ts';
+export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
+export { listRedisLocks } from './local/locks/inspector.ts';
 export {
   encodeEndConnection,
   encodeTransaction,
   encodeWords,
   redisExtension,
 } from './procedures/procedures.ts';
-export { RedisDoorCore } from './session/door.ts';
+export { RedisServer } from './session/server.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {
-  DOOR as REDIS_DOOR,
+  REDIS_PROTOCOL,
   notifyKeyspaceEvents,
-  type RedisDoorEvent,
+  type RedisEvent,
 } from './state/notification.ts';
 export { REDLOCK_INSTANCES_MAX } from './state/redlock.ts';
 export type { RedisValue } from './state/value.ts';

@@ -20,12 +20,12 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { ClientCounts, Replica, RequestMeter } from '@lockstep/replica';
-import type { OwnPassword } from './local/door-session.ts';
-import { RedisDoorCore } from './session/door.ts';
+import type { OwnPassword } from './local/client-session.ts';
+import { RedisServer } from './session/server.ts';
 import { instanceDatabase } from './state/redlock.ts';
-import type { Face, Wire } from './wire/wire.ts';
+import type { PortMode, Wire } from './wire/wire.ts';
 
-export interface RedisDoorOptions {
+export interface RedisServerOptions {
   readonly replica: Replica;
   /** `host:port` to listen on; port 0 lets the system choose. Any of the ports may be left out. */
   readonly address?: string | undefined;
@@ -57,7 +57,7 @@ export interface RedisDoorOptions {
 }
 
 /** A running Redis server. */
-export interface RedisDoor {
+export interface RedisServerHandle {
   /** The `host:port` that it listens on, with the actual port. */
   readonly address: string;
   counts?(): ClientCounts;
@@ -74,9 +74,9 @@ const PROBE_MS = 1000;
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
 /** Opens the Redis ports. `done` gets the server, or ADDRESS_IN_USE or INVALID_OPTION. */
-export function startRedisDoor(
-  options: RedisDoorOptions,
-  done: (error: LockstepError | undefined, door?: RedisDoor) => void,
+export function startRedisServer(
+  options: RedisServerOptions,
+  done: (error: LockstepError | undefined, server?: RedisServerHandle) => void,
 ): void {
   const {
     address,
@@ -86,31 +86,31 @@ export function startRedisDoor(
     sentinelName,
     redlockAddresses = [],
   } = options;
-  let core: RedisDoorCore | undefined;
-  const facing = (face: Face, home?: number) => ({
+  let core: RedisServer | undefined;
+  const inMode = (mode: PortMode, home?: number) => ({
     onSocket(socket: Socket): void {
       if (core === undefined) socket.destroy();
-      else attach(core, socket, { face, ...(home !== undefined && { home }) });
+      else attach(core, socket, { mode, ...(home !== undefined && { home }) });
     },
   });
-  const at = (place: string | undefined, flag: string, face: Face) =>
-    place === undefined ? [] : [{ address: place, flag, ...facing(face) }];
+  const at = (address: string | undefined, flag: string, mode: PortMode) =>
+    address === undefined ? [] : [{ address, flag, ...inMode(mode) }];
   const listeners = [
     ...at(address, '--listen-redis', 'standalone'),
     ...(secure === undefined
       ? []
-      : [{ ...secure, flag: '--listen-redis-tls', ...facing('standalone') }]),
+      : [{ ...secure, flag: '--listen-redis-tls', ...inMode('standalone') }]),
     ...at(sentinelAddress, '--listen-redis-sentinel', 'sentinel'),
     ...at(clusterAddress, '--listen-redis-cluster', 'cluster'),
-    ...redlockAddresses.map((place, i) => ({
-      address: place,
+    ...redlockAddresses.map((address, i) => ({
+      address,
       flag: '--listen-redis-redlock',
-      ...facing('standalone', instanceDatabase(i)),
+      ...inMode('standalone', instanceDatabase(i)),
     })),
   ];
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);
-    core = new RedisDoorCore({
+    core = new RedisServer({
       replica: options.replica,
       clock: options.clock,
       random: options.random,
@@ -124,7 +124,7 @@ export function startRedisDoor(
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
       log: options.log ?? (() => {}),
     });
-    return done(undefined, openDoor(listener, core));
+    return done(undefined, handleOf(listener, core));
   });
 }
 
@@ -133,7 +133,7 @@ function passwordOf(given: string | Secrets): OwnPassword {
   return typeof given === 'string' ? bytesOf(given) : () => given.value.map(bytesOf);
 }
 
-function openDoor(listener: Listener, core: RedisDoorCore): RedisDoor {
+function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
   return {
     address: listener.address,
     counts: () => core.counts(),
@@ -148,8 +148,8 @@ function openDoor(listener: Listener, core: RedisDoorCore): RedisDoor {
   };
 }
 
-function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | 'home'>): void {
-  const session = core.accept(wireOf(socket, port, core.door.clock));
+function attach(core: RedisServer, socket: Socket, port: Pick<Wire, 'mode' | 'home'>): void {
+  const session = core.accept(wireOf(socket, port, core.context.clock));
   if (session === undefined) {
     socket.end('-ERR max number of clients reached\r\n');
     socket.on('error', () => socket.destroy());
@@ -167,11 +167,11 @@ function attach(core: RedisDoorCore, socket: Socket, port: Pick<Wire, 'face' | '
 }
 
 /** Uses one literal: a spread that adds fields would give each object its own V8 shape. */
-function wireOf(socket: Socket, { face, home }: Pick<Wire, 'face' | 'home'>, clock: Clock): Wire {
+function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clock: Clock): Wire {
   const output = new SocketOutput(socket);
   let probe: Timer | undefined;
   return {
-    face,
+    mode,
     home,
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),

@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 
 beforeEach(async () => {
-  door = await openDoor();
-  client = await RawClient.open(door.port);
+  server = await openServer();
+  client = await RawClient.open(server.port);
 });
 
 afterEach(async () => {
   client.close();
-  await door.close();
+  await server.close();
 });
 
 const setUser = (...rules: string[]) => client.call('ACL', 'SETUSER', 'ann', ...rules);
@@ -65,7 +65,7 @@ it('takes eight guards around a command, and no more', async () => {
 
 it('shows commands to nobody who may not see them any more', async () => {
   await setUser('on', 'nopass', '+monitor');
-  const watcher = await RawClient.open(door.port);
+  const watcher = await RawClient.open(server.port);
   await watcher.call('AUTH', 'ann', '');
   expect(await watcher.call('MONITOR')).toBe('+OK\r\n');
   await setUser('-monitor');

@@ -4,15 +4,15 @@ import type { ScanIndex } from '../src/state/scan.ts';
 import { NAMES_MAX, OVER_BUDGET } from '../src/wire/errors.ts';
 import { ReplyWriter } from '../src/wire/reply-writer.ts';
 import { ManualClock, nodeScheduler } from './node-ports.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-async function connect(options: Parameters<typeof openDoor>[0] = {}, level?: number) {
-  const door = await openDoor(options, undefined, level);
-  const clients = [await RawClient.open(door.port), await RawClient.open(door.port)] as const;
+async function connect(options: Parameters<typeof openServer>[0] = {}, level?: number) {
+  const server = await openServer(options, undefined, level);
+  const clients = [await RawClient.open(server.port), await RawClient.open(server.port)] as const;
   onTestFinished(() => {
     for (const client of clients) client.close();
-    return door.close();
+    return server.close();
   });
   return clients;
 }
@@ -116,11 +116,11 @@ it('cuts long words for MONITOR and long names for CLIENT LIST', async () => {
 });
 
 it('has the very index back after a flush that was undone', async () => {
-  const door = await openDoor();
-  onTestFinished(() => door.close());
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  onTestFinished(() => server.close());
+  const client = await RawClient.open(server.port);
   await client.call('SET', 'k', 'v');
-  const index = door.replica.state.index<ScanIndex>(keyspaceOf(0));
+  const index = server.replica.state.index<ScanIndex>(keyspaceOf(0));
   const changed = vi.spyOn(index, 'changed');
   const script = "redis.call('flushdb') redis.call('set', 'new', 1) while true do end";
   expect(await client.call('EVAL', script, '0')).toContain(OVER_BUDGET);

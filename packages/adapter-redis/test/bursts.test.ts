@@ -1,20 +1,20 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { encode, RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 let other: RawClient;
 beforeEach(async () => {
-  door = await openDoor();
-  other = await RawClient.open(door.port);
+  server = await openServer();
+  other = await RawClient.open(server.port);
 });
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 /** A client that reads all the time, but keeps only the count and the last bytes. */
 function reader() {
-  const socket = connect(door.port, '127.0.0.1');
+  const socket = connect(server.port, '127.0.0.1');
   let [bytes, tail] = [0, ''];
   socket.on('data', (chunk) => {
     bytes += chunk.length;
@@ -34,7 +34,7 @@ function reader() {
 }
 
 it('reports the limit on connections that it was given', async () => {
-  const larger = await openDoor({ clientsMax: 50_000 });
+  const larger = await openServer({ clientsMax: 50_000 });
   const client = await RawClient.open(larger.port);
   expect(await client.call('CONFIG', 'GET', 'maxclients')).toContain('50000');
   await larger.close();

@@ -1,17 +1,17 @@
 import { encodeSetOption, TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { expect, it, onTestFinished } from 'vitest';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 async function connect(level = 2, steps = 1_000_000): Promise<RawClient> {
-  const door = await openDoor({}, undefined, level);
-  door.replica.submit(encodeSetOption(TRANSACTION_STEPS_OPTION.name, steps));
-  door.replica.step();
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  server.replica.submit(encodeSetOption(TRANSACTION_STEPS_OPTION.name, steps));
+  server.replica.step();
+  const client = await RawClient.open(server.port);
   onTestFinished(() => {
     client.close();
-    return door.close();
+    return server.close();
   });
   return client;
 }

@@ -9,22 +9,22 @@ import {
 } from '../src/values/dump/payload.ts';
 import { readValue } from '../src/values/dump/values.ts';
 import { CommandError } from '../src/wire/errors.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 const call = (line: string) => client.call(...line.split(' '));
 const token = async (key: string) => Number((await call(`FENCE ${key}`)).slice(1));
 
 beforeEach(async () => {
-  door = await openDoor();
-  client = await RawClient.open(door.port);
+  server = await openServer();
+  client = await RawClient.open(server.port);
 });
 
 afterEach(async () => {
   client.close();
-  await door.close();
+  await server.close();
 });
 
 const FILLER = '\0'.repeat(100_001);
@@ -36,7 +36,7 @@ it.each([
   ['more than 100000 items', withFooter(`\x01${encodeLength(2 ** 40)}${FILLER}`)],
   ['consumer groups', withFooter(`\x0f\0\0\0\0\x01${FILLER}`)],
 ])('keeps a payload out of the log: %s', async (text, payload) => {
-  const submit = vi.spyOn(door.replica, 'submit');
+  const submit = vi.spyOn(server.replica, 'submit');
   expect(await client.call('RESTORE', 'k', '0', payload)).toContain(text);
   expect(submit.mock.calls[0]![0].length).toBeLessThan(100);
 });
@@ -97,7 +97,7 @@ const RUNS = '\xe0\xff\0'.repeat(4000);
 const PACKED = `\xc3${encodeLength(12_002)}${encodeLength(1_056_001)}\0a${RUNS}`;
 
 it('leaves what unpacks to far more than was sent to the budget of its transaction', async () => {
-  const submit = vi.spyOn(door.replica, 'submit');
+  const submit = vi.spyOn(server.replica, 'submit');
   expect(await client.call('RESTORE', 'k', '0', withFooter(`\x0b${PACKED}`))).toContain('Bad data');
   expect(submit.mock.calls[0]![0].length).toBeGreaterThan(PACKED.length);
   expect(await client.call('RESTORE', 'k', '0', withFooter(`\0${PACKED}`))).toBe('+OK\r\n');
@@ -130,8 +130,8 @@ it('counts the elements of small collections for SWAPDB', async () => {
 
 it.each(['SWAPDB 0 1', 'MOVE k 1'])('%s copies no elements beyond the quota', async (line) => {
   await client.call('SADD', 'k', ...numbers(500));
-  door.replica.submit(encodeSetOption(QUOTA_OPTION.name, door.replica.state.liveBytes - 1));
-  door.replica.step();
+  server.replica.submit(encodeSetOption(QUOTA_OPTION.name, server.replica.state.liveBytes - 1));
+  server.replica.step();
   expect(await call(line)).toMatch(/^-OOM/);
   expect(await call('SCARD k')).toBe(':500\r\n');
 });

@@ -2,24 +2,24 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { nodeScheduler } from './node-ports.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 describe('a connection that one side has ended', () => {
-  let door: OpenDoor;
+  let server: OpenServer;
   let socket: Socket;
 
   beforeEach(async () => {
-    door = await openDoor({ scheduler: nodeScheduler });
+    server = await openServer({ scheduler: nodeScheduler });
     // Such a client leaves its own half open.
-    socket = connect({ port: door.port, host: '127.0.0.1', allowHalfOpen: true });
+    socket = connect({ port: server.port, host: '127.0.0.1', allowHalfOpen: true });
     socket.on('error', () => {});
     await once(socket, 'connect');
   });
 
   afterEach(async () => {
     socket.destroy();
-    await door.close();
+    await server.close();
   });
 
   async function received(): Promise<string> {
@@ -45,7 +45,7 @@ describe('a connection that one side has ended', () => {
   });
 
   it('is over for everybody else, whatever its client still does', async () => {
-    const other = await RawClient.open(door.port);
+    const other = await RawClient.open(server.port);
     socket.write('CLIENT SETNAME leaver\r\nQUIT\r\n');
     expect(await received()).toBe('+OK\r\n+OK\r\n');
     expect(await other.call('CLIENT', 'LIST')).not.toContain('name=leaver');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const NOT_ALLOWED = '-ERR This Redis command is not allowed from script';
@@ -36,11 +36,11 @@ it.each([
   [1, 'CONFIG SET lock-barging yes', `${UNKNOWN_DIRECTIVE} - 'lock-barging'`],
   [1, 'CONFIG SET reported-version 8.4.0', `${UNKNOWN_DIRECTIVE} - 'reported-version'`],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
-  const door = await openDoor({}, undefined, level);
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  const client = await RawClient.open(server.port);
   expect(await client.call(...command.split(' '))).toBe(`${reply}\r\n`);
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it.each([
@@ -49,12 +49,12 @@ it.each([
 ])('at feature level %i, SET with and without NX leave %i states', async (level, count) => {
   const hashes = new Set<string>();
   for (const condition of [[], ['NX']]) {
-    const door = await openDoor({}, undefined, level);
-    const client = await RawClient.open(door.port);
+    const server = await openServer({}, undefined, level);
+    const client = await RawClient.open(server.port);
     await client.call('SET', 'lock', 'me', 'PX', '1000', ...condition);
-    hashes.add(door.replica.state.stateHash());
+    hashes.add(server.replica.state.stateHash());
     client.close();
-    await door.close();
+    await server.close();
   }
   expect(hashes.size).toBe(count);
 });

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 /**
@@ -7,18 +7,18 @@ import { RawClient } from './raw-client.ts';
  * stand for the mechanism: without the check each of them fails.
  */
 describe('the fence check', () => {
-  let door: OpenDoor | undefined;
+  let server: OpenServer | undefined;
   let client: RawClient | undefined;
   const call = (...words: string[]) => client!.call(...words);
 
   const open = async () => {
-    door = await openDoor({});
-    client = await RawClient.open(door.port);
+    server = await openServer({});
+    client = await RawClient.open(server.port);
   };
 
   afterEach(async () => {
     client?.close();
-    await door?.close();
+    await server?.close();
   });
 
   it('refuses an old token at GUARD HIGH, once a higher one was seen', async () => {
@@ -35,7 +35,7 @@ describe('the fence check', () => {
     await open();
     const held = async (owner: string) => {
       expect(await call('SET', 'lock', owner)).toBe('+OK\r\n');
-      return `${door!.replica.state.revision}`;
+      return `${server!.replica.state.revision}`;
     };
     const first = await held('ann');
     const second = await held('ben');

@@ -4,15 +4,15 @@ import { resolveCommand } from '../src/commands/command-table.ts';
 import { decodeFunctions, encodeFunctions } from '../src/values/dump/functions.ts';
 import { withFooter } from '../src/values/dump/payload.ts';
 import { CommandError } from '../src/wire/errors.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const library = (name: string, first: string): string =>
   `#!lua name=${name}\n${first}\nredis.register_function('${name}', function() return 1 end)`;
 
 it('counts what reading new libraries takes', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const codes = Array.from({ length: 40 }, (_, i) =>
     library(`lib${i}`, 'for i = 1, 120000 do end'),
   );
@@ -26,18 +26,18 @@ it('counts what reading new libraries takes', async () => {
   for (let i = 0; i < 40; i++) await client.call('FUNCTION', 'LOAD', failing);
   expect(await client.call('EXEC')).toContain(over);
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it('refuses a library that ends in a long error at once', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const code = library('lib', "error(string.rep(' script: ', 40000) .. '\\n')");
   const began = performance.now();
   expect(await client.call('FUNCTION', 'LOAD', code)).toContain('Error registering functions');
   reportFigure('library with a long error, ms', performance.now() - began);
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it('takes no library while there is no space', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -21,9 +21,9 @@ it.each([
   // All shares have one token: it does not tell the new one from that which is given back.
   ['SHARED', [...LEAVE, JOIN], 'cid,bob'],
 ])('a lock %s for bob, who is gone, behind %j', async (mode, meanwhile, holder) => {
-  const door = await openDoor();
-  const { replica } = door;
-  const open = () => RawClient.open(door.port);
+  const server = await openServer();
+  const { replica } = server;
+  const open = () => RawClient.open(server.port);
   const [ann, gone, back] = await Promise.all([open(), open(), open()]);
   await ann.call('LOCK', 'ACQUIRE', 'l', 'ann', 'PX', '9000');
   gone.write(`LOCK ACQUIRE l bob PX 9000 BLOCK 0 ${mode}\r\n`);
@@ -45,13 +45,13 @@ it.each([
   const shown = holder === undefined ? '$-1' : `$${holder.length}\r\n${holder}`;
   expect(await back.call('GET', 'l')).toBe(`${shown}\r\n`);
   for (const client of [ann, back]) client.close();
-  await door.close();
+  await server.close();
 });
 
 it('a share that comes again by the queue is not given back for the one before', async () => {
-  const door = await openDoor();
-  const { replica } = door;
-  const clients = await Promise.all([0, 1, 2, 3, 4].map(() => RawClient.open(door.port)));
+  const server = await openServer();
+  const { replica } = server;
+  const clients = await Promise.all([0, 1, 2, 3, 4].map(() => RawClient.open(server.port)));
   type Five = [RawClient, RawClient, RawClient, RawClient, RawClient];
   const [ann, gone, cid, dan, back] = clients as Five;
   await ann.call('LOCK', 'ACQUIRE', 'l', 'ann', 'PX', '9000');
@@ -76,5 +76,5 @@ it('a share that comes again by the queue is not given back for the one before',
   await back.next();
   expect(await back.call('GET', 'l')).toBe('$7\r\ncid,bob\r\n');
   for (const client of clients) client.close();
-  await door.close();
+  await server.close();
 });

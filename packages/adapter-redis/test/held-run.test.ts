@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 /** All that comes behind the last QUEUED, without the lengths of strings. */
 async function heard(commands: string, level?: number): Promise<string> {
-  const door = await openDoor({}, undefined, level);
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  const client = await RawClient.open(server.port);
   client.write(`HELLO 3, ${commands}, QUIT, `.replaceAll(', ', '\r\n'));
   await client.whenClosed();
-  await door.close();
+  await server.close();
   const text = client.unread.replace(/.*QUEUED\r\n|\$\d+\r\n|\r\n\+OK\r\n$/gs, '');
   return text.replace(/(-[A-Z]+).*/g, '$1').replaceAll('\r\n', ' ');
 }

@@ -8,8 +8,8 @@ const containers = [...commandTable.values()].filter(
 describe('HELP', () => {
   it.each(containers.map(({ name }) => name))('of %s names each subcommand', (name) => {
     const spec = resolveCommand([name, 'HELP'], 2);
-    if (!('door' in spec)) throw new Error('no command');
-    const reply = JSON.stringify(spec.door?.(undefined as never, [name, 'HELP']));
+    if (!('local' in spec)) throw new Error('no command');
+    const reply = JSON.stringify(spec.local?.(undefined as never, [name, 'HELP']));
     for (const subcommand of commandTable.get(name)?.subcommands?.keys() ?? []) {
       expect(reply).toContain(`"${subcommand.toUpperCase()}"`);
     }

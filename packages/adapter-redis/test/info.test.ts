@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('counts the keys that expire', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const after = async (...commands: string[]) => {
     for (const command of commands) await client.call(...command.split(' '));
     return /db0:(.*)/.exec(await client.call('INFO', 'keyspace'))?.[1];
@@ -14,17 +14,17 @@ it('counts the keys that expire', async () => {
   expect(await after('PERSIST a', 'DEL b')).toBe('keys=1,expires=0,avg_ttl=0');
   expect(await after('EXPIRE a 9', 'FLUSHDB', 'SET a 1')).toBe('keys=1,expires=0,avg_ttl=0');
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it('reports the version of Redis that it is told to', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   expect(await client.call('CONFIG', 'SET', 'reported-version', '8\r\n')).toContain('8.4.0');
   expect(await client.call('INFO', 'server')).toContain('redis_version:7.2.4\r\n');
   await client.call('CONFIG', 'SET', 'reported-version', '8.4.0');
   expect(await client.call('INFO', 'server')).toContain('redis_version:8.4.0\r\n');
   expect(await client.call('HELLO')).toContain('version\r\n$5\r\n8.4.0\r\n');
   client.close();
-  await door.close();
+  await server.close();
 });

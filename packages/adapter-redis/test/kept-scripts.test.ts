@@ -4,38 +4,38 @@ import { createStateMachine, encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
 import { sha1 } from '../src/wire/sha1.ts';
-import { BOOTSTRAP, type OpenDoor, openDoor } from './open-door.ts';
+import { BOOTSTRAP, type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const NAMES = [...'abcdef'];
 /** Given an argument it never ends, and is undone. */
 const bodyOf = (name: string) => `while ARGV[1] do end return '${name}'`;
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 
 async function open(level: number): Promise<void> {
-  door = await openDoor({}, undefined, level);
-  door.replica.submit(encodeSetOption('redis-evaluated-scripts-max', 3));
-  client = await RawClient.open(door.port);
+  server = await openServer({}, undefined, level);
+  server.replica.submit(encodeSetOption('redis-evaluated-scripts-max', 3));
+  client = await RawClient.open(server.port);
 }
 
 async function close(): Promise<void> {
   client.close();
-  await door.close();
+  await server.close();
 }
 
 /** Also raises the feature level. */
 async function reload(): Promise<void> {
-  const { image, replica } = door;
+  const { image, replica } = server;
   const options = { extensions: [redisExtension], image: new LocalImage(), bootstrap: BOOTSTRAP };
   const machine = createStateMachine(options);
   for (const { key, value } of image.records()) machine.load(fromByteString(key), value);
   machine.loaded();
   expect(machine.stateHash()).toBe(replica.state.stateHash());
   await close();
-  door = await openDoor({}, machine);
-  client = await RawClient.open(door.port);
+  server = await openServer({}, machine);
+  client = await RawClient.open(server.port);
 }
 
 function take(step: string): unknown {
@@ -77,7 +77,7 @@ it('writes no body again when EVAL uses it, and nothing for the one used last', 
   const bodies = NAMES.slice(0, 2).map((name) => bodyOf(name).padEnd(5000));
   for (const body of bodies) await client.call('EVAL', body, '0');
   const written: string[] = [];
-  door.replica.subscribe({
+  server.replica.subscribe({
     skipped() {},
     transaction({ events }) {
       for (const event of events) if (event.kind === 'change') written.push(event.keyspace.name);

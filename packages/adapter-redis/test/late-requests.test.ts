@@ -1,20 +1,20 @@
 import { encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { ManualClock } from './node-ports.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 const clients: RawClient[] = [];
 
 async function connect(): Promise<RawClient> {
-  clients.push(await RawClient.open(door.port));
+  clients.push(await RawClient.open(server.port));
   return clients.at(-1)!;
 }
 
 afterEach(() => {
   for (const client of clients.splice(0)) client.close();
-  return door.close();
+  return server.close();
 });
 
 const say = (client: RawClient, line: string) => client.call(...line.split(' '));
@@ -22,8 +22,8 @@ const blocked = (client: RawClient, count: number) =>
   expect.poll(() => say(client, 'INFO clients')).toContain(`blocked_clients:${count}\r`);
 
 function pass(ms: number): void {
-  door.clock.advance(ms);
-  door.replica.tick();
+  server.clock.advance(ms);
+  server.replica.tick();
 }
 
 /** Time can also jump, as it does for a process that was stopped. */
@@ -42,7 +42,7 @@ it.each([
   'MULTI\r\nLOCK FORCE l\r\nEXEC',
 ])('after a stall %j runs only for a client that is still connected', async (request) => {
   const clock = new StoppableClock();
-  door = await openDoor({ clock });
+  server = await openServer({ clock });
   const [live, late] = [await connect(), await connect()];
   await say(live, 'LOCK ACQUIRE l A PX 9000');
   clock.stoppedMs = 1000;
@@ -63,7 +63,7 @@ it.each([
 it.each(['PX 20', 'PX 20 SESSION'])(
   'an EXTEND holds although only a late request had kept the %s lock alive',
   async (lifetime) => {
-    door = await openDoor();
+    server = await openServer();
     const [live, late] = [await connect(), await connect()];
     const token = (await say(live, `LOCK ACQUIRE l A ${lifetime}`)).slice(1, -2);
     await say(late, 'LOCK ACQUIRE l A PX 500 SESSION');
@@ -78,7 +78,7 @@ it.each(['PX 20', 'PX 20 SESSION'])(
 );
 
 it('a lock ends with the last lifetime that has not run out', async () => {
-  door = await openDoor();
+  server = await openServer();
   const [live, late] = [await connect(), await connect()];
   await say(live, 'LOCK ACQUIRE l A PX 20 SESSION');
   await say(late, 'LOCK ACQUIRE l A SESSION');
@@ -88,7 +88,7 @@ it('a lock ends with the last lifetime that has not run out', async () => {
 });
 
 it('a place in a queue takes a bounded number of requests', async () => {
-  door = await openDoor();
+  server = await openServer();
   const holder = await connect();
   await say(holder, 'LOCK ACQUIRE l A PX 9000');
   const waiters = await Promise.all(Array.from({ length: 16 }, connect));
@@ -101,7 +101,7 @@ it('a place in a queue takes a bounded number of requests', async () => {
 });
 
 it('waiters for room in a full shared lock are served as its shares lapse', async () => {
-  door = await openDoor();
+  server = await openServer();
   const [holder, first, second] = [await connect(), await connect(), await connect()];
   // Three such names fill the lock.
   const share = (name: string, ms: number) =>
@@ -123,9 +123,9 @@ it('waiters for room in a full shared lock are served as its shares lapse', asyn
 });
 
 it("redis-future-tokens refuses tokens above the cluster's revision", async () => {
-  door = await openDoor();
+  server = await openServer();
   const client = await connect();
-  door.replica.submit(encodeSetOption('redis-future-tokens', 'refuse'));
+  server.replica.submit(encodeSetOption('redis-future-tokens', 'refuse'));
   const token = Number((await say(client, 'LOCK ACQUIRE l A PX 9000')).slice(1));
   const refusal = /FENCED Token \d+ for '.' is above the cluster's revision/;
   expect(await say(client, `GUARD HIGH r ${token + 1} SET k v`)).toMatch(refusal);

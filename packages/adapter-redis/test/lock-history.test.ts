@@ -1,17 +1,17 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 describe('LOCK HISTORY when its room is used up', () => {
-  let door: OpenDoor;
+  let server: OpenServer;
   let client: RawClient;
   beforeEach(async () => {
-    door = await openDoor({});
-    client = await RawClient.open(door.port);
+    server = await openServer({});
+    client = await RawClient.open(server.port);
   });
   afterEach(async () => {
     client.close();
-    await door.close();
+    await server.close();
   });
 
   const history = async (name: string): Promise<string> =>
@@ -41,15 +41,15 @@ describe('LOCK HISTORY when its room is used up', () => {
 });
 
 describe('how LOCK HISTORY says that a lock was lost', () => {
-  let door: OpenDoor;
+  let server: OpenServer;
   let client: RawClient;
   beforeAll(async () => {
-    door = await openDoor({});
-    client = await RawClient.open(door.port);
+    server = await openServer({});
+    client = await RawClient.open(server.port);
   });
   afterAll(async () => {
     client.close();
-    await door.close();
+    await server.close();
   });
 
   const script = (name: string) => `redis.call('${name}',KEYS[1])`;

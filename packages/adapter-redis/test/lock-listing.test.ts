@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import { redisAdapter } from '../src/index.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('lists locks one record per step, each once although they change hands meanwhile', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const names = Array.from({ length: 100 }, (_, i) => `lock-${i}`).sort();
   const takeAll = async (owner: string) => {
     await client.call('DEL', ...names);
     await Promise.all(names.map((name) => client.call('SET', name, owner, 'PX', '9000')));
   };
   await takeAll('first');
-  const work = redisAdapter.listLocks(door.replica.state, 0);
+  const work = redisAdapter.listLocks(server.replica.state, 0);
   let step = work.next();
   for (let steps = 0; step.done !== true; step = work.next()) {
     if (++steps % 10 === 0 && steps <= 50) await takeAll('second');
@@ -20,5 +20,5 @@ it('lists locks one record per step, each once although they change hands meanwh
   expect(step.value.map(({ name }) => name)).toEqual(names);
   expect(new Set(step.value.map(({ holder }) => holder))).toEqual(new Set(['first', 'second']));
   client.close();
-  await door.close();
+  await server.close();
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { recogniseLockScript } from '../src/scripting/lock-script.ts';
 import { sha1 } from '../src/wire/sha1.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const read = fc.constantFrom(`redis.call('get',KEYS[1])`, 'redis.pcall( "GET", KEYS[1] )');
@@ -55,8 +55,8 @@ const sending = fc.constantFrom('EVAL', 'EVAL', 'EVAL_RO', 'MULTI');
 
 /** All that the sender, a subscriber and a monitor see of a script, and of the lock behind it. */
 async function seen(script: string, before: readonly string[], how: string, args: string) {
-  const door = await openDoor();
-  const clients = await Promise.all([0, 1, 2].map(() => RawClient.open(door.port)));
+  const server = await openServer();
+  const clients = await Promise.all([0, 1, 2].map(() => RawClient.open(server.port)));
   const [sender, subscriber, monitor] = clients as [RawClient, RawClient, RawClient];
   await sender.call('HELLO', '3');
   await sender.call('CONFIG', 'SET', 'notify-keyspace-events', 'KAmn');
@@ -75,7 +75,7 @@ async function seen(script: string, before: readonly string[], how: string, args
     while (!lines.at(-1)!.includes('over'));
     client.close();
   }
-  await door.close();
+  await server.close();
   return lines
     .filter((line) => !/"EVAL/.test(line))
     .map((line) =>

@@ -1,33 +1,33 @@
 import { encodeSetMemoryLimit, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const LIMIT = 1_000_000;
 const OOM = /^-(\w+ .*)?OOM command not allowed/;
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 const call = (line: string): Promise<string> => client.call(...line.split(' '));
-const memory = (): number => door.replica.state.memoryBytes!;
+const memory = (): number => server.replica.state.memoryBytes!;
 
 function setLimit(bytes: number): void {
-  door.replica.submit(encodeSetMemoryLimit(bytes));
-  door.replica.step();
+  server.replica.submit(encodeSetMemoryLimit(bytes));
+  server.replica.step();
 }
 
 /** Brings the store just over its limit. */
 const fill = (): Promise<string> => client.call('SET', 'ballast', 'x'.repeat(LIMIT - memory()));
 
 beforeEach(async () => {
-  door = await openDoor();
-  client = await RawClient.open(door.port);
+  server = await openServer();
+  client = await RawClient.open(server.port);
   setLimit(LIMIT);
 });
 
 afterEach(async () => {
   client.close();
-  await door.close();
+  await server.close();
 });
 
 describe('a store at its memory limit', () => {
@@ -47,9 +47,9 @@ describe('a store at its memory limit', () => {
     await call('HSET hash field 1');
     await client.call('SADD', 'large', ...Array.from({ length: 300 }, (_, i) => `m${i}`));
     await fill();
-    const before = [memory(), door.replica.state.revision];
+    const before = [memory(), server.replica.state.revision];
     expect(await call(line)).toMatch(OOM);
-    expect([memory(), door.replica.state.revision]).toEqual(before);
+    expect([memory(), server.replica.state.revision]).toEqual(before);
     await call('DEL ballast');
     expect(await call(line)).not.toMatch(OOM);
   });
@@ -89,7 +89,7 @@ describe('a store at its memory limit', () => {
   it('stops short commands that write much within one entry', async () => {
     const writes = Array.from({ length: 100 }, (_, i) => `SETRANGE k${i} 100000 x\r\n`);
     client.write(writes.join(''));
-    await expect.poll(() => door.replica.state.outOfSpace).toBe(true);
+    await expect.poll(() => server.replica.state.outOfSpace).toBe(true);
     expect(memory()).toBeLessThan(1.2 * LIMIT);
   });
 
@@ -98,15 +98,15 @@ describe('a store at its memory limit', () => {
     await client.call('SADD', 'large', ...Array.from({ length: 2500 }, (_, i) => `m${i}`));
     await call('DEL large');
     for (let i = 0; i < 5; i++) {
-      door.clock.advance(10);
-      door.replica.tick();
+      server.clock.advance(10);
+      server.replica.tick();
     }
     expect(memory()).toBeLessThan(empty + 1000);
   });
 });
 
 it('refuses at feature level 2 exactly what release 0.2.0 refuses', async () => {
-  const older = await openDoor({}, undefined, 2);
+  const older = await openServer({}, undefined, 2);
   const own = await RawClient.open(older.port);
   await own.call('SET', 'k', 'v');
   older.replica.submit(encodeSetOption(QUOTA_OPTION.name, 1));

@@ -2,18 +2,18 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('holds reads too in a pause of everything', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   client.write('CLIENT PAUSE 5000\r\nINFO server\r\n');
   expect(await client.next()).toBe('+OK\r\n');
-  door.clock.advance(5000);
+  server.clock.advance(5000);
   expect(await client.next()).toContain('uptime_in_seconds:5\r\n');
   client.close();
-  await door.close();
+  await server.close();
 });
 
 function nextAccepted(): Promise<Socket> {
@@ -26,22 +26,22 @@ function nextAccepted(): Promise<Socket> {
 }
 
 it('sees the end of a blocked client that it has stopped reading', async () => {
-  const door = await openDoor();
-  const other = await RawClient.open(door.port);
+  const server = await openServer();
+  const other = await RawClient.open(server.port);
   await other.call('PING');
   const accepted = nextAccepted();
-  const client = connect(door.port, '127.0.0.1').on('error', () => {});
+  const client = connect(server.port, '127.0.0.1').on('error', () => {});
   const served = await accepted;
   client.write(`BLPOP list 0\r\n${'PING\r\n'.repeat(400_000)}`);
   await once(served, 'pause');
   while (served.readableLength < served.readableHighWaterMark) await other.call('PING');
-  door.clock.advance(1000);
+  server.clock.advance(1000);
   expect(await other.call('INFO', 'clients')).toContain('blocked_clients:1');
   client.resetAndDestroy();
   while ((await other.call('INFO', 'clients')).includes('blocked_clients:1')) {
-    door.clock.advance(1000);
+    server.clock.advance(1000);
   }
   expect(served.destroyed).toBe(true);
   other.close();
-  await door.close();
+  await server.close();
 });

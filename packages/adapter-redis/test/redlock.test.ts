@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { freePorts } from '../../../test/support/ports.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('keeps an instance for Redlock apart from all others, whatever they are sent', async () => {
   const ports = await freePorts(2);
-  const door = await openDoor({ redlockAddresses: ports.map((port) => `127.0.0.1:${port}`) });
+  const server = await openServer({ redlockAddresses: ports.map((port) => `127.0.0.1:${port}`) });
   const [common, one, other] = (await Promise.all(
-    [door.port, ...ports].map((port) => RawClient.open(port)),
+    [server.port, ...ports].map((port) => RawClient.open(port)),
   )) as [RawClient, RawClient, RawClient];
   for (const client of [common, one, other]) await client.call('SET', 'lock', 'me', 'NX');
   const kept = async () => Promise.all([common, one, other].map((it) => it.call('DBSIZE')));
@@ -35,5 +35,5 @@ it('keeps an instance for Redlock apart from all others, whatever they are sent'
   expect(await one.call('EVAL', script, '0')).toBe('+OK\r\n');
   expect(await kept()).toEqual([':1\r\n', ':0\r\n', ':1\r\n']);
   for (const client of [common, one, other]) client.close();
-  await door.close();
+  await server.close();
 });

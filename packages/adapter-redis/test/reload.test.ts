@@ -3,13 +3,13 @@ import { LocalImage } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
-import { BOOTSTRAP, openDoor } from './open-door.ts';
+import { BOOTSTRAP, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 describe('a member reloaded from its image', () => {
   it('gives the same replies', async () => {
-    const door = await openDoor();
-    const client = await RawClient.open(door.port);
+    const server = await openServer();
+    const client = await RawClient.open(server.port);
     for (let i = 0; i < 300; i++) await client.call('SET', `key-${i}`, `${i}`, 'PX', '100000');
     for (let i = 0; i < 300; i += 3) await client.call('DEL', `key-${i}`);
     const members = Array.from({ length: 300 }, (_, i) => `member-${i}`);
@@ -78,25 +78,25 @@ describe('a member reloaded from its image', () => {
       image: new LocalImage(),
       bootstrap: BOOTSTRAP,
     });
-    for (const { key, value } of door.image.records()) reloaded.load(fromByteString(key), value);
+    for (const { key, value } of server.image.records()) reloaded.load(fromByteString(key), value);
     reloaded.loaded();
-    expect(reloaded.stateHash()).toBe(door.replica.state.stateHash());
-    expect(reloaded.liveBytes).toBe(door.replica.state.liveBytes);
-    expect(reloaded.memoryBytes).toBe(door.replica.state.memoryBytes);
-    const second = await openDoor({}, reloaded);
+    expect(reloaded.stateHash()).toBe(server.replica.state.stateHash());
+    expect(reloaded.liveBytes).toBe(server.replica.state.liveBytes);
+    expect(reloaded.memoryBytes).toBe(server.replica.state.memoryBytes);
+    const second = await openServer({}, reloaded);
     const again = await RawClient.open(second.port);
     const after: string[] = [];
     for (const words of questions) after.push(await again.call(...words));
     expect(after).toEqual(before);
     client.close();
     again.close();
-    await Promise.all([door.close(), second.close()]);
+    await Promise.all([server.close(), second.close()]);
   });
 
   it('counts whoever shares a lock against the quota', async () => {
-    const door = await openDoor();
-    const client = await RawClient.open(door.port);
-    const { state } = door.replica;
+    const server = await openServer();
+    const client = await RawClient.open(server.port);
+    const { state } = server.replica;
     const before = state.liveBytes;
     for (const letter of 'abc') {
       await client.call('LOCK', 'ACQUIRE', 'l', letter.repeat(5000), 'PX', '50000', 'SHARED');
@@ -106,6 +106,6 @@ describe('a member reloaded from its image', () => {
     await client.call('DEL', 'l');
     expect(state.liveBytes).toBe(before);
     client.close();
-    await door.close();
+    await server.close();
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RevisionClock } from '../src/local/revision-clock.ts';
+import { RevisionClock } from '../src/local/locks/revision-clock.ts';
 
 it('knows the age of any revision to 0.5 %, however many came after it', () => {
   const clock = new RevisionClock(10);

@@ -2,7 +2,7 @@ import type { LiveRecord } from '@lockstep/state-machine';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScanIndex, scanHash } from '../src/state/scan.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const RECORD = { deadline: 0 } as LiveRecord;
@@ -87,13 +87,13 @@ describe('the scan index', () => {
 });
 
 it('KEYS names SCAN where it would hold up others', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   for (let i = 0; i < 6; i++) {
     const pairs = Array.from({ length: 10_000 }, (_, n) => [`${i}:${n}`, 'x']).flat();
     expect(await client.call('MSET', ...pairs)).toBe('+OK\r\n');
   }
   expect(await client.call('KEYS', '3:77')).toContain('reads 60000 keys: use SCAN');
   client.close();
-  await door.close();
+  await server.close();
 });

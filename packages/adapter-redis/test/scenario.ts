@@ -1,5 +1,5 @@
 import { splitInline } from '../src/wire/inline.ts';
-import type { OpenDoor } from './open-door.ts';
+import type { OpenServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 /**
@@ -10,8 +10,8 @@ import { RawClient } from './raw-client.ts';
  * `a!` closes the connection. `<name>` in a reply takes whatever stands there the first time and
  * must be the same afterwards, also in commands. Lines with `#` are for the reader.
  */
-export async function runScenario(text: string, door: OpenDoor): Promise<string> {
-  const run = new ScenarioRun(door);
+export async function runScenario(text: string, server: OpenServer): Promise<string> {
+  const run = new ScenarioRun(server);
   const output: string[] = [];
   for (const step of splitSteps(text)) output.push(await run.step(step));
   run.close();
@@ -40,18 +40,18 @@ const isStep = (line: string) =>
 const isClock = (line: string) => /^\+\d+ms$/.test(line);
 
 class ScenarioRun {
-  readonly #door: OpenDoor;
+  readonly #server: OpenServer;
   readonly #clients = new Map<string, RawClient>();
   readonly #bound = new Map<string, string>();
 
-  constructor(door: OpenDoor) {
-    this.#door = door;
+  constructor(server: OpenServer) {
+    this.#server = server;
   }
 
   async step({ line, expected }: Step): Promise<string> {
     if (isClock(line)) {
-      this.#door.clock.advance(Number(line.slice(1, -2)));
-      this.#door.replica.tick();
+      this.#server.clock.advance(Number(line.slice(1, -2)));
+      this.#server.replica.tick();
       return line;
     }
     const blocked = /^blocked (\d+)$/.exec(line);
@@ -105,7 +105,7 @@ class ScenarioRun {
   async #client(name: string): Promise<RawClient> {
     const present = this.#clients.get(name);
     if (present !== undefined) return present;
-    const opened = await RawClient.open(this.#door.port);
+    const opened = await RawClient.open(this.#server.port);
     this.#clients.set(name, opened);
     return opened;
   }

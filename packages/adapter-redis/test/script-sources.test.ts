@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Sources } from '../src/scripting/script-sources.ts';
 import type { Execution } from '../src/state/command.ts';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const TOO_LARGE = /too large to be compiled.*split it.*transaction-steps/;
@@ -57,11 +57,11 @@ describe('what is kept compiled', () => {
 });
 
 async function connect(level = 2): Promise<RawClient> {
-  const door = await openDoor({}, undefined, level);
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  const client = await RawClient.open(server.port);
   onTestFinished(() => {
     client.close();
-    return door.close();
+    return server.close();
   });
   return client;
 }

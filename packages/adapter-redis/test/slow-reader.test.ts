@@ -1,24 +1,24 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 /** More than the sockets between the two take. */
 const LARGE_REPLIES = 24;
 
-let door: OpenDoor;
+let server: OpenServer;
 let slow: RawClient;
 let other: RawClient;
 
 beforeEach(async () => {
-  door = await openDoor();
-  [slow, other] = await Promise.all([RawClient.open(door.port), RawClient.open(door.port)]);
+  server = await openServer();
+  [slow, other] = await Promise.all([RawClient.open(server.port), RawClient.open(server.port)]);
   await other.call('SET', 'large', 'x'.repeat(1_000_000));
   await slow.call('HELLO', '3');
 });
 
 afterEach(async () => {
   for (const client of [slow, other]) client.close();
-  await door.close();
+  await server.close();
 });
 
 /** The commands have run, and their replies wait behind large ones that are not read. */
@@ -54,7 +54,7 @@ it('closes it when many messages wait behind its replies and it reads nothing', 
   await holdBack('GET k');
   for (let i = 0; i < 10; i++) await other.call('PUBLISH', 'c', 'x'.repeat(1_000_000));
   for (let second = 0; second < 130; second += 5) {
-    door.clock.advance(5000);
+    server.clock.advance(5000);
     await other.call('PING');
   }
   expect(await other.call('PUBLISH', 'c', '')).toBe(':0\r\n');

@@ -1,20 +1,20 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const ENTRIES = 2000;
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 
 beforeAll(async () => {
-  door = await openDoor();
-  client = await RawClient.open(door.port);
+  server = await openServer();
+  client = await RawClient.open(server.port);
 });
 
 afterAll(async () => {
   client.close();
-  await door.close();
+  await server.close();
 });
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
@@ -61,7 +61,7 @@ it('trims a hundred at a time where that is enough', async () => {
 });
 
 it('reads a stream that is named twice behind the first ID', async () => {
-  const reader = await RawClient.open(door.port);
+  const reader = await RawClient.open(server.port);
   reader.send('XREAD', 'BLOCK', '0', 'STREAMS', 'twice', 'twice', '1', '99');
   while (!(await client.call('INFO', 'clients')).includes('blocked_clients:1\r'));
   await client.call('XADD', 'twice', '7', 'n', '7');
@@ -70,7 +70,7 @@ it('reads a stream that is named twice behind the first ID', async () => {
 });
 
 it('wakes every reader of a stream, and none of them waits twice', async () => {
-  const readers = await Promise.all(Array.from({ length: 50 }, () => RawClient.open(door.port)));
+  const readers = await Promise.all(Array.from({ length: 50 }, () => RawClient.open(server.port)));
   for (const reader of readers) reader.send('XREAD', 'BLOCK', '0', 'STREAMS', 'news', '$');
   while (!(await client.call('INFO', 'clients')).includes('blocked_clients:50\r'));
   await client.call('XADD', 'news', '7', 'n', '7');

@@ -1,28 +1,28 @@
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { subscriberGraceMs, subscriptionsOf } from '../src/state/subscription-table.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 const clients: RawClient[] = [];
 
 async function connect(): Promise<RawClient> {
-  clients.push(await RawClient.open(door.port));
+  clients.push(await RawClient.open(server.port));
   return clients.at(-1)!;
 }
 
 afterEach(() => {
   for (const client of clients.splice(0)) client.close();
-  return door.close();
+  return server.close();
 });
 
 const announced = (name: string) =>
-  subscriptionsOf(door.replica.state).get(1)?.counts.channel.get(name);
+  subscriptionsOf(server.replica.state).get(1)?.counts.channel.get(name);
 
 it('below feature level 3 counts go by gossip, and are announced when the level rises', async () => {
-  door = await openDoor({}, undefined, 2, 3);
-  const { clock, replica } = door;
+  server = await openServer({}, undefined, 2, 3);
+  const { clock, replica } = server;
   const [client, other] = [await connect(), await connect()];
   await client.call('SUBSCRIBE', 'ch');
   clock.advance(100);
@@ -39,27 +39,27 @@ it('below feature level 3 counts go by gossip, and are announced when the level 
 });
 
 it('a pipeline of subscriptions shares commits, takes no revision, and is confirmed in order', async () => {
-  door = await openDoor();
+  server = await openServer();
   const client = await connect();
-  const { appliedIndex, revision } = door.replica.state;
+  const { appliedIndex, revision } = server.replica.state;
   const names = Array.from({ length: 1500 }, (_, i) => `c${i}`);
   client.write(names.map((name) => `SUBSCRIBE ${name}\r\n`).join(''));
   for (const name of names) {
     expect(await client.next()).toContain(`\n${name}\r`);
     expect(announced(name)).toBe(1);
   }
-  expect(door.replica.state.appliedIndex - appliedIndex).toBeLessThan(20);
-  expect(door.replica.state.revision).toBe(revision);
+  expect(server.replica.state.appliedIndex - appliedIndex).toBeLessThan(20);
+  expect(server.replica.state.revision).toBe(revision);
 });
 
 it('a member out of contact closes its subscribers before the others forget them', async () => {
   const bootstrap = { electionTimeoutMs: 1000 };
-  door = await openDoor({}, undefined, 3, 3, bootstrap);
+  server = await openServer({}, undefined, 3, 3, bootstrap);
   const client = await connect();
   await client.call('SUBSCRIBE', 'ch');
-  door.replica.setContact(false);
-  door.clock.advance(subscriberGraceMs(door.replica.state) - 200);
+  server.replica.setContact(false);
+  server.clock.advance(subscriberGraceMs(server.replica.state) - 200);
   expect(await client.call('PING')).toContain('pong');
-  door.clock.advance(400);
+  server.clock.advance(400);
   await client.whenClosed();
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 const READ_B = "return(redis.call('get','b')) 1 a";
@@ -30,13 +30,13 @@ it.each([
   [2, 'OPTOUT', 'MULTI, GET c, CLIENT CACHING NO, EXEC, GET b', ['b']],
   [2, 'BCAST PREFIX c', 'MULTI, SET d 1, CLIENT TRACKING ON BCAST PREFIX d, SET c 1, EXEC', ['c']],
 ])('at level %i tracking %s of %s invalidates %j', async (level, mode, commands, keys) => {
-  const door = await openDoor({}, undefined, level);
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  const client = await RawClient.open(server.port);
   const lines = `HELLO 3, CLIENT TRACKING ON ${mode}, ${commands}, MSET a 1 b 1, QUIT, `;
   client.write(lines.replaceAll(', ', '\r\n').replace(/return\S+/, '"$&"'));
   await client.whenClosed();
   expect(client.unread).not.toMatch(/^-/m);
   const told = client.unread.matchAll(/invalidate\r\n(?:\*1\r\n\$1\r\n)?(.)/g);
   expect(Array.from(told, ([, key]) => key)).toEqual(keys);
-  await door.close();
+  await server.close();
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { DoorSession } from '../src/local/door-session.ts';
+import type { DoorSession } from '../src/local/client-session.ts';
 import { type TrackingMode, TrackingTable } from '../src/local/tracking.ts';
 import type { PushReply } from '../src/wire/reply.ts';
-import { openDoor } from './open-door.ts';
+import { openServer } from './open-server.ts';
 import { encode, RawClient } from './raw-client.ts';
 
 const MODE: TrackingMode = { remembers: 'always', prefixes: undefined, noLoop: false, redirect: 0 };
@@ -73,8 +73,8 @@ describe('the tracking table', () => {
 
 describe('CLIENT TRACKING', () => {
   it('takes many prefixes, names two that overlap and refuses too many', async () => {
-    const door = await openDoor();
-    const client = await RawClient.open(door.port);
+    const server = await openServer();
+    const client = await RawClient.open(server.port);
     const track = (prefixes: readonly string[]) =>
       client.call(
         ...['CLIENT', 'TRACKING', 'ON', 'BCAST'],
@@ -91,12 +91,12 @@ describe('CLIENT TRACKING', () => {
     expect(await track(many.map((prefix) => `y${prefix}`))).toBe('+OK\r\n');
     expect(await track(many.map((prefix) => `x${prefix}`))).toContain('ERR too many prefixes');
     client.close();
-    await door.close();
+    await server.close();
   });
 
   it('tells of an own change between the replies around it', async () => {
-    const door = await openDoor();
-    const client = await RawClient.open(door.port);
+    const server = await openServer();
+    const client = await RawClient.open(server.port);
     await client.call('HELLO', '3');
     await client.call('CLIENT', 'TRACKING', 'ON');
     const commands = [
@@ -109,13 +109,13 @@ describe('CLIENT TRACKING', () => {
     expect(await client.next()).toBe('>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n');
     expect(await client.next()).toBe('$1\r\nv\r\n');
     client.close();
-    await door.close();
+    await server.close();
   });
 
   it('tells of changes under each prefix by itself', async () => {
-    const door = await openDoor();
-    const client = await RawClient.open(door.port);
-    const writer = await RawClient.open(door.port);
+    const server = await openServer();
+    const client = await RawClient.open(server.port);
+    const writer = await RawClient.open(server.port);
     await client.call('HELLO', '3');
     const prefixes = ['b', 'a', 'd'].flatMap((prefix) => ['PREFIX', prefix]);
     await client.call('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes);
@@ -127,6 +127,6 @@ describe('CLIENT TRACKING', () => {
     expect(said).toEqual([push('a1', 'a2'), push('b'), push('d')]);
     client.close();
     writer.close();
-    await door.close();
+    await server.close();
   });
 });

@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-let door: OpenDoor;
+let server: OpenServer;
 let client: RawClient;
 
 beforeEach(async () => {
-  door = await openDoor();
-  client = await RawClient.open(door.port);
+  server = await openServer();
+  client = await RawClient.open(server.port);
 });
 
-afterEach(() => door.close());
+afterEach(() => server.close());
 
 const showTokens = () => client.call('CONFIG', 'SET', 'fence-key-suffix', ':fence');
 
@@ -21,7 +21,7 @@ it('takes a key that shows a token for no lock', async () => {
 });
 
 it('serves nobody from a list that such a key hides', async () => {
-  const waiting = await RawClient.open(door.port);
+  const waiting = await RawClient.open(server.port);
   waiting.send('BLPOP', 'l:fence', 'other', '0');
   await expect.poll(() => client.call('INFO', 'clients')).toContain('blocked_clients:1');
   await client.call('SELECT', '1');

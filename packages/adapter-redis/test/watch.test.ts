@@ -3,12 +3,12 @@ import { expect, it, vi } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
 import { encodeWords, redisExtension } from '../src/procedures/procedures.ts';
 import { keyspaceOf } from '../src/state/keyspaces.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('watches no more than fits into the entry of EXEC, which then does nothing', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const key = 'k'.repeat(1_000_000);
   for (let i = 0; i < 4; i++) expect(await client.call('WATCH', `${key}${i}`)).toBe('+OK\r\n');
   expect(await client.call('WATCH', `${key}4`)).toMatch(/^-ERR .* exceeds the limit/);
@@ -17,21 +17,21 @@ it('watches no more than fits into the entry of EXEC, which then does nothing', 
   expect(await client.call('EXEC')).toBe('*-1\r\n');
   expect(await client.call('EXISTS', 'unsafe')).toBe(':0\r\n');
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it('holds nothing under the token of a closed lock, which is nobody’s', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   await client.call('LOCK', 'ACQUIRE', 'l', 'ann', 'PX', '1000');
   await client.call('LOCK', 'FORCE', 'l', 'DELAY', '5000');
-  const { token } = door.replica.state.lockNote(keyspaceOf(0), 'l')!;
+  const { token } = server.replica.state.lockNote(keyspaceOf(0), 'l')!;
   expect(await client.call('LOCK', 'WATCH', 'l', `${token}`)).toBe('+OK\r\n');
   await client.call('MULTI');
   await client.call('SET', 'unsafe', '1');
   expect(await client.call('EXEC')).toBe('*-1\r\n');
   client.close();
-  await door.close();
+  await server.close();
 });
 
 it.each([
@@ -40,25 +40,25 @@ it.each([
   [2, 'watched', '*-1\r\n'],
   [2, 'other', '*1\r\n:1\r\n'],
 ])('catches up before EXEC at level %i: %s was set and deleted', async (level, key, reply) => {
-  const door = await openDoor({}, undefined, level);
-  const client = await RawClient.open(door.port);
+  const server = await openServer({}, undefined, level);
+  const client = await RawClient.open(server.port);
   await client.call('WATCH', 'watched');
   await client.call('MULTI');
   // In the log before EXEC comes, and applied after.
-  door.replica.setContact(false);
+  server.replica.setContact(false);
   const origin = { principal: MEMBER, db: 0, client: undefined };
-  door.replica.submit(encodeWords(new BinaryWriter(64), origin, ['SET', key, '1']));
-  door.replica.submit(encodeWords(new BinaryWriter(64), origin, ['DEL', key]));
+  server.replica.submit(encodeWords(new BinaryWriter(64), origin, ['SET', key, '1']));
+  server.replica.submit(encodeWords(new BinaryWriter(64), origin, ['DEL', key]));
   client.write('INCR n\r\nEXEC\r\n');
   expect(await client.next()).toBe('+QUEUED\r\n');
-  door.replica.setContact(true);
+  server.replica.setContact(true);
   expect(await client.next()).toBe(reply);
   client.close();
-  await door.close();
+  await server.close();
 });
 
 /** Commands of another member's client that get into the log just ahead of a procedure. */
-function overtake({ replica }: OpenDoor, procedure: string, db: number, commands: string): void {
+function overtake({ replica }: OpenServer, procedure: string, db: number, commands: string): void {
   const { id } = redisExtension.procedures!.find(({ name }) => name === procedure)!;
   const submit = replica.submit.bind(replica);
   const origin = { principal: MEMBER, db, client: undefined };
@@ -80,28 +80,28 @@ it.each([
   ['redis.watch', 0, 'SET a 1, DEL a', '*-1\r\n'],
   ['redis.watch', 0, 'SET a 1', '*-1\r\n'],
 ])('EXEC whose %s is overtaken in database %i by %s', async (procedure, db, commands, reply) => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   const lines = 'SET present 1, SELECT 1, WATCH b, SELECT 0, WATCH a present, MULTI, INCR n';
   for (const line of lines.split(', ')) await client.call(...line.split(' '));
-  overtake(door, procedure, db, commands);
+  overtake(server, procedure, db, commands);
   expect(await client.call('EXEC')).toBe(reply);
   await client.call('DEL', 'n');
-  expect(door.replica.state.waiterCount(keyspaceOf(0), 'a')).toBe(0);
-  expect(door.replica.state.waiterCount(keyspaceOf(1), 'b')).toBe(0);
+  expect(server.replica.state.waiterCount(keyspaceOf(0), 'a')).toBe(0);
+  expect(server.replica.state.waiterCount(keyspaceOf(1), 'b')).toBe(0);
   client.close();
-  await door.close();
+  await server.close();
 });
 
-it('runs an EXEC that watches too many absent keys for sentries without them', async () => {
-  const door = await openDoor();
-  const client = await RawClient.open(door.port);
+it('runs an EXEC that watches too many absent keys to queue waiters for them', async () => {
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
   await client.call('WATCH', ...Array.from({ length: 10_001 }, (_, i) => `${i}`));
   await client.call('MULTI');
   await client.call('INCR', 'n');
-  const submit = vi.spyOn(door.replica, 'submit');
+  const submit = vi.spyOn(server.replica, 'submit');
   expect(await client.call('EXEC')).toBe('*1\r\n:1\r\n');
   expect(submit.mock.calls.length).toBe(1);
   client.close();
-  await door.close();
+  await server.close();
 });

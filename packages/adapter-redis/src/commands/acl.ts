@@ -21,7 +21,7 @@ import {
   userKeyspace,
   usersOf,
 } from '../acl/user-table.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { CommandFlag, Execution } from '../state/command.ts';
 import { audit } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
@@ -176,7 +176,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     return `This user has no permissions to ${what ?? `access the '${object}' ${reason}`}`;
   }
 
-  function categories(_: DoorSession, argv: readonly ByteString[]): Reply {
+  function categories(_: ClientSession, argv: readonly ByteString[]): Reply {
     if (argv.length > 3) return error("ERR wrong number of arguments for 'acl|cat' command");
     const category = argv[2]?.toLowerCase();
     if (category === undefined) return CATEGORIES;
@@ -231,10 +231,10 @@ function own(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<SessionCommand['door']>,
+  local: LocalCommand,
 ): [string, SessionCommand] {
   const flags = ['noscript', 'loading', 'stale'] as const;
-  const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, door, level: LEVEL };
+  const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, local, level: LEVEL };
   return [name, { ...spec, exclusive: true }];
 }
 
@@ -305,7 +305,7 @@ function selectorItems(selector: Selector): Reply[] {
   return ['commands', commands, 'keys', keys, 'channels', channels.join(' ')];
 }
 
-function generate({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function generate({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length > 3) return error("ERR wrong number of arguments for 'acl|genpass' command");
   const bits = argv[2] === undefined ? 256 : Number(requireInteger(argv[2]));
   if (bits <= 0 || bits > 4096) {
@@ -315,17 +315,17 @@ function generate({ door }: DoorSession, argv: readonly ByteString[]): Reply {
     );
   }
   const digits = Math.ceil(bits / 4);
-  return door.randomHex(Math.ceil(digits / 2)).slice(0, digits);
+  return server.randomHex(Math.ceil(digits / 2)).slice(0, digits);
 }
 
-function log({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function log({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv[2]?.toUpperCase() === 'RESET') {
-    door.denied.clear();
+    server.denied.clear();
     return OK;
   }
   const count = argv[2] === undefined ? 10 : Number(requireInteger(argv[2]));
-  const nowMs = door.clock.monotonicMs();
-  return door.denied.rows.slice(0, Math.max(0, count)).map((row): Reply => {
+  const nowMs = server.clock.monotonicMs();
+  return server.denied.rows.slice(0, Math.max(0, count)).map((row): Reply => {
     const items: Reply[] = ['count', row.count, 'reason', row.reason, 'context', row.context];
     items.push('object', row.object, 'username', row.user);
     items.push('age-seconds', { kind: 'double', value: (nowMs - row.atMs) / 1000 });

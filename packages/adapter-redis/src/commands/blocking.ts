@@ -1,6 +1,6 @@
 import { BinaryReader, BinaryWriter, type ByteString, invariant } from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import type { DataCommand, Execution, KeyPositions } from '../state/command.ts';
 import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
 import type { Collection, CollectionKind } from '../state/value.ts';

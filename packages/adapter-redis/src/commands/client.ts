@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, NO_REPLY, OK, type Reply } from '../wire/reply.ts';
@@ -15,13 +15,13 @@ export function isClientName(name: ByteString): boolean {
   return /^[!-~]*$/.test(name);
 }
 
-function setName(session: DoorSession, argv: readonly ByteString[]): Reply {
+function setName(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (!isClientName(argv[2]!)) return error(BAD_NAME);
   session.name = argv[2]!;
   return OK;
 }
 
-function setInfo(session: DoorSession, argv: readonly ByteString[]): Reply {
+function setInfo(session: ClientSession, argv: readonly ByteString[]): Reply {
   const option = argv[2]!.toUpperCase();
   const value = argv[3]!;
   if (option !== 'LIB-NAME' && option !== 'LIB-VER') {
@@ -35,7 +35,7 @@ function setInfo(session: DoorSession, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-function flagsOf(session: DoorSession): string {
+function flagsOf(session: ClientSession): string {
   let flags = session.blocked ? 'b' : session.subscribed ? 'P' : session.transaction ? 'x' : '';
   if (session.tracking !== undefined) flags += session.tracking.prefixes === undefined ? 't' : 'tB';
   return flags === '' ? 'N' : flags;
@@ -46,8 +46,8 @@ const SHOWN_BYTES_MAX = 512;
 const shown = (name: ByteString) => name.slice(0, SHOWN_BYTES_MAX);
 
 /** One line of CLIENT LIST. `fd` is 0 because Node.js does not expose it. */
-export function describeClient(session: DoorSession): ByteString {
-  const nowMs = session.door.clock.monotonicMs();
+export function describeClient(session: ClientSession): ByteString {
+  const nowMs = session.server.clock.monotonicMs();
   const seconds = (sinceMs: number) => Math.floor((nowMs - sinceMs) / 1000);
   const flags = flagsOf(session);
   const { qbuf, qbufFree, argvMem, rbs, rbp, obl, oll, omem } = session.buffers;
@@ -69,10 +69,10 @@ export function describeClient(session: DoorSession): ByteString {
   );
 }
 
-function list(session: DoorSession, argv: readonly ByteString[]): Reply {
-  const { sessions } = session.door;
+function list(session: ClientSession, argv: readonly ByteString[]): Reply {
+  const { sessions } = session.server;
   let chosen = [...sessions.values()];
-  let elsewhere = session.door.pubsub.clientsElsewhere();
+  let elsewhere = session.server.pubsub.clientsElsewhere();
   const filter = argv[2]?.toUpperCase();
   if (filter === 'ID' && argv.length > 3) {
     const ids = argv.slice(3).map((text) => {
@@ -117,7 +117,7 @@ function parseAgeMs(text: ByteString): number {
   return Number(seconds) * 1000;
 }
 
-function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilter {
+function parseKill({ server }: ClientSession, argv: readonly ByteString[]): KillFilter {
   const filter: KillFilter = { skipMe: true };
   for (let i = 2; i < argv.length; i += 2) {
     const value = argv[i + 1];
@@ -141,13 +141,13 @@ function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilt
         filter.type = clientType(value);
         break;
       case 'USER':
-        if (usersOf(door.replica.state).user(value) === undefined) {
+        if (usersOf(server.replica.state).user(value) === undefined) {
           throw new CommandError(`ERR No such user '${value}'`);
         }
         filter.user = value;
         break;
       case 'MAXAGE':
-        filter.connectedByMs = door.clock.monotonicMs() - parseAgeMs(value);
+        filter.connectedByMs = server.clock.monotonicMs() - parseAgeMs(value);
         break;
       case 'SKIPME':
         if (!/^(yes|no)$/i.test(value)) throw new CommandError(SYNTAX_ERROR);
@@ -161,7 +161,7 @@ function parseKill({ door }: DoorSession, argv: readonly ByteString[]): KillFilt
 }
 
 type Victim = Pick<
-  DoorSession,
+  ClientSession,
   'id' | 'address' | 'localAddress' | 'user' | 'connectedMs' | 'subscribed'
 >;
 
@@ -188,17 +188,17 @@ function killMatches(one: Victim, filter: KillFilter): boolean {
   return filter.type === undefined || filter.type === type;
 }
 
-function kill(session: DoorSession, argv: readonly ByteString[]): Reply {
+function kill(session: ClientSession, argv: readonly ByteString[]): Reply {
   const oldForm = argv.length === 3;
   const filter = oldForm ? { address: argv[2]!, skipMe: false } : parseKill(session, argv);
   let killed = 0;
-  for (const one of [...session.door.sessions.values()]) {
+  for (const one of [...session.server.sessions.values()]) {
     if (!killMatches(one, filter) || (one === session && filter.skipMe)) continue;
     killed++;
     if (one === session) one.end();
     else one.destroy();
   }
-  for (const [id, line] of session.door.pubsub.clientsElsewhere()) {
+  for (const [id, line] of session.server.pubsub.clientsElsewhere()) {
     if (!killMatches(victimOf(id, line), filter)) continue;
     killed++;
     session.killElsewhere(id);
@@ -207,7 +207,7 @@ function kill(session: DoorSession, argv: readonly ByteString[]): Reply {
   return killed > 0 ? OK : error('ERR No such client');
 }
 
-function reply(session: DoorSession, argv: readonly ByteString[]): Reply {
+function reply(session: ClientSession, argv: readonly ByteString[]): Reply {
   switch (argv[2]!.toUpperCase()) {
     case 'ON':
       session.replyMode = 'on';
@@ -223,18 +223,18 @@ function reply(session: DoorSession, argv: readonly ByteString[]): Reply {
   }
 }
 
-function unblock(session: DoorSession, argv: readonly ByteString[]): Reply {
+function unblock(session: ClientSession, argv: readonly ByteString[]): Reply {
   const id = parseInteger(argv[2]!);
   if (id === undefined) return error('ERR value is not an integer or out of range');
   const how = argv[3]?.toUpperCase() ?? 'TIMEOUT';
   if (argv.length > 4 || (how !== 'TIMEOUT' && how !== 'ERROR')) {
     return error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   }
-  const blocked = typeof id === 'number' ? session.door.sessions.get(id) : undefined;
+  const blocked = typeof id === 'number' ? session.server.sessions.get(id) : undefined;
   return blocked?.leaveQueue(how === 'ERROR') === true ? 1 : 0;
 }
 
-function pause({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function pause({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length > 4) {
     return error(
       `ERR unknown subcommand or wrong number of arguments for '${argv[1]!}'. Try CLIENT HELP.`,
@@ -243,26 +243,21 @@ function pause({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   const mode = argv[3]?.toUpperCase() ?? 'ALL';
   if (mode !== 'ALL' && mode !== 'WRITE')
     return error('ERR CLIENT PAUSE mode must be WRITE or ALL');
-  door.pause.begin(parseTimeoutMs(argv[2]!), mode === 'ALL');
+  server.pause.begin(parseTimeoutMs(argv[2]!), mode === 'ALL');
   return OK;
 }
 
-function unpause({ door }: DoorSession): Reply {
-  door.pause.end();
+function unpause({ server }: ClientSession): Reply {
+  server.pause.end();
   return OK;
 }
 
 /** NO-EVICT and NO-TOUCH have no effect: there is no eviction, and no access time. */
-function acceptOnOff(_: DoorSession, argv: readonly ByteString[]): Reply {
+function acceptOnOff(_: ClientSession, argv: readonly ByteString[]): Reply {
   return /^(on|off)$/i.test(argv[2]!) ? OK : error(SYNTAX_ERROR);
 }
 
-type Row = readonly [
-  name: string,
-  arity: number,
-  summary: string,
-  door: NonNullable<SessionCommand['door']>,
-];
+type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
 
 const rows: readonly Row[] = [
   ['id', 2, 'Number of this connection, unique in the cluster.', (session) => session.id],
@@ -290,7 +285,7 @@ const rows: readonly Row[] = [
 
 const flags = ['noscript', 'loading', 'stale'] as const;
 const subcommands = new Map<string, SessionCommand>(
-  rows.map(([name, arity, summary, door]) => [
+  rows.map(([name, arity, summary, local]) => [
     name,
     {
       name: `client|${name}`,
@@ -298,9 +293,9 @@ const subcommands = new Map<string, SessionCommand>(
       flags,
       keys: [0, 0, 0],
       summary,
-      door,
+      local,
       exclusive: true,
-      ...((door === list || door === kill) && { seesSubscribers: 'if-possible' as const }),
+      ...((local === list || local === kill) && { seesSubscribers: 'if-possible' as const }),
     },
   ]),
 );

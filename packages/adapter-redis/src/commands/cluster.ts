@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { Door, DoorSession, SessionCommand } from '../local/door-session.ts';
-import { type FacedMember, publishedMembers } from '../local/face.ts';
+import type { ServerContext, ClientSession, SessionCommand } from '../local/client-session.ts';
+import { type PublishedMember, publishedMembers } from '../local/modes.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
@@ -9,14 +9,14 @@ const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member 
 
 interface Shard {
   /** The leader, which is shown as owning all slots. */
-  readonly master: FacedMember;
-  readonly replicas: readonly FacedMember[];
+  readonly master: PublishedMember;
+  readonly replicas: readonly PublishedMember[];
 }
 
 /** Undefined while no leader with a published address is known. */
-function shardOf(door: Door): Shard | undefined {
-  const members = publishedMembers(door, 'redis-cluster');
-  const { leader } = door.replica.status();
+function shardOf(server: ServerContext): Shard | undefined {
+  const members = publishedMembers(server, 'redis-cluster');
+  const { leader } = server.replica.status();
   const master = members.find(({ member }) => member === leader);
   if (master === undefined) return undefined;
   return { master, replicas: members.filter((one) => one !== master) };
@@ -24,17 +24,17 @@ function shardOf(door: Door): Shard | undefined {
 
 const NO_SHARD = error('CLUSTERDOWN No leader');
 
-function slots({ door }: DoorSession): Reply {
-  const shard = shardOf(door);
+function slots({ server }: ClientSession): Reply {
+  const shard = shardOf(server);
   if (shard === undefined) return [];
   const nodes = [shard.master, ...shard.replicas];
   return [[0, SLOTS - 1, ...nodes.map(({ host, port, id }): Reply => [host, port, id, []])]];
 }
 
-function shards({ door }: DoorSession): Reply {
-  const shard = shardOf(door);
+function shards({ server }: ClientSession): Reply {
+  const shard = shardOf(server);
   if (shard === undefined) return [];
-  const offset = door.replica.state.appliedIndex;
+  const offset = server.replica.state.appliedIndex;
   const nodes = [shard.master, ...shard.replicas].map(({ host, port, id }, i): Reply => {
     const items: Reply[] = ['id', id, 'port', port, 'ip', host, 'endpoint', host];
     items.push('role', i === 0 ? 'master' : 'replica', 'replication-offset', offset);
@@ -44,12 +44,12 @@ function shards({ door }: DoorSession): Reply {
   return [{ kind: 'map', items: ['slots', [0, SLOTS - 1], 'nodes', nodes] }];
 }
 
-function nodes({ door }: DoorSession): Reply {
-  const shard = shardOf(door);
+function nodes({ server }: ClientSession): Reply {
+  const shard = shardOf(server);
   if (shard === undefined) return NO_SHARD;
-  const { term } = door.replica.status();
+  const { term } = server.replica.status();
   const lines = [shard.master, ...shard.replicas].map((one, i) => {
-    const myself = one.member === door.replica.member ? 'myself,' : '';
+    const myself = one.member === server.replica.member ? 'myself,' : '';
     const role = i === 0 ? 'master -' : `slave ${shard.master.id}`;
     const owned = i === 0 ? ` 0-${SLOTS - 1}` : '';
     const address = `${one.host}:${one.port}@${one.port + 10_000}`;
@@ -58,10 +58,10 @@ function nodes({ door }: DoorSession): Reply {
   return { kind: 'verbatim', format: 'txt', text: lines.join('') };
 }
 
-function info({ door }: DoorSession): Reply {
-  const isUp = door.replica.inContact && shardOf(door) !== undefined;
-  const count = publishedMembers(door, 'redis-cluster').length;
-  const { term } = door.replica.status();
+function info({ server }: ClientSession): Reply {
+  const isUp = server.replica.inContact && shardOf(server) !== undefined;
+  const count = publishedMembers(server, 'redis-cluster').length;
+  const { term } = server.replica.status();
   const rows = [
     ['cluster_state', isUp ? 'ok' : 'fail'],
     ['cluster_slots_assigned', SLOTS],
@@ -77,18 +77,18 @@ function info({ door }: DoorSession): Reply {
   return { kind: 'verbatim', format: 'txt', text };
 }
 
-function myId({ door }: DoorSession): Reply {
-  const own = publishedMembers(door, 'redis-cluster').find(
-    ({ member }) => member === door.replica.member,
+function myId({ server }: ClientSession): Reply {
+  const own = publishedMembers(server, 'redis-cluster').find(
+    ({ member }) => member === server.replica.member,
   );
-  return own?.id ?? door.runId;
+  return own?.id ?? server.runId;
 }
 
 type Row = readonly [
   name: string,
   arity: number,
   summary: string,
-  door: (session: DoorSession, argv: readonly ByteString[]) => Reply,
+  local: (session: ClientSession, argv: readonly ByteString[]) => Reply,
 ];
 
 const rows: readonly Row[] = [
@@ -110,7 +110,8 @@ const subcommands = new Map(
       flags: ['loading', 'stale'],
       keys: [0, 0, 0],
       summary,
-      door: (session, argv) => (session.face === 'cluster' ? run(session, argv) : CLUSTER_DISABLED),
+      local: (session, argv) =>
+        session.mode === 'cluster' ? run(session, argv) : CLUSTER_DISABLED,
     },
   ]),
 );
@@ -123,7 +124,7 @@ const connectionModes = ['readonly', 'readwrite', 'asking'].map(
     flags: ['loading', 'stale', 'fast'],
     keys: [0, 0, 0],
     summary: 'Accepted on the port that looks like Redis Cluster; every member serves every key.',
-    door: ({ face }) => (face === 'cluster' ? OK : CLUSTER_DISABLED),
+    local: ({ mode }) => (mode === 'cluster' ? OK : CLUSTER_DISABLED),
   }),
 );
 

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import { arityFits } from '../state/command.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';
 import type { ErrorReply } from '../wire/reply.ts';
@@ -21,7 +21,7 @@ import { introspectionCommands } from './introspection.ts';
 import { keyCommands } from './keys.ts';
 import { lcsCommand } from './lcs.ts';
 import { listCommands } from './list.ts';
-import { lockCommands } from './lock.ts';
+import { lockCommands } from './lock/lock.ts';
 import { pubsubCommands } from './pubsub.ts';
 import { scriptCommands } from './script.ts';
 import { sentinelCommands } from './sentinel.ts';
@@ -146,7 +146,7 @@ function helpOf({ name, subcommands }: SessionCommand): SessionCommand {
     flags: ['loading', 'stale'],
     keys: [0, 0, 0],
     summary: 'Shows the subcommands.',
-    door: () => lines.map((text) => ({ kind: 'status', text })),
+    local: () => lines.map((text) => ({ kind: 'status', text })),
   };
 }
 

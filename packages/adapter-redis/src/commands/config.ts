@@ -6,7 +6,7 @@ import {
   LOCK_BARGING_OPTION,
   type StateReader,
 } from '@lockstep/state-machine';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
 import type { Execution } from '../state/command.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
@@ -22,11 +22,11 @@ import { type ErrorReply, error, isError, OK, type Reply } from '../wire/reply.t
 /** Bounds the work, since every directive is matched against every pattern. */
 const PATTERNS_MAX = 1000;
 
-function get(session: DoorSession, argv: readonly ByteString[]): Reply {
+function get(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length - 2 > PATTERNS_MAX) return error(`ERR more than ${PATTERNS_MAX} patterns`);
-  const { door } = session;
-  const all = new Map(door.settings);
-  for (const [name, option] of REPLICATED) all.set(name, door.replica.state.option(option));
+  const { server } = session;
+  const all = new Map(server.settings);
+  for (const [name, option] of REPLICATED) all.set(name, server.replica.state.option(option));
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());
   const items: Reply[] = [];
   for (const name of globFilter(patterns, [...all.keys()].sort())) {
@@ -124,20 +124,20 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
 
 const TRACKED_KEYS = 'tracking-table-max-keys';
 
-function setAtDoor(session: DoorSession, argv: readonly ByteString[], reply: Reply): Reply {
-  const settings = parseSet(session.door.replica.state, argv);
+function setLocally(session: ClientSession, argv: readonly ByteString[], reply: Reply): Reply {
+  const settings = parseSet(session.server.replica.state, argv);
   if (isError(reply) || !isSettings(settings)) return reply;
   for (const { name, value } of settings) {
-    if (!REPLICATED.has(name)) session.door.settings.set(name, value);
+    if (!REPLICATED.has(name)) session.server.settings.set(name, value);
   }
-  session.door.log.configure(session.door.settings);
+  session.server.log.configure(session.server.settings);
   const trackedKeys = settings.find(({ name }) => name === TRACKED_KEYS);
-  if (trackedKeys !== undefined) session.door.tracking.limitKeys(Number(trackedKeys.value));
+  if (trackedKeys !== undefined) session.server.tracking.limitKeys(Number(trackedKeys.value));
   return reply;
 }
 
-function resetStatistics(session: DoorSession): Reply {
-  const { statistics } = session.door;
+function resetStatistics(session: ClientSession): Reply {
+  const { statistics } = session.server;
   statistics.commands = 0;
   statistics.errors = 0;
   statistics.expiredKeys = 0;
@@ -145,27 +145,27 @@ function resetStatistics(session: DoorSession): Reply {
   statistics.misses = 0;
   statistics.connections = 0;
   statistics.rejectedConnections = 0;
-  session.door.log.reset();
+  session.server.log.reset();
   return OK;
 }
 
 const FLAGS = ['admin', 'noscript', 'loading', 'stale'] as const;
 const NO_KEYS = [0, 0, 0] as const;
 
-function atDoor(
+function local(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<SessionCommand['door']>,
+  local: LocalCommand,
 ): [string, SessionCommand] {
-  const spec = { name: `config|${name}`, arity, flags: FLAGS, keys: NO_KEYS, summary, door };
+  const spec = { name: `config|${name}`, arity, flags: FLAGS, keys: NO_KEYS, summary, local };
   return [name, { ...spec, exclusive: true }];
 }
 
 const subcommands = new Map<string, SessionCommand>([
-  atDoor('get', -3, 'Shows directives.', get),
-  atDoor('resetstat', 2, 'Sets counters to zero.', resetStatistics),
-  atDoor('rewrite', 2, 'There is no file to rewrite.', () =>
+  local('get', -3, 'Shows directives.', get),
+  local('resetstat', 2, 'Sets counters to zero.', resetStatistics),
+  local('rewrite', 2, 'There is no file to rewrite.', () =>
     error('ERR The server is running without a config file'),
   ),
   [
@@ -177,7 +177,7 @@ const subcommands = new Map<string, SessionCommand>([
       keys: NO_KEYS,
       summary: 'Changes directives.',
       run: set,
-      completed: setAtDoor,
+      completed: setLocally,
     },
   ],
 ]);

@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import { isReplica } from '../local/face.ts';
-import type { Standing } from '../local/standing.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import { isReplica } from '../local/modes.ts';
+import type { SessionOptions } from '../local/session-options.ts';
 import { databaseFrom } from '../state/keyspaces.ts';
 import { reportedVersion } from '../state/version.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../wire/errors.ts';
@@ -19,7 +19,7 @@ const HELLO_NEEDS_AUTH =
   'version at the same time';
 const BAD_NAME = 'ERR Client names cannot contain spaces, newlines or special characters.';
 
-function ping(session: DoorSession, argv: readonly ByteString[]): Reply {
+function ping(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length > 2) return wrongArity('ping');
   if (session.protocol === 2 && session.subscribed) return ['pong', argv[1] ?? ''];
   return argv[1] ?? PONG;
@@ -32,18 +32,18 @@ function databaseArgument(text: ByteString, present: number): number {
   return databaseFrom(present, db);
 }
 
-export function select(session: Standing, argv: readonly ByteString[]): Reply {
+export function select(session: SessionOptions, argv: readonly ByteString[]): Reply {
   const db = databaseArgument(argv[1]!, session.db);
-  if (session.face === 'cluster' && db !== 0) {
+  if (session.mode === 'cluster' && db !== 0) {
     throw new CommandError('ERR SELECT is not allowed in cluster mode');
   }
   session.db = db;
   return OK;
 }
 
-export function auth(session: Standing, argv: readonly ByteString[]): Reply {
+export function auth(session: SessionOptions, argv: readonly ByteString[]): Reply {
   if (argv.length > 3) return error(SYNTAX_ERROR);
-  const isOpen = session.door.password === '' && usersOf(session.door.replica.state).isOpen;
+  const isOpen = session.server.password === '' && usersOf(session.server.replica.state).isOpen;
   if (argv.length === 2 && isOpen) return error(NO_PASSWORD);
   const user = argv.length === 3 ? argv[1]! : 'default';
   return session.authenticate(user, argv[argv.length - 1]!) ? OK : WRONG_PASSWORD;
@@ -68,7 +68,7 @@ function helloOptions(argv: readonly ByteString[]): HelloOptions {
   return options;
 }
 
-export function hello(session: Standing, argv: readonly ByteString[]): Reply {
+export function hello(session: SessionOptions, argv: readonly ByteString[]): Reply {
   const version = argv[1] === undefined ? session.protocol : parseInteger(argv[1]);
   if (version === undefined) {
     return error('ERR Protocol version is not an integer or out of range');
@@ -84,10 +84,10 @@ export function hello(session: Standing, argv: readonly ByteString[]): Reply {
     session.name = name;
   }
   session.protocol = version;
-  const role = isReplica(session.door, session.face) ? 'replica' : 'master';
-  const reported = session.door.replica.state.option(reportedVersion);
+  const role = isReplica(session.server, session.mode) ? 'replica' : 'master';
+  const reported = session.server.replica.state.option(reportedVersion);
   const items: Reply[] = ['server', 'redis', 'version', reported, 'proto', version];
-  items.push('id', session.id, 'mode', session.face, 'role', role, 'modules', []);
+  items.push('id', session.id, 'mode', session.mode, 'role', role, 'modules', []);
   return { kind: 'map', items };
 }
 
@@ -101,7 +101,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Answers PONG.',
     run: (_, argv) => (argv.length > 2 ? wrongArity('ping') : (argv[1] ?? PONG)),
-    door: ping,
+    local: ping,
   },
   {
     name: 'echo',
@@ -110,7 +110,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Answers its argument.',
     run: (_, argv) => argv[1]!,
-    door: (_, argv) => argv[1]!,
+    local: (_, argv) => argv[1]!,
   },
   {
     name: 'select',
@@ -122,7 +122,7 @@ export const connectionCommands: readonly SessionCommand[] = [
       execution.db = databaseArgument(argv[1]!, execution.db);
       return OK;
     },
-    door: select,
+    local: select,
   },
   {
     name: 'auth',
@@ -130,7 +130,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
     keys: NO_KEYS,
     summary: 'Authenticates the connection.',
-    door: auth,
+    local: auth,
     // Earlier requests must finish as the former user.
     exclusive: true,
   },
@@ -140,7 +140,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
     keys: NO_KEYS,
     summary: 'Chooses the protocol version, and greets.',
-    door: hello,
+    local: hello,
     exclusive: true,
   },
   {
@@ -150,7 +150,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Closes the connection.',
     exclusive: true,
-    door(session) {
+    local(session) {
       session.end();
       return OK;
     },
@@ -162,7 +162,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Puts the connection back to its initial state.',
     exclusive: true,
-    door(session) {
+    local(session) {
       session.reset();
       return status('RESET');
     },

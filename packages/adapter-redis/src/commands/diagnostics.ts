@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { CommandFlag, Execution } from '../state/command.ts';
 import { sizeOf, valueCodec } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
@@ -13,13 +13,13 @@ const RECORD_BYTES = 64;
 /** Estimated overhead per element of a large collection. */
 const ELEMENT_BYTES = 96;
 
-function slowlogGet({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function slowlogGet({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   const count = argv[2] === undefined ? SHOWN_DEFAULT : parseInteger(argv[2]);
   if (argv.length > 3) throw new CommandError(SYNTAX_ERROR);
   if (count === undefined || count < -1) {
     throw new CommandError('ERR count should be greater than or equal to -1');
   }
-  const { slow } = door.log;
+  const { slow } = server.log;
   const shown = count === -1 ? slow : slow.slice(0, clampInteger(count));
   return shown.map(({ id, wallMs, tookMs, argv: words, address, clientName }) => [
     id,
@@ -31,40 +31,40 @@ function slowlogGet({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   ]);
 }
 
-function slowlogReset({ door }: DoorSession): Reply {
-  door.log.forgetSlow();
+function slowlogReset({ server }: ClientSession): Reply {
+  server.log.forgetSlow();
   return OK;
 }
 
-function latest({ door }: DoorSession): Reply {
-  const { spikes } = door.log;
+function latest({ server }: ClientSession): Reply {
+  const { spikes } = server.log;
   const last = spikes.at(-1);
   if (last === undefined) return [];
   const worst = Math.max(...spikes.map(({ tookMs }) => tookMs));
   return [[EVENT, Math.floor(last.wallMs / 1000), Math.round(last.tookMs), Math.round(worst)]];
 }
 
-function history({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function history({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv[2]!.toLowerCase() !== EVENT) return [];
-  return door.log.spikes.map(({ wallMs, tookMs }) => [
+  return server.log.spikes.map(({ wallMs, tookMs }) => [
     Math.floor(wallMs / 1000),
     Math.round(tookMs),
   ]);
 }
 
 /** Returns the number of events that were reset. */
-function latencyReset({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function latencyReset({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   const names = argv.slice(2).map((name) => name.toLowerCase());
-  if (door.log.spikes.length === 0 || (names.length > 0 && !names.includes(EVENT))) return 0;
-  door.log.spikes = [];
+  if (server.log.spikes.length === 0 || (names.length > 0 && !names.includes(EVENT))) return 0;
+  server.log.spikes = [];
   return 1;
 }
 
 /** Cumulative call counts by duration in µs. A container's name selects all its subcommands. */
-function histogram({ door }: DoorSession, argv: readonly ByteString[]): Reply {
+function histogram({ server }: ClientSession, argv: readonly ByteString[]): Reply {
   const names = new Set(argv.slice(2).map((name) => name.toLowerCase()));
   const items: Reply[] = [];
-  for (const [name, { calls, times }] of door.log.counts) {
+  for (const [name, { calls, times }] of server.log.counts) {
     if (names.size > 0 && !names.has(name) && !names.has(name.split('|', 1)[0]!)) continue;
     let sum = 0;
     const upTo = times.flatMap((count, i): Reply[] => {
@@ -77,8 +77,8 @@ function histogram({ door }: DoorSession, argv: readonly ByteString[]): Reply {
   return { kind: 'map', items };
 }
 
-function doctor({ door }: DoorSession): Reply {
-  const { spikes, spikeMs } = door.log;
+function doctor({ server }: ClientSession): Reply {
+  const { spikes, spikeMs } = server.log;
   const worst = spikes.reduce((most, { tookMs }) => Math.max(most, tookMs), 0);
   const seen =
     `Commands that took ${spikeMs} ms or more: in ${spikes.length} of the last seconds, ` +
@@ -102,7 +102,7 @@ function memoryUsage(execution: Execution, argv: readonly ByteString[]): Reply {
   return RECORD_BYTES + argv[2]!.length + valueCodec.sizeBytes(value) + elements;
 }
 
-function monitor(session: DoorSession): Reply {
+function monitor(session: ClientSession): Reply {
   session.monitoring = true;
   return OK;
 }
@@ -117,12 +117,12 @@ function container(
     name: string,
     arity: number,
     summary: string,
-    door: NonNullable<SessionCommand['door']>,
+    local: LocalCommand,
   ])[],
 ): SessionCommand {
-  const specs = subcommands.map(([subcommand, arity, about, door]): [string, SessionCommand] => [
+  const specs = subcommands.map(([subcommand, arity, about, local]): [string, SessionCommand] => [
     subcommand,
-    { name: `${name}|${subcommand}`, arity, flags: ADMIN, keys: NO_KEYS, summary: about, door },
+    { name: `${name}|${subcommand}`, arity, flags: ADMIN, keys: NO_KEYS, summary: about, local },
   ]);
   return { name, arity: -2, flags: [], keys: NO_KEYS, summary, subcommands: new Map(specs) };
 }
@@ -130,7 +130,7 @@ function container(
 export const diagnosticsCommands: readonly SessionCommand[] = [
   container('slowlog', 'Commands that took long at this member.', [
     ['get', -2, 'Shows the newest.', slowlogGet],
-    ['len', 2, 'Counts them.', ({ door }) => door.log.slow.length],
+    ['len', 2, 'Counts them.', ({ server }) => server.log.slow.length],
     ['reset', 2, 'Forgets them.', slowlogReset],
   ]),
   container('latency', 'The slowest command of each second, above a threshold.', [
@@ -167,7 +167,7 @@ export const diagnosticsCommands: readonly SessionCommand[] = [
     flags: ADMIN,
     keys: NO_KEYS,
     summary: 'Shows every command that arrives at this member.',
-    door: monitor,
+    local: monitor,
     exclusive: true,
   },
 ];

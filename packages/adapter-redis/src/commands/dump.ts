@@ -144,7 +144,7 @@ function withSoundPayload(argv: readonly ByteString[]): ByteString[] {
   let stepsLeft = (ITEM_STEPS + 1) * argv[3]!.length;
   const spend = (steps: number) => {
     stepsLeft -= steps;
-    if (stepsLeft < 0) throw new BudgetExceeded('a payload unpacks to too much for the door');
+    if (stepsLeft < 0) throw new BudgetExceeded('a payload unpacks to too much for the server');
   };
   try {
     readValue(new PayloadReader(argv[3]!, spend));

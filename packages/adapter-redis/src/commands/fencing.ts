@@ -1,12 +1,12 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import type { Standing } from '../local/standing.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { SessionOptions } from '../local/session-options.ts';
 import { parseToken } from '../state/fence.ts';
 import { SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
 /** CLIENT FENCE lockkey token, CLIENT FENCE OFF. */
-export function guard(session: Standing, argv: readonly ByteString[]): Reply {
+export function guard(session: SessionOptions, argv: readonly ByteString[]): Reply {
   const { lockInterest, db } = session;
   if (argv.length === 3 && argv[2]!.toUpperCase() === 'OFF') {
     session.setLockInterest({ ...lockInterest, guard: undefined });
@@ -21,7 +21,7 @@ export function guard(session: Standing, argv: readonly ByteString[]): Reply {
 }
 
 /** CLIENT FENCING ON [EXPIRING], CLIENT FENCING OFF. */
-function tellTokens(session: DoorSession, argv: readonly ByteString[]): Reply {
+function fencing(session: ClientSession, argv: readonly ByteString[]): Reply {
   const [word, more, ...rest] = argv.slice(2).map((text) => text.toUpperCase());
   const isExpiring = word === 'ON' && more === 'EXPIRING';
   if ((word !== 'ON' && word !== 'OFF') || rest.length > 0) return error(SYNTAX_ERROR);
@@ -30,18 +30,13 @@ function tellTokens(session: DoorSession, argv: readonly ByteString[]): Reply {
     return error('ERR CLIENT FENCING needs RESP3: send HELLO 3 first, or ask with FENCE');
   }
   const { guard } = session.lockInterest;
-  session.setLockInterest({ tellsTokens: word === 'ON', tellsExpiry: isExpiring, guard });
+  session.setLockInterest({ wantsTokens: word === 'ON', wantsExpiry: isExpiring, guard });
   return OK;
 }
 
-type Row = readonly [
-  name: string,
-  arity: number,
-  summary: string,
-  door: NonNullable<SessionCommand['door']>,
-];
+type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
 
 export const fencingRows: readonly Row[] = [
   ['fence', -3, 'Lets writes through only while a lock is held under that token.', guard],
-  ['fencing', -3, 'Tells the token of each lock that this connection takes.', tellTokens],
+  ['fencing', -3, 'Tells the token of each lock that this connection takes.', fencing],
 ];

@@ -1,4 +1,4 @@
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 
 /** Commands added after the first release that have no `level`, as they never enter the log. */
 const LATER: ReadonlySet<string> = new Set([

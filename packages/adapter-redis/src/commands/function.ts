@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import { callFunction, readLibrary } from '../scripting/function-library.ts';
 import type { CommandFlag, DataCommand, Execution } from '../state/command.ts';
 import { functionId, type KeptLibrary } from '../state/kept-library.ts';
@@ -235,7 +235,7 @@ export const functionCommands: readonly SessionCommand[] = [
           flags: ['noscript'],
           keys: NO_KEYS,
           summary: 'Functions end by their budget of steps: there is never one to kill.',
-          door: () => error('NOTBUSY No scripts in execution right now.'),
+          local: () => error('NOTBUSY No scripts in execution right now.'),
           level: LEVEL,
         },
       ],

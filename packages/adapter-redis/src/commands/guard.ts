@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { FENCED_WRITE } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { admitToken, heldLock, parseToken, raisesFence } from '../state/fence.ts';
-import { DOOR } from '../state/notification.ts';
+import { REDIS_PROTOCOL } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
@@ -38,7 +38,7 @@ function guard(execution: Execution, argv: readonly ByteString[]): Reply {
 function requireHeld(execution: Execution, key: ByteString, token: number): void {
   const current = heldLock(execution, key)?.token;
   if (current === token) return;
-  execution.tx?.emit(FENCED_WRITE, DOOR);
+  execution.tx?.emit(FENCED_WRITE, REDIS_PROTOCOL);
   const shown = current ?? 'none';
   throw new CommandError(`FENCED Stale token ${token} for '${key}', current is ${shown}`);
 }

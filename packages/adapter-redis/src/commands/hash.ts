@@ -1,5 +1,5 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { bridgedValue, ownerAsText } from '../state/bridge-place.ts';
+import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';

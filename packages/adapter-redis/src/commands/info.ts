@@ -1,30 +1,30 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { percentile } from '../local/command-log.ts';
-import type { Door, DoorSession } from '../local/door-session.ts';
-import { isReplica, publishedMembers } from '../local/face.ts';
+import type { ServerContext, ClientSession } from '../local/client-session.ts';
+import { isReplica, publishedMembers } from '../local/modes.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import { reportedVersion } from '../state/version.ts';
 import type { Reply } from '../wire/reply.ts';
-import type { Face } from '../wire/wire.ts';
+import type { PortMode } from '../wire/wire.ts';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
-type Section = (session: DoorSession) => Fields;
+type Section = (session: ClientSession) => Fields;
 
-const server: Section = ({ door, face }) => {
-  const uptime = Math.floor((door.clock.monotonicMs() - door.startedMs) / 1000);
-  const own = door.replica.state.members().find(({ id }) => id === door.replica.member);
+const serverSection: Section = ({ server, mode }) => {
+  const uptime = Math.floor((server.clock.monotonicMs() - server.startedMs) / 1000);
+  const own = server.replica.state.members().find(({ id }) => id === server.replica.member);
   return [
-    ['redis_version', door.replica.state.option(reportedVersion)],
+    ['redis_version', server.replica.state.option(reportedVersion)],
     ['server_name', 'lockstep'],
     ['lockstep_version', own?.version ?? ''],
-    ['redis_mode', face],
+    ['redis_mode', mode],
     ['os', 'any'],
     ['arch_bits', 64],
-    ['process_id', door.replica.member],
-    ['run_id', door.runId],
-    ['tcp_port', door.port],
+    ['process_id', server.replica.member],
+    ['run_id', server.runId],
+    ['tcp_port', server.port],
     ['uptime_in_seconds', uptime],
     ['uptime_in_days', Math.floor(uptime / 86_400)],
     ['hz', 10],
@@ -33,20 +33,20 @@ const server: Section = ({ door, face }) => {
   ];
 };
 
-function blockedClients({ sessions, pause }: Door): number {
+function blockedClients({ sessions, pause }: ServerContext): number {
   return [...sessions.values()].filter((one) => one.blocked).length + pause.waiting.size;
 }
 
-const clients: Section = ({ door }) => [
-  ['connected_clients', door.sessions.size],
+const clients: Section = ({ server }) => [
+  ['connected_clients', server.sessions.size],
   ['cluster_connections', 0],
-  ['maxclients', door.settings.get('maxclients') ?? ''],
-  ['blocked_clients', blockedClients(door)],
-  ['tracking_clients', door.tracking.clients],
+  ['maxclients', server.settings.get('maxclients') ?? ''],
+  ['blocked_clients', blockedClients(server)],
+  ['tracking_clients', server.tracking.clients],
 ];
 
-const memory: Section = ({ door }) => {
-  const bytes = door.replica.state.liveBytes;
+const memory: Section = ({ server }) => {
+  const bytes = server.replica.state.liveBytes;
   return [
     ['used_memory', bytes],
     ['used_memory_human', `${(bytes / 1024).toFixed(2)}K`],
@@ -54,13 +54,13 @@ const memory: Section = ({ door }) => {
     ['maxmemory', 0],
     ['maxmemory_human', '0B'],
     ['maxmemory_policy', 'noeviction'],
-    ['number_of_cached_scripts', door.replica.state.size(scriptKeyspace)],
+    ['number_of_cached_scripts', server.replica.state.size(scriptKeyspace)],
   ];
 };
 
 /** The Raft log is always on and synced, so report AOF as enabled and RDB as idle. */
-const persistence: Section = ({ door }) => [
-  ['loading', door.replica.serving ? 0 : 1],
+const persistence: Section = ({ server }) => [
+  ['loading', server.replica.serving ? 0 : 1],
   ['async_loading', 0],
   ['rdb_changes_since_last_save', 0],
   ['rdb_bgsave_in_progress', 0],
@@ -70,48 +70,48 @@ const persistence: Section = ({ door }) => [
   ['aof_last_write_status', 'ok'],
 ];
 
-const statistics: Section = ({ door }) => [
-  ['total_connections_received', door.statistics.connections],
-  ['total_commands_processed', door.statistics.commands],
-  ['rejected_connections', door.statistics.rejectedConnections],
-  ['instantaneous_ops_per_sec', door.statistics.commandsPerSecond],
-  ['expired_keys', door.statistics.expiredKeys],
+const statistics: Section = ({ server }) => [
+  ['total_connections_received', server.statistics.connections],
+  ['total_commands_processed', server.statistics.commands],
+  ['rejected_connections', server.statistics.rejectedConnections],
+  ['instantaneous_ops_per_sec', server.statistics.commandsPerSecond],
+  ['expired_keys', server.statistics.expiredKeys],
   ['evicted_keys', 0],
-  ['keyspace_hits', door.statistics.hits],
-  ['keyspace_misses', door.statistics.misses],
-  ['pubsub_channels', door.pubsub.nameCount('channel')],
-  ['pubsub_patterns', door.pubsub.nameCount('pattern')],
-  ['pubsubshard_channels', door.pubsub.nameCount('shard')],
-  ['tracking_total_keys', door.tracking.keys],
-  ['tracking_total_items', door.tracking.readers],
-  ['tracking_total_prefixes', door.tracking.prefixes],
-  ['total_error_replies', door.statistics.errors],
-  ['redlock_on_one_cluster', door.redlock.seen],
+  ['keyspace_hits', server.statistics.hits],
+  ['keyspace_misses', server.statistics.misses],
+  ['pubsub_channels', server.pubsub.nameCount('channel')],
+  ['pubsub_patterns', server.pubsub.nameCount('pattern')],
+  ['pubsubshard_channels', server.pubsub.nameCount('shard')],
+  ['tracking_total_keys', server.tracking.keys],
+  ['tracking_total_items', server.tracking.readers],
+  ['tracking_total_prefixes', server.tracking.prefixes],
+  ['total_error_replies', server.statistics.errors],
+  ['redlock_on_one_cluster', server.redlock.seen],
 ];
 
-function roleFields(door: Door, face: Face): Fields {
-  if (!isReplica(door, face)) return [['role', 'master']];
-  const { leader } = door.replica.status();
-  const master = publishedMembers(door, 'redis-cluster').find(({ member }) => member === leader);
+function roleFields(server: ServerContext, mode: PortMode): Fields {
+  if (!isReplica(server, mode)) return [['role', 'master']];
+  const { leader } = server.replica.status();
+  const master = publishedMembers(server, 'redis-cluster').find(({ member }) => member === leader);
   return [
     ['role', 'slave'],
     ['master_host', master?.host ?? ''],
     ['master_port', master?.port ?? 0],
-    ['master_link_status', door.replica.inContact ? 'up' : 'down'],
+    ['master_link_status', server.replica.inContact ? 'up' : 'down'],
   ];
 }
 
 /** Every member accepts writes, so the others are not reported as replicas. */
-const replication: Section = ({ door, face }) => [
-  ...roleFields(door, face),
+const replication: Section = ({ server, mode }) => [
+  ...roleFields(server, mode),
   ['connected_slaves', 0],
   ['master_failover_state', 'no-failover'],
-  ['master_replid', door.runId],
-  ['master_repl_offset', door.replica.state.appliedIndex],
+  ['master_replid', server.runId],
+  ['master_repl_offset', server.replica.state.appliedIndex],
 ];
 
 /** Durations are what the client sees, including the commit. */
-const commands: Section = ({ door: { log } }) =>
+const commands: Section = ({ server: { log } }) =>
   [...new Set([...log.counts.keys(), ...log.rejected.keys()])].map((name) => {
     const { calls = 0, failed = 0, tookMs = 0 } = log.counts.get(name) ?? {};
     const rejected = log.rejected.get(name) ?? 0;
@@ -130,23 +130,23 @@ const processor: Section = () => {
   ];
 };
 
-const latencies: Section = ({ door }) =>
-  [...door.log.counts].map(([name, count]) => {
+const latencies: Section = ({ server }) =>
+  [...server.log.counts].map(([name, count]) => {
     const parts = [50, 99, 99.9].map((part) => `p${part}=${percentile(count, part / 100)}`);
     return [`latency_percentiles_usec_${name}`, parts.join(',')];
   });
 
 /** Lock events of the whole cluster since this member started. */
-const locks: Section = ({ door }) => [
-  ...[...door.lockHistory.counts].map(([name, { times }]) => [`lock_${name}`, times] as const),
-  ['redlock_on_one_cluster', door.redlock.seen],
+const locks: Section = ({ server }) => [
+  ...[...server.lockHistory.counts].map(([name, { times }]) => [`lock_${name}`, times] as const),
+  ['redlock_on_one_cluster', server.redlock.seen],
 ];
 
-const errors: Section = ({ door }) =>
-  [...door.log.errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
+const errors: Section = ({ server }) =>
+  [...server.log.errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
 
-const raft: Section = ({ door }) => {
-  const status = door.replica.status();
+const raft: Section = ({ server }) => {
+  const status = server.replica.status();
   return [
     ['raft_member', status.member],
     ['raft_role', status.role],
@@ -155,7 +155,7 @@ const raft: Section = ({ door }) => {
     ['raft_commit_index', status.commitIndex],
     ['raft_applied_index', status.appliedIndex],
     ['revision', status.revision],
-    ['in_contact', door.replica.inContact ? 1 : 0],
+    ['in_contact', server.replica.inContact ? 1 : 0],
     ['health', status.health],
   ];
 };
@@ -173,8 +173,8 @@ function expiryFields(state: StateReader, db: number): string {
   return `expires=${index.expiring},avg_ttl=${Math.round(averageMs)}`;
 }
 
-const keyspace: Section = ({ door, db: present }) => {
-  const { state } = door.replica;
+const keyspace: Section = ({ server, db: present }) => {
+  const { state } = server.replica;
   const rows: [string, string][] = [];
   databasesFrom(present).forEach((db, i) => {
     const keys = state.size(keyspaceOf(db));
@@ -184,7 +184,7 @@ const keyspace: Section = ({ door, db: present }) => {
 };
 
 const sections: readonly (readonly [title: string, fields: Section])[] = [
-  ['Server', server],
+  ['Server', serverSection],
   ['Clients', clients],
   ['Memory', memory],
   ['Persistence', persistence],
@@ -196,7 +196,7 @@ const sections: readonly (readonly [title: string, fields: Section])[] = [
   ['Commandstats', commands],
   ['Errorstats', errors],
   ['Latencystats', latencies],
-  ['Cluster', ({ face }) => [['cluster_enabled', face === 'cluster' ? 1 : 0]]],
+  ['Cluster', ({ mode }) => [['cluster_enabled', mode === 'cluster' ? 1 : 0]]],
   ['Keyspace', keyspace],
 ];
 
@@ -204,7 +204,7 @@ const sections: readonly (readonly [title: string, fields: Section])[] = [
 const LONG = new Set(['commandstats', 'latencystats']);
 
 /** INFO [section …]: `all` and `everything` mean all of them, `default` all but the long ones. */
-export function info(session: DoorSession, argv: readonly ByteString[]): Reply {
+export function info(session: ClientSession, argv: readonly ByteString[]): Reply {
   const wanted = new Set(argv.slice(1).map((word) => word.toLowerCase()));
   const all = wanted.has('all') || wanted.has('everything');
   const usual = wanted.size === 0 || wanted.has('default');

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import { keySpecs, keysWithFlags } from '../acl/key-specs.ts';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
@@ -24,7 +24,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     name: string,
     arity: number,
     summary: string,
-    door: (argv: readonly ByteString[]) => Reply,
+    local: (argv: readonly ByteString[]) => Reply,
   ): [string, SessionCommand] => [
     name,
     {
@@ -33,7 +33,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
       flags: FLAGS,
       keys: NO_KEYS,
       summary,
-      door: (_, argv) => door(argv),
+      local: (_, argv) => local(argv),
     },
   ];
   const chosen = (argv: readonly ByteString[]) => {
@@ -63,7 +63,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     flags: FLAGS,
     keys: NO_KEYS,
     summary: 'Describes commands.',
-    door: () => all().map(describe),
+    local: () => all().map(describe),
     subcommands,
   };
   return [command];
@@ -113,7 +113,7 @@ function describe(spec: SessionCommand): Reply {
   const flags: Reply = { kind: 'set', items: shown.map(status) };
   const subcommands = [...(spec.subcommands?.values() ?? [])].map(describe);
   // Redis lists a pure container only as @slow, whatever its subcommands' categories are.
-  const isContainer = spec.subcommands !== undefined && spec.door === undefined;
+  const isContainer = spec.subcommands !== undefined && spec.local === undefined;
   const categories = isContainer
     ? ['slow']
     : CATEGORIES.filter((category) => isInCategory(spec, category));

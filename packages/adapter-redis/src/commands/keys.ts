@@ -1,9 +1,9 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { ownerAsText } from '../state/bridge-place.ts';
+import { ownerAsText } from '../state/locks/bridge.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
-import { DOOR, type FlushedEvent, notifyKeyspace } from '../state/notification.ts';
+import { REDIS_PROTOCOL, type FlushedEvent, notifyKeyspace } from '../state/notification.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
@@ -47,7 +47,7 @@ function type(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 /** Writes a record under another key, with the same deadline and a new token. */
-function place(
+function storeAt(
   execution: Execution,
   db: number,
   key: ByteString,
@@ -73,7 +73,7 @@ function duplicate(execution: Execution, value: RedisValue, db: number): RedisVa
 
 function move(execution: Execution, from: ByteString, to: ByteString, record: RedisRecord): void {
   writing(execution).delete(keyspaceOf(execution.db), from);
-  place(execution, execution.db, to, record, record.value);
+  storeAt(execution, execution.db, to, record, record.value);
   execution.notify('g', 'rename_from', from);
   execution.notify('g', 'rename_to', to);
 }
@@ -115,7 +115,7 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
   const record = execution.get(source);
   if (record === undefined) return 0;
   if (!replace && execution.reader.get(keyspaceOf(db), target) !== undefined) return 0;
-  place(execution, db, target, record, duplicate(execution, record.value, db));
+  storeAt(execution, db, target, record, duplicate(execution, record.value, db));
   const tx = writing(execution);
   notifyKeyspace(tx, tx.featureLevel >= EVENTS_LEVEL ? db : execution.db, 'g', 'copy_to', target);
   return 1;
@@ -129,7 +129,7 @@ function moveToDatabase(execution: Execution, argv: readonly ByteString[]): Repl
   }
   const record = execution.get(key);
   if (record === undefined || execution.reader.get(keyspaceOf(db), key) !== undefined) return 0;
-  place(execution, db, key, record, duplicate(execution, record.value, db));
+  storeAt(execution, db, key, record, duplicate(execution, record.value, db));
   const tx = writing(execution);
   dropElements(tx, execution.db, record.value);
   tx.delete(keyspaceOf(execution.db), key);
@@ -218,7 +218,8 @@ function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
     if (execution.reader.size(keyspaceOf(db)) > 0) clear(execution, db);
   }
   const tx = writing(execution);
-  if (tx.featureLevel >= EVENTS_LEVEL) tx.emit(DOOR, { kind: 'flushed' } satisfies FlushedEvent);
+  if (tx.featureLevel >= EVENTS_LEVEL)
+    tx.emit(REDIS_PROTOCOL, { kind: 'flushed' } satisfies FlushedEvent);
   return OK;
 }
 

@@ -80,20 +80,23 @@ function pop(end: End) {
 }
 
 /** A negative index counts from the end. */
-function placeOf(index: number, size: number): number {
+function positionOf(index: number, size: number): number {
   return index < 0 ? size + index : index;
 }
 
 function lindex(execution: Execution, argv: readonly ByteString[]): Reply {
   const list = getList(execution, argv[1]!);
   if (list === undefined) return null;
-  const index = placeOf(clampInteger(requireInteger(argv[2]!)), sizeOf(list));
+  const index = positionOf(clampInteger(requireInteger(argv[2]!)), sizeOf(list));
   return index < 0 || index >= sizeOf(list) ? null : itemAt(execution, list, index);
 }
 
 function rangeOf(argv: readonly ByteString[]): (size: number) => readonly [number, number] {
   const [start, end] = [argv[2]!, argv[3]!].map((text) => clampInteger(requireInteger(text)));
-  return (size) => [Math.max(0, placeOf(start!, size)), Math.min(size, placeOf(end!, size) + 1)];
+  return (size) => [
+    Math.max(0, positionOf(start!, size)),
+    Math.min(size, positionOf(end!, size) + 1),
+  ];
 }
 
 function lrange(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -116,7 +119,7 @@ function ltrim(execution: Execution, argv: readonly ByteString[]): Reply {
 function lset(execution: Execution, argv: readonly ByteString[]): Reply {
   const list = getList(execution, argv[1]!);
   if (list === undefined) throw new CommandError(NO_SUCH_KEY);
-  const index = placeOf(clampInteger(requireInteger(argv[2]!)), sizeOf(list));
+  const index = positionOf(clampInteger(requireInteger(argv[2]!)), sizeOf(list));
   if (index < 0 || index >= sizeOf(list)) throw new CommandError('ERR index out of range');
   replaceItem(execution, argv[1]!, list, index, argv[3]!);
   execution.notify('l', 'lset', argv[1]!);

@@ -1,13 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
-import { placeName } from '../state/bridge-place.ts';
+import { placeName } from '../state/locks/bridge.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { DOOR, type MessageEvent } from '../state/notification.ts';
+import { REDIS_PROTOCOL, type MessageEvent } from '../state/notification.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
-import { Unserved } from '../state/unserved-claims.ts';
+import { Unserved } from '../state/locks/unserved-claims.ts';
 import { writing } from '../values/access.ts';
 import { matches } from '../values/scan-options.ts';
 import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
@@ -15,7 +15,7 @@ import { globFilter } from '../wire/glob.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 
 /** As in Redis, shard channels are counted separately. */
-function countShown(session: DoorSession, kind: SubscriptionKind): number {
+function countShown(session: ClientSession, kind: SubscriptionKind): number {
   const { counts } = session;
   return kind === 'shard' ? counts.shard : counts.channel + counts.pattern;
 }
@@ -24,23 +24,28 @@ function countShown(session: DoorSession, kind: SubscriptionKind): number {
 export const NAME_BYTES_MAX = 4096;
 
 /** Returns an error if `more` subscriptions would exceed the connection's limit. */
-export function refusesMore({ counts }: DoorSession, more: number): Reply | undefined {
+export function refusesMore({ counts }: ClientSession, more: number): Reply | undefined {
   const count = counts.channel + counts.pattern + counts.shard + more;
   return count > NAMES_MAX ? tooMany('subscriptions of a connection') : undefined;
 }
 
 /** portalocker holds the lock NAME by a subscription, on a connection called `NAME-lock…`. */
-function refuseChannelLock({ name, db, door }: DoorSession, key: ByteString): void {
-  const { state } = door.replica;
+function refuseChannelLock({ name, db, server }: ClientSession, key: ByteString): void {
+  const { state } = server.replica;
   if (!name.startsWith(`${key}-lock`)) return;
-  const spot = lockPlaceAt(state, keyspaceOf(db), key);
-  if (spot === undefined) return;
-  state.noteRefusal?.({ lock: spot.lock.name, place: placeName(db), key, cause: Unserved.Channel });
+  const binding = lockPlaceAt(state, keyspaceOf(db), key);
+  if (binding === undefined) return;
+  state.noteRefusal?.({
+    lock: binding.lock.name,
+    place: placeName(db),
+    key,
+    cause: Unserved.Channel,
+  });
   if (hasStrictBindings(state)) throw new CommandError(bridgedBecause(Unserved.Channel));
 }
 
 function subscriber(kind: SubscriptionKind, word: string) {
-  return (session: DoorSession, argv: readonly ByteString[]): Reply => {
+  return (session: ClientSession, argv: readonly ByteString[]): Reply => {
     if (argv.some((name) => name.length > NAME_BYTES_MAX)) {
       throw new CommandError(`ERR name is longer than ${NAME_BYTES_MAX} bytes`);
     }
@@ -56,7 +61,7 @@ function subscriber(kind: SubscriptionKind, word: string) {
 }
 
 function unsubscriber(kind: SubscriptionKind, word: string) {
-  return (session: DoorSession, argv: readonly ByteString[]): Reply => {
+  return (session: ClientSession, argv: readonly ByteString[]): Reply => {
     const names = argv.length > 1 ? argv.slice(1) : session.subscriptions(kind);
     if (names.length === 0) {
       return { kind: 'push', items: [word, null, countShown(session, kind)] };
@@ -101,26 +106,26 @@ function publish(sharded: boolean) {
       message: argv[2]!,
       sharded,
     };
-    writing(execution).emit(DOOR, event);
+    writing(execution).emit(REDIS_PROTOCOL, event);
     return execution.nested ? announcedReceivers(execution, event.channel, sharded) : 0;
   };
 }
 
 function receivers(sharded: boolean) {
-  return (session: DoorSession, argv: readonly ByteString[]): Reply =>
-    session.door.pubsub.receivers(argv[1]!, sharded);
+  return (session: ClientSession, argv: readonly ByteString[]): Reply =>
+    session.server.pubsub.receivers(argv[1]!, sharded);
 }
 
 function channels(kind: SubscriptionKind) {
-  return (session: DoorSession, argv: readonly ByteString[]): Reply => {
-    const names = globFilter([argv[2] ?? '*'], session.door.pubsub.names(kind));
+  return (session: ClientSession, argv: readonly ByteString[]): Reply => {
+    const names = globFilter([argv[2] ?? '*'], session.server.pubsub.names(kind));
     return names.length > NAMES_MAX ? tooMany('channels in a reply') : names.sort();
   };
 }
 
 function numsub(kind: SubscriptionKind) {
-  return (session: DoorSession, argv: readonly ByteString[]): Reply =>
-    flatItems(argv.slice(2), (name): Reply[] => [name, session.door.pubsub.count(kind, name)]);
+  return (session: ClientSession, argv: readonly ByteString[]): Reply =>
+    flatItems(argv.slice(2), (name): Reply[] => [name, session.server.pubsub.count(kind, name)]);
 }
 
 const NO_KEYS = [0, 0, 0] as const;
@@ -129,10 +134,10 @@ function listening(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<SessionCommand['door']>,
+  local: LocalCommand,
 ): SessionCommand {
   const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
-  return { name, arity, flags, keys: NO_KEYS, summary, door, exclusive: true };
+  return { name, arity, flags, keys: NO_KEYS, summary, local, exclusive: true };
 }
 
 function publishing(name: string, sharded: boolean, summary: string): SessionCommand {
@@ -151,17 +156,17 @@ function asking(
   name: string,
   arity: number,
   summary: string,
-  door: NonNullable<SessionCommand['door']>,
+  local: LocalCommand,
 ): [string, SessionCommand] {
   const flags = ['pubsub', 'loading', 'stale'] as const;
-  const spec = { name: `pubsub|${name}`, arity, flags, keys: NO_KEYS, summary, door };
+  const spec = { name: `pubsub|${name}`, arity, flags, keys: NO_KEYS, summary, local };
   return [name, { ...spec, exclusive: true, seesSubscribers: 'always' }];
 }
 
 const asks = new Map<string, SessionCommand>([
   asking('channels', -2, 'Lists channels with subscribers.', channels('channel')),
   asking('numsub', -2, 'Counts subscribers of channels.', numsub('channel')),
-  asking('numpat', 2, 'Counts patterns.', ({ door }) => door.pubsub.names('pattern').length),
+  asking('numpat', 2, 'Counts patterns.', ({ server }) => server.pubsub.names('pattern').length),
   asking('shardchannels', -2, 'Lists shard channels with subscribers.', channels('shard')),
   asking('shardnumsub', -2, 'Counts subscribers of shard channels.', numsub('shard')),
 ]);

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import { runScript, scripts } from '../scripting/lua.ts';
 import type { Execution } from '../state/command.ts';
 import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../state/keyspaces.ts';
@@ -157,7 +157,7 @@ const subcommands = new Map<string, SessionCommand>([
       flags: ['noscript'],
       keys: NO_KEYS,
       summary: 'Scripts end by their budget of steps: there is never one to kill.',
-      door: () => error('NOTBUSY No scripts in execution right now.'),
+      local: () => error('NOTBUSY No scripts in execution right now.'),
     },
   ],
 ]);

@@ -1,27 +1,27 @@
 import type { ByteString } from '@lockstep/model';
-import type { Door, DoorSession, SessionCommand } from '../local/door-session.ts';
-import { type FacedMember, publishedMembers } from '../local/face.ts';
+import type { ServerContext, ClientSession, SessionCommand } from '../local/client-session.ts';
+import { type PublishedMember, publishedMembers } from '../local/modes.ts';
 import { masterOf } from '../local/sentinel-master.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 
-function fields(name: ByteString, { host, port, id }: FacedMember, flags: string): Reply[] {
+function fields(name: ByteString, { host, port, id }: PublishedMember, flags: string): Reply[] {
   return ['name', name, 'ip', host, 'port', String(port), 'runid', id, 'flags', flags];
 }
 
-function masterFields(door: Door, name: ByteString): Reply | undefined {
-  const found = masterOf(door);
+function masterFields(server: ServerContext, name: ByteString): Reply | undefined {
+  const found = masterOf(server);
   if (found === undefined) return undefined;
-  const others = publishedMembers(door, 'redis-sentinel').length - 1;
+  const others = publishedMembers(server, 'redis-sentinel').length - 1;
   const items = fields(name, found, 'master');
   items.push('role-reported', 'master', 'num-slaves', '0', 'num-other-sentinels', String(others));
   items.push('quorum', String(Math.floor(others / 2) + 1));
   return { kind: 'map', items };
 }
 
-function otherSentinels({ door }: DoorSession): Reply {
-  const others = publishedMembers(door, 'redis-sentinel').filter(
-    ({ member }) => member !== door.replica.member,
+function otherSentinels({ server }: ClientSession): Reply {
+  const others = publishedMembers(server, 'redis-sentinel').filter(
+    ({ member }) => member !== server.replica.member,
   );
   return others.map((one) => ({ kind: 'map', items: fields(one.id, one, 'sentinel') }));
 }
@@ -30,7 +30,7 @@ type Row = readonly [
   name: string,
   arity: number,
   summary: string,
-  door: (session: DoorSession, argv: readonly ByteString[]) => Reply,
+  local: (session: ClientSession, argv: readonly ByteString[]) => Reply,
 ];
 
 const NO_MASTER = error('ERR No such master with that name');
@@ -40,9 +40,9 @@ const rows: readonly Row[] = [
     'get-master-addr-by-name',
     3,
     'Where to write.',
-    ({ door }, argv) => {
-      door.masterNews.asked(argv[2]!);
-      const found = masterOf(door);
+    ({ server }, argv) => {
+      server.masterNews.asked(argv[2]!);
+      const found = masterOf(server);
       return found === undefined ? NULL_ARRAY : [found.host, String(found.port)];
     },
   ],
@@ -50,8 +50,8 @@ const rows: readonly Row[] = [
     'masters',
     2,
     'Describes the master.',
-    ({ door }) => {
-      const found = masterFields(door, door.sentinelName);
+    ({ server }) => {
+      const found = masterFields(server, server.sentinelName);
       return found === undefined ? [] : [found];
     },
   ],
@@ -59,7 +59,7 @@ const rows: readonly Row[] = [
     'master',
     3,
     'Describes the master.',
-    ({ door }, argv) => masterFields(door, argv[2]!) ?? NO_MASTER,
+    ({ server }, argv) => masterFields(server, argv[2]!) ?? NO_MASTER,
   ],
   ['sentinels', 3, 'Lists the other members.', otherSentinels],
   ['replicas', 3, 'There are none: every member takes writes.', () => []],
@@ -68,16 +68,17 @@ const rows: readonly Row[] = [
     'myid',
     2,
     'Identifies this member.',
-    ({ door }) =>
-      publishedMembers(door, 'redis-sentinel').find(({ member }) => member === door.replica.member)
-        ?.id ?? door.runId,
+    ({ server }) =>
+      publishedMembers(server, 'redis-sentinel').find(
+        ({ member }) => member === server.replica.member,
+      )?.id ?? server.runId,
   ],
   [
     'ckquorum',
     3,
     'Whether a majority is there.',
-    ({ door }) =>
-      door.replica.inContact
+    ({ server }) =>
+      server.replica.inContact
         ? status('OK The quorum is reachable.')
         : error('NOQUORUM The majority of the members cannot be reached.'),
   ],
@@ -92,8 +93,8 @@ const subcommands = new Map(
       flags: ['admin', 'noscript', 'loading', 'stale'],
       keys: [0, 0, 0],
       summary,
-      door: (session, argv) =>
-        session.face === 'sentinel' ? run(session, argv) : unknownCommand(argv),
+      local: (session, argv) =>
+        session.mode === 'sentinel' ? run(session, argv) : unknownCommand(argv),
     },
   ]),
 );

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import { isReplica, publishedMembers } from '../local/face.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import { isReplica, publishedMembers } from '../local/modes.ts';
 import type { Execution } from '../state/command.ts';
 import { NOT_POSITIVE } from '../wire/errors.ts';
 import { parseInteger, requireInteger } from '../wire/integer.ts';
@@ -17,18 +17,18 @@ function time(execution: Execution): Reply {
 }
 
 /** How many other members certainly have every acknowledged write: a majority, minus one. */
-function acknowledged(session: DoorSession): number {
-  const voters = session.door.replica.state.members().filter(({ learner }) => !learner).length;
+function acknowledged(session: ClientSession): number {
+  const voters = session.server.replica.state.members().filter(({ learner }) => !learner).length;
   return Math.floor(voters / 2);
 }
 
-function wait(session: DoorSession, argv: readonly ByteString[]): Reply {
+function wait(session: ClientSession, argv: readonly ByteString[]): Reply {
   requireInteger(argv[1]!);
   parseTimeoutMs(argv[2]!);
   return acknowledged(session);
 }
 
-function waitaof(session: DoorSession, argv: readonly ByteString[]): Reply {
+function waitaof(session: ClientSession, argv: readonly ByteString[]): Reply {
   const local = requireInteger(argv[1]!);
   if (local < 0 || local > 1) return error('ERR value is out of range, value must between 0 and 1');
   if ((parseInteger(argv[2]!) ?? -1) < 0) return error(NOT_POSITIVE);
@@ -36,14 +36,16 @@ function waitaof(session: DoorSession, argv: readonly ByteString[]): Reply {
   return [1, acknowledged(session)];
 }
 
-function role({ door, face }: DoorSession): Reply {
-  if (face === 'sentinel') return ['sentinel', [door.sentinelName]];
-  if (isReplica(door, face)) {
-    const { leader, appliedIndex } = door.replica.status();
-    const master = publishedMembers(door, 'redis-cluster').find(({ member }) => member === leader);
+function role({ server, mode }: ClientSession): Reply {
+  if (mode === 'sentinel') return ['sentinel', [server.sentinelName]];
+  if (isReplica(server, mode)) {
+    const { leader, appliedIndex } = server.replica.status();
+    const master = publishedMembers(server, 'redis-cluster').find(
+      ({ member }) => member === leader,
+    );
     return ['slave', master?.host ?? '', master?.port ?? 0, 'connected', appliedIndex];
   }
-  return ['master', door.replica.state.appliedIndex, []];
+  return ['master', server.replica.state.appliedIndex, []];
 }
 
 const DEBUG_DENIED =
@@ -53,14 +55,14 @@ const DEBUG_DENIED =
 
 const NO_KEYS = [0, 0, 0] as const;
 
-function atDoor(
+function local(
   name: string,
   arity: number,
   flags: SessionCommand['flags'],
   summary: string,
-  door: NonNullable<SessionCommand['door']>,
+  local: LocalCommand,
 ): SessionCommand {
-  return { name, arity, flags, keys: NO_KEYS, summary, door, exclusive: true };
+  return { name, arity, flags, keys: NO_KEYS, summary, local, exclusive: true };
 }
 
 export const serverCommands: readonly SessionCommand[] = [
@@ -72,11 +74,11 @@ export const serverCommands: readonly SessionCommand[] = [
     summary: 'Wall time of the cluster.',
     run: time,
   },
-  atDoor('info', -1, ['loading', 'stale'], 'Describes this member.', info),
-  atDoor('role', 1, ['noscript', 'loading', 'stale', 'fast'], 'Every member is a master.', role),
-  atDoor('wait', 3, ['noscript'], 'What was answered is on a majority already.', wait),
-  atDoor('waitaof', 4, ['noscript'], 'What was answered is synced already.', waitaof),
-  atDoor('debug', -2, ['admin', 'noscript', 'loading', 'stale'], 'Not allowed.', () =>
+  local('info', -1, ['loading', 'stale'], 'Describes this member.', info),
+  local('role', 1, ['noscript', 'loading', 'stale', 'fast'], 'Every member is a master.', role),
+  local('wait', 3, ['noscript'], 'What was answered is on a majority already.', wait),
+  local('waitaof', 4, ['noscript'], 'What was answered is synced already.', waitaof),
+  local('debug', -2, ['admin', 'noscript', 'loading', 'stale'], 'Not allowed.', () =>
     error(DEBUG_DENIED),
   ),
   ...configCommands,

@@ -2,8 +2,8 @@ import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { CLAIMS_LEVEL } from '../state/lock-signs.ts';
-import { tellRefusedOwner } from '../state/redlock.ts';
+import { CLAIMS_LEVEL } from '../state/locks/recognize.ts';
+import { reportRefusedOwner } from '../state/redlock.ts';
 import type { RedisRecord } from '../state/value.ts';
 import {
   deleteKey,
@@ -111,7 +111,7 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
   const record = execution.get(key);
   const old = options.get && record !== undefined ? textOf(record) : null;
   if (!holds(execution, key, options.condition, record)) {
-    if (options.condition?.kind === 'NX') tellRefusedOwner(execution, key, argv[2]);
+    if (options.condition?.kind === 'NX') reportRefusedOwner(execution, key, argv[2]);
     return old;
   }
   if (options.token !== undefined) {

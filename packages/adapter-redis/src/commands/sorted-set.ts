@@ -160,8 +160,8 @@ function rank(fromTop: boolean) {
     const value = scoreOf(execution, set, argv[2]!);
     if (set === undefined || value === undefined) return withScore ? NULL_ARRAY : null;
     const element = { name: argv[2]!, value };
-    const place = scoresOf(execution, set).rank((other) => comesBefore(other, element));
-    const counted = fromTop ? sizeOf(set) - 1 - place : place;
+    const position = scoresOf(execution, set).rank((other) => comesBefore(other, element));
+    const counted = fromTop ? sizeOf(set) - 1 - position : position;
     return withScore ? [counted, { kind: 'double', value }] : counted;
   };
 }

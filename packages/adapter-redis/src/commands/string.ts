@@ -1,5 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import { bridgedOwner, bridgedValue, ownerAsText } from '../state/bridge-place.ts';
+import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';

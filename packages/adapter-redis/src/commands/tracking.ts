@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import type { Standing } from '../local/standing.ts';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { SessionOptions } from '../local/session-options.ts';
 import type { TrackingMode } from '../local/tracking.ts';
 import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
@@ -25,7 +25,7 @@ interface Options {
   readonly prefixes: ByteString[];
 }
 
-function parseOptions(session: Standing, argv: readonly ByteString[]): Options {
+function parseOptions(session: SessionOptions, argv: readonly ByteString[]): Options {
   const options: Options = {
     redirect: 0,
     bcast: false,
@@ -67,14 +67,14 @@ function parseOptions(session: Standing, argv: readonly ByteString[]): Options {
   return options;
 }
 
-function redirection(session: Standing, word: ByteString | undefined): number {
+function redirection(session: SessionOptions, word: ByteString | undefined): number {
   if (word === undefined) throw new CommandError(SYNTAX_ERROR);
   const id = parseInteger(word);
   if (id === undefined) {
     throw new CommandError('ERR value is not an integer or out of range');
   }
   // Redirection works only within a member: other members' connections are out of reach.
-  if (typeof id !== 'number' || !session.door.sessions.has(id)) {
+  if (typeof id !== 'number' || !session.server.sessions.has(id)) {
     throw new CommandError('ERR The client ID you want redirect to does not exist');
   }
   return id;
@@ -103,7 +103,7 @@ function checkPrefixes(provided: readonly ByteString[], existing: readonly ByteS
   );
 }
 
-export function track(session: Standing, argv: readonly ByteString[]): Reply {
+export function track(session: SessionOptions, argv: readonly ByteString[]): Reply {
   const state = argv[2]!.toUpperCase();
   const options = parseOptions(session, argv);
   if (state === 'ON') session.setTracking(chosenMode(session.tracking, options));
@@ -138,7 +138,7 @@ function chosenMode(present: TrackingMode | undefined, options: Options): Tracki
   return { redirect, remembers, noLoop, prefixes: all.length > 0 ? all : [''] };
 }
 
-export function caching(session: Standing, argv: readonly ByteString[]): Reply {
+export function caching(session: SessionOptions, argv: readonly ByteString[]): Reply {
   const remembers = session.tracking?.remembers ?? 'always';
   if (remembers === 'always') {
     return error(
@@ -169,12 +169,12 @@ export function caching(session: Standing, argv: readonly ByteString[]): Reply {
 }
 
 /** -1 if tracking is off, 0 if it is not redirected. */
-export function redirectionOf(session: DoorSession): number {
+export function redirectionOf(session: ClientSession): number {
   return session.tracking?.redirect ?? -1;
 }
 
-function info(session: DoorSession): Reply {
-  const { tracking, caching, door } = session;
+function info(session: ClientSession): Reply {
+  const { tracking, caching, server } = session;
   const flags = [tracking === undefined ? 'off' : 'on'];
   if (tracking?.prefixes !== undefined) flags.push('bcast');
   if (tracking !== undefined && tracking.remembers !== 'always') {
@@ -183,7 +183,7 @@ function info(session: DoorSession): Reply {
   }
   if (tracking?.noLoop === true) flags.push('noloop');
   const redirect = redirectionOf(session);
-  if (redirect > 0 && !door.sessions.has(redirect)) flags.push('broken_redirect');
+  if (redirect > 0 && !server.sessions.has(redirect)) flags.push('broken_redirect');
   const prefixes = tracking?.prefixes ?? [];
   return {
     kind: 'map',
@@ -191,12 +191,7 @@ function info(session: DoorSession): Reply {
   };
 }
 
-type Row = readonly [
-  name: string,
-  arity: number,
-  summary: string,
-  door: NonNullable<SessionCommand['door']>,
-];
+type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
 
 export const trackingRows: readonly Row[] = [
   ['tracking', -3, 'Tells this connection when keys that it read change.', track],

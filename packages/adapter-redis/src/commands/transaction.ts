@@ -1,22 +1,22 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Execution } from '../state/command.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
-function multi(session: DoorSession): Reply {
+function multi(session: ClientSession): Reply {
   if (session.transaction !== undefined) return error('ERR MULTI calls can not be nested');
   const { watchedBytes: sizeBytes, watched } = session;
   const words = watched.length;
-  session.transaction = { held: [], sizeBytes, commands: 0, words, slowAtDoor: 0, failed: false };
+  session.transaction = { held: [], sizeBytes, commands: 0, words, slowLocal: 0, failed: false };
   return OK;
 }
 
-function discard(session: DoorSession): Reply {
+function discard(session: ClientSession): Reply {
   if (session.transaction === undefined) return error('ERR DISCARD without MULTI');
   session.transaction = undefined;
-  session.door.watches.clear(session);
+  session.server.watches.clear(session);
   return OK;
 }
 
@@ -26,7 +26,7 @@ function watch(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function watched(
-  session: DoorSession,
+  session: ClientSession,
   argv: readonly ByteString[],
   reply: Reply,
   db: number,
@@ -34,18 +34,18 @@ function watched(
   const revisions = reply as readonly number[];
   revisions.forEach((revision, i) => {
     const named = argv[i + 1]!;
-    const key = lockOfVirtualKey(session.door.replica.state, named) ?? named;
-    session.door.watches.add(session, { db, key, revision });
+    const key = lockOfVirtualKey(session.server.replica.state, named) ?? named;
+    session.server.watches.add(session, { db, key, revision });
   });
   return keptWatched(session);
 }
 
 /** The watched keys go into EXEC's entry. If they do not fit, EXEC will return null. */
-export function keptWatched(session: DoorSession): Reply {
+export function keptWatched(session: ClientSession): Reply {
   const { watchedBytes } = session;
   const isFew = session.watched.length <= NAMES_MAX;
   if (isFew && watchedBytes <= LIMITS.commandBytesMaxRedis) return OK;
-  session.door.watches.clear(session);
+  session.server.watches.clear(session);
   session.dirty = true;
   return isFew ? tooLarge(watchedBytes) : tooMany('watched keys');
 }
@@ -53,7 +53,7 @@ export function keptWatched(session: DoorSession): Reply {
 const NO_KEYS = [0, 0, 0] as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast'] as const;
 
-/** EXEC has neither `run` nor `door`: the session builds its entry from the queued commands. */
+/** EXEC has neither `run` nor `local`: the session builds its entry from the queued commands. */
 export const transactionCommands: readonly SessionCommand[] = [
   {
     name: 'multi',
@@ -61,7 +61,7 @@ export const transactionCommands: readonly SessionCommand[] = [
     flags: FLAGS,
     keys: NO_KEYS,
     summary: 'Opens a transaction.',
-    door: multi,
+    local: multi,
   },
   {
     name: 'exec',
@@ -77,7 +77,7 @@ export const transactionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Drops the transaction.',
     exclusive: true,
-    door: discard,
+    local: discard,
   },
   {
     name: 'watch',
@@ -96,8 +96,8 @@ export const transactionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Forgets watched keys.',
     exclusive: true,
-    door(session) {
-      session.door.watches.clear(session);
+    local(session) {
+      session.server.watches.clear(session);
       return OK;
     },
   },

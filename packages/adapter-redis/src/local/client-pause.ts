@@ -3,7 +3,7 @@ import type { StateReader } from '@lockstep/state-machine';
 import { isInCategory } from '../acl/categories.ts';
 import { callsNoWrites } from '../scripting/no-writes.ts';
 import { hasFlag } from '../state/command.ts';
-import type { HeldCommand } from './door-session.ts';
+import type { HeldCommand } from './client-session.ts';
 
 /** A client may ask for a longer pause than a timer supports. */
 const TIMER_MS_MAX = 3_600_000;

@@ -1,11 +1,15 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import { hashPassword } from '../acl/password.ts';
 import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
-import type { Door, OwnPassword } from './door-session.ts';
+import type { ServerContext, OwnPassword } from './client-session.ts';
 
 /** Returns the user's principal, or undefined if authentication fails. */
-export function logIn(door: Door, name: ByteString, password: ByteString): Principal | undefined {
-  const { replica, password: expected } = door;
+export function logIn(
+  server: ServerContext,
+  name: ByteString,
+  password: ByteString,
+): Principal | undefined {
+  const { replica, password: expected } = server;
   const user = usersOf(replica.state).user(name);
   if (user === undefined || !user.enabled) return undefined;
   // For the default user, this member's own password takes precedence over `nopass`.

@@ -4,7 +4,7 @@ import type { CalledEvent } from '../state/notification.ts';
 import type { Request } from '../wire/codec.ts';
 import { status } from '../wire/reply.ts';
 import { excerpt } from './command-log.ts';
-import type { Door, DoorSession } from './door-session.ts';
+import type { ServerContext, ClientSession } from './client-session.ts';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
@@ -39,17 +39,21 @@ function quoted(text: ByteString): ByteString {
 }
 
 /** Shows a command to monitors on arrival. Skips authentication and admin commands. */
-export function showCommand(session: DoorSession, spec: CommandSpec, request: Request): void {
+export function showCommand(session: ClientSession, spec: CommandSpec, request: Request): void {
   if (hasFlag(spec, 'no_auth') || hasFlag(spec, 'admin')) return;
-  show(session.door, `${session.db} ${session.address}`, request.argv());
+  show(session.server, `${session.db} ${session.address}`, request.argv());
 }
 
 /** Shows a script's call to monitors. */
-export function showCall(door: Door, { db, argv }: CalledEvent): void {
-  if (door.monitors.size > 0) show(door, `${db} lua`, argv);
+export function showCall(server: ServerContext, { db, argv }: CalledEvent): void {
+  if (server.monitors.size > 0) show(server, `${db} lua`, argv);
 }
 
-function show({ clock, monitors }: Door, source: string, argv: readonly ByteString[]): void {
+function show(
+  { clock, monitors }: ServerContext,
+  source: string,
+  argv: readonly ByteString[],
+): void {
   const seconds = (clock.wallMs() / 1000).toFixed(6);
   let bytes = 0;
   const shown = (word: ByteString) => {

@@ -8,13 +8,13 @@ import {
 import type { Counts, MemberSubscriptions, SubscriptionKind } from '../state/subscription-table.ts';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
-import type { Face } from '../wire/wire.ts';
+import type { PortMode } from '../wire/wire.ts';
 import { ListenerMatching } from './listener-matching.ts';
 
 export type { SubscriptionKind };
 
 export interface Subscriber {
-  readonly face: Face;
+  readonly mode: PortMode;
   /** Called in log order. A subscriber that falls too far behind is closed. */
   deliver(message: PushReply): void;
   /** Whether the subscriber's user may read the key. */
@@ -127,14 +127,14 @@ export class PubSub {
     this.changed(kind, name);
   }
 
-  /** With `face`, delivers only to subscribers on a port of that mode. */
-  publish(channel: ByteString, message: ByteString, face?: Face): void {
+  /** With `mode`, delivers only to subscribers on a port of that mode. */
+  publish(channel: ByteString, message: ByteString, mode?: PortMode): void {
     const exact = this.#local.channel.get(channel);
     if (exact !== undefined)
-      send(exact, { kind: 'push', items: ['message', channel, message] }, face);
+      send(exact, { kind: 'push', items: ['message', channel, message] }, mode);
     for (const [pattern, subscribers] of this.#local.pattern) {
       if (!this.#reaches(pattern, subscribers, channel)) continue;
-      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, face);
+      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, mode);
     }
   }
 
@@ -152,16 +152,16 @@ export class PubSub {
    * Publishes a lock change to subscribers that may read `key`. A pattern receives it only if it
    * starts with LOCK_CHANNELS, so `*` gets only what clients publish.
    */
-  tellOfLock(key: ByteString, channel: ByteString, news: ByteString): void {
-    const tell = (subscribers: ReadonlySet<Subscriber>, items: readonly ByteString[]) => {
+  publishLock(key: ByteString, channel: ByteString, news: ByteString): void {
+    const notify = (subscribers: ReadonlySet<Subscriber>, items: readonly ByteString[]) => {
       const allowed = [...subscribers].filter((subscriber) => subscriber.mayRead(key));
       send(new Set(allowed), { kind: 'push', items });
     };
     const exact = this.#local.channel.get(channel);
-    if (exact !== undefined) tell(exact, ['message', channel, news]);
+    if (exact !== undefined) notify(exact, ['message', channel, news]);
     for (const [pattern, subscribers] of this.#aboutLocks.pattern) {
       if (!this.#reaches(pattern, subscribers, channel)) continue;
-      tell(subscribers, ['pmessage', pattern, channel, news]);
+      notify(subscribers, ['pmessage', pattern, channel, news]);
     }
   }
 
@@ -281,8 +281,8 @@ export class PubSub {
   }
 }
 
-function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, face?: Face): void {
+function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, mode?: PortMode): void {
   for (const subscriber of subscribers) {
-    if (face === undefined || subscriber.face === face) subscriber.deliver(message);
+    if (mode === undefined || subscriber.mode === mode) subscriber.deliver(message);
   }
 }

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { Door } from './door-session.ts';
-import { type FacedMember, publishedMembers } from './face.ts';
+import type { ServerContext } from './client-session.ts';
+import { type PublishedMember, publishedMembers } from './modes.ts';
 
 /** Bounds the remembered master names, because any client may ask for any name. */
 const NAMES_MAX = 64;
@@ -11,30 +11,30 @@ const NAME_BYTES_MAX = 256;
  * All members should report the same one, or clients that ask each (Redisson) keep switching. A
  * member without a majority reports none, so that clients ask the next Sentinel.
  */
-export function masterOf(door: Door): FacedMember | undefined {
-  if (!door.replica.inContact) return undefined;
-  const { leader, member } = door.replica.status();
-  const all = publishedMembers(door, 'redis');
+export function masterOf(server: ServerContext): PublishedMember | undefined {
+  if (!server.replica.inContact) return undefined;
+  const { leader, member } = server.replica.status();
+  const all = publishedMembers(server, 'redis');
   return all.find((one) => one.member === leader) ?? all.find((one) => one.member === member);
 }
 
 /** Publishes +switch-master under the names that clients asked for: Jedis never asks again. */
 export class MasterNews {
   readonly #names = new Set<ByteString>();
-  #named: FacedMember | undefined;
+  #named: PublishedMember | undefined;
 
   asked(name: ByteString): void {
     if (this.#names.size < NAMES_MAX && name.length <= NAME_BYTES_MAX) this.#names.add(name);
   }
 
   /** Called when the leader, or contact with it, changes. */
-  changed(door: Door): void {
-    const master = masterOf(door);
+  changed(server: ServerContext): void {
+    const master = masterOf(server);
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
     this.#named = master;
-    for (const name of new Set([door.sentinelName, ...this.#names])) {
-      door.pubsub.publish('+switch-master', [name, ...both].join(' '), 'sentinel');
+    for (const name of new Set([server.sentinelName, ...this.#names])) {
+      server.pubsub.publish('+switch-master', [name, ...both].join(' '), 'sentinel');
     }
   }
 }

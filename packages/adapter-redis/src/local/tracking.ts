@@ -1,6 +1,6 @@
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { Reply } from '../wire/reply.ts';
-import type { DoorSession } from './door-session.ts';
+import type { ClientSession } from './client-session.ts';
 
 /** What CLIENT TRACKING ON chose for a connection. */
 export interface TrackingMode {
@@ -14,7 +14,7 @@ export interface TrackingMode {
   readonly redirect: number;
 }
 
-export function remembersReads(session: Pick<DoorSession, 'tracking' | 'caching'>): boolean {
+export function remembersReads(session: Pick<ClientSession, 'tracking' | 'caching'>): boolean {
   const { tracking, caching } = session;
   if (tracking === undefined || tracking.prefixes !== undefined) return false;
   return tracking.remembers === 'always' || (caching ?? tracking.remembers === 'optout');
@@ -47,21 +47,21 @@ const CHANNEL = '__redis__:invalidate';
  * limit are invalidated early, which is always safe.
  */
 export class TrackingTable {
-  readonly #sessions: ReadonlyMap<number, DoorSession>;
+  readonly #sessions: ReadonlyMap<number, ClientSession>;
   #keysMax: number;
   readonly #bytesMax: number;
   #bytes = 0;
   /** Holds connection ids, so that closed sessions are not kept alive. */
   readonly #readers = new NameMap<Set<number>>();
   #readerCount = 0;
-  readonly #broadcast = new Map<DoorSession, Key[]>();
-  readonly #clients = new Set<DoorSession>();
+  readonly #broadcast = new Map<ClientSession, Key[]>();
+  readonly #clients = new Set<ClientSession>();
   /** Invalidations to send at the end of the transaction, after the replies to served waiters. */
   #news: (readonly [id: number, key: Key])[] = [];
   #all = false;
 
   constructor(
-    sessions: ReadonlyMap<number, DoorSession>,
+    sessions: ReadonlyMap<number, ClientSession>,
     keysMax = TRACKED_KEYS_MAX,
     bytesMax = TRACKED_BYTES_MAX,
   ) {
@@ -100,14 +100,14 @@ export class TrackingTable {
     return this.#readerCount;
   }
 
-  changedMode(session: DoorSession): void {
+  changedMode(session: ClientSession): void {
     if (session.tracking !== undefined) this.#clients.add(session);
     else if (this.#clients.delete(session) && this.#clients.size === 0) this.#forgetAll();
     if (session.tracking?.prefixes === undefined) this.#broadcast.delete(session);
     else if (!this.#broadcast.has(session)) this.#broadcast.set(session, []);
   }
 
-  remember(session: DoorSession, keys: readonly Key[]): void {
+  remember(session: ClientSession, keys: readonly Key[]): void {
     for (const key of keys) {
       const readers = this.#readers.get(key);
       if (readers?.has(session.id) !== true) this.#readerCount++;
@@ -174,36 +174,36 @@ export class TrackingTable {
     }
   }
 
-  tellReaders(): void {
+  notifyReaders(): void {
     const news = this.#news;
     this.#news = [];
-    for (const [id, key] of news) this.#tellReader(id, key);
+    for (const [id, key] of news) this.#notifyReader(id, key);
   }
 
   /** End of a transaction: broadcasts go out, one message for each prefix, as Redis does. */
   flush(): void {
     if (this.#news.length === 0 && !this.#all && this.#broadcast.size === 0) return;
-    this.tellReaders();
+    this.notifyReaders();
     if (this.#all) {
       this.#all = false;
-      for (const session of this.#clients) tell(this.#sessions, session, null);
+      for (const session of this.#clients) notify(this.#sessions, session, null);
     }
     for (const [session, pending] of this.#broadcast) {
       if (pending.length === 0) continue;
       for (const keys of byPrefix(session.tracking!.prefixes!, pending.splice(0))) {
-        tell(this.#sessions, session, keys);
+        notify(this.#sessions, session, keys);
         // Delivery closes a connection that has fallen too far behind.
         if (session.tracking === undefined) break;
       }
     }
   }
 
-  #tellReader(id: number, key: Key): void {
+  #notifyReader(id: number, key: Key): void {
     const session = this.#sessions.get(id);
     const mode = session?.tracking;
     if (session === undefined || mode === undefined || mode.prefixes !== undefined) return;
     if (mode.noLoop && session.isAuthor) return;
-    tell(this.#sessions, session, [key]);
+    notify(this.#sessions, session, [key]);
   }
 }
 
@@ -233,9 +233,9 @@ function byPrefix(prefixes: readonly ByteString[], keys: readonly Key[]): Key[][
 }
 
 /** Null invalidates all keys. RESP2 has no push, so it gets invalidations only by REDIRECT. */
-function tell(
-  sessions: ReadonlyMap<number, DoorSession>,
-  session: DoorSession,
+function notify(
+  sessions: ReadonlyMap<number, ClientSession>,
+  session: ClientSession,
   keys: readonly Key[] | null,
 ): void {
   const { redirect } = session.tracking!;

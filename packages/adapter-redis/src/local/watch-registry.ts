@@ -1,9 +1,10 @@
+import { readIndex } from '@lockstep/replica';
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
-import { encodeSentries, SENTRY_KEYS_MAX, SENTRY_LEVEL } from '../state/absent-watch.ts';
+import { encodeWatchAbsent, ABSENT_KEYS_MAX, ABSENT_WATCH_LEVEL } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
-import type { WatchingSession, WatchRegistry } from './door-session.ts';
+import type { WatchingSession, WatchRegistry } from './client-session.ts';
 
 const WATCHED_OVERHEAD_BYTES = 16;
 
@@ -69,11 +70,11 @@ export function catchUp(
   done: (posted?: readonly number[]) => void,
 ): void {
   const failed = () => done();
-  if (replica.state.featureLevel < SENTRY_LEVEL || absent.length > SENTRY_KEYS_MAX) {
-    replica.barrier({ reached: () => done([]), failed });
+  if (replica.state.featureLevel < ABSENT_WATCH_LEVEL || absent.length > ABSENT_KEYS_MAX) {
+    readIndex(replica, { reached: () => done([]), failed });
     return;
   }
-  const sequence = replica.submit(encodeSentries(absent), {
+  const sequence = replica.submit(encodeWatchAbsent(absent), {
     applied(outcome) {
       const posted = outcome.kind === 'void' ? [] : (outcome.result as readonly number[]);
       if (posted.length === 0) return done();

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, lockPlaceAt, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
-import { bridgedOwner } from '../state/bridge-place.ts';
+import { bridgedOwner } from '../state/locks/bridge.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isError, isQueued, type Reply } from '../wire/reply.ts';

@@ -8,7 +8,7 @@ import {
   redissonName,
   SIDE_KEYS,
   Unserved,
-} from '../state/unserved-claims.ts';
+} from '../state/locks/unserved-claims.ts';
 import { refuseIfBridged } from '../values/bridged-claims.ts';
 
 const each = <T>(names: string, value: T): [string, T][] =>

@@ -19,7 +19,12 @@ import { resolveInLog } from '../commands/command-table.ts';
 import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { type CalledEvent, DOOR, notifyKeyspace, tellsMisses } from '../state/notification.ts';
+import {
+  type CalledEvent,
+  REDIS_PROTOCOL,
+  notifyKeyspace,
+  reportsMisses,
+} from '../state/notification.ts';
 import { scanHash } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
@@ -86,7 +91,7 @@ export class CommandExecution implements Execution {
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
   readonly #watcher: CommandWatcher | undefined;
-  /** A lookup has missed since `#tellMisses` last ran. */
+  /** A lookup has missed since `#reportMisses` last ran. */
   #hasMissed = false;
   #hasWrittenWhenFull = false;
   #drawn = 0;
@@ -153,7 +158,7 @@ export class CommandExecution implements Execution {
     this.#watcher?.before(this, spec, argv);
     try {
       const reply = spec.run(this, argv);
-      if (this.nested && this.#hasMissed) this.#tellMisses(spec, argv);
+      if (this.nested && this.#hasMissed) this.#reportMisses(spec, argv);
       this.spendBytes(replyBytes(reply));
       return reply;
     } catch (failure) {
@@ -175,8 +180,8 @@ export class CommandExecution implements Execution {
   }
 
   /** Emits `keymiss` for a read in MULTI or a script. The session does so for a plain read. */
-  #tellMisses(spec: CommandSpec, argv: readonly ByteString[]): void {
-    if (this.tx !== undefined && tellsMisses(this.reader, spec)) {
+  #reportMisses(spec: CommandSpec, argv: readonly ByteString[]): void {
+    if (this.tx !== undefined && reportsMisses(this.reader, spec)) {
       for (const key of keysOf(spec, argv, (words) => this.resolve(words)) ?? []) {
         if (this.get(key) !== undefined) continue;
         this.spend(KEY_MISS_STEPS);
@@ -188,7 +193,7 @@ export class CommandExecution implements Execution {
 
   show(argv: readonly ByteString[]): void {
     const event: CalledEvent = { kind: 'called', db: this.db, argv };
-    if (this.tx?.wanted === true) this.tx.emit(DOOR, event);
+    if (this.tx?.wanted === true) this.tx.emit(REDIS_PROTOCOL, event);
     else this.#called?.(event);
   }
 

@@ -1,15 +1,16 @@
-import { type ByteString, ProcedureFamily } from '@lockstep/model';
+import { type ByteString } from '@lockstep/model';
 import { forcedReleaseProcedure, type Transaction } from '@lockstep/state-machine';
 import { dropElements, elementValue } from '../state/collections.ts';
 import { numberKey } from '../state/element-index.ts';
+import { FORCED_RELEASE } from '../state/locks/recognize.ts';
 import { redisKeyspaces } from '../state/keyspaces.ts';
-import { DOOR, type MessageEvent, notifyKeyspace } from '../state/notification.ts';
-import { redissonName } from '../state/unserved-claims.ts';
+import { REDIS_PROTOCOL, type MessageEvent, notifyKeyspace } from '../state/notification.ts';
+import { redissonName } from '../state/locks/unserved-claims.ts';
 import type { Collection } from '../state/value.ts';
 
 /** Deletes a lock. A holder's `key` is one byte for the database, then the Redis key. */
 export const forcedRelease = forcedReleaseProcedure(
-  ProcedureFamily.Redis + 6,
+  FORCED_RELEASE,
   'redis.forcedRelease',
   (tx, holder) => {
     const [db, key] = [holder.key.charCodeAt(0), holder.key.slice(1)];
@@ -28,7 +29,12 @@ export const forcedRelease = forcedReleaseProcedure(
 function wakeRedisson(tx: Transaction, db: number, key: ByteString, lock: Collection): void {
   const publish = (channel: ByteString, message: ByteString): void => {
     for (const sharded of [false, true]) {
-      tx.emit(DOOR, { kind: 'message', channel, message, sharded } satisfies MessageEvent);
+      tx.emit(REDIS_PROTOCOL, {
+        kind: 'message',
+        channel,
+        message,
+        sharded,
+      } satisfies MessageEvent);
     }
   };
   const mode = lock.elements?.find(({ name }) => name === 'mode')?.value;

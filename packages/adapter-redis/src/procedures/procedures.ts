@@ -24,8 +24,8 @@ import { blockingListPops } from '../commands/blocking-list.ts';
 import { blockingSortedSetPops } from '../commands/blocking-sorted-set.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import { streamReaders } from '../commands/stream-read.ts';
-import { postSentries, sentries } from '../state/absent-watch.ts';
-import { redisPlaces } from '../state/bridge-place.ts';
+import { watchAbsent, absentWatchers } from '../state/absent-watch.ts';
+import { redisPlaces } from '../state/locks/bridge.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { futureTokens } from '../state/fence.ts';
@@ -40,7 +40,7 @@ import {
 } from '../state/keyspaces.ts';
 import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
-import { DOOR, notifyKeyspaceEvents } from '../state/notification.ts';
+import { REDIS_PROTOCOL, notifyKeyspaceEvents } from '../state/notification.ts';
 import {
   announceSubscriptions,
   endSubscriptions,
@@ -59,10 +59,10 @@ import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import {
   type QueuedCommand,
-  readTurns,
+  readLocalSteps,
   runQueued,
-  type Turn,
-  writeTurns,
+  type LocalStep,
+  writeLocalSteps,
 } from './queued-commands.ts';
 import { StrictAttempts } from './strict-attempts.ts';
 import { loggedExecution } from './tracked-execution.ts';
@@ -80,7 +80,7 @@ export interface TransactionArguments {
   /** Ids of the waiters on absent watched keys. Each stays queued until one of its keys changes. */
   readonly posted?: readonly number[] | undefined;
   readonly commands: readonly QueuedCommand[];
-  readonly turns?: readonly Turn[];
+  readonly turns?: readonly LocalStep[];
 }
 
 interface HeldLock {
@@ -100,7 +100,7 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
-  // The next three are `postSentries`, `announceSubscriptions` and `forcedRelease`.
+  // The next three are `watchAbsent`, `announceSubscriptions` and `forcedRelease`.
 } as const;
 const VERSION = 1;
 /** The transaction version that also carries `locks`, `posted` and `turns`. */
@@ -195,8 +195,8 @@ export function encodeTransaction(
   if (version === UNDER_LOCKS) writer.varint(locks.length);
   for (const { db, key, token } of locks) writer.u8(db).byteString(key).varint(token!);
   if (version === UNDER_LOCKS) writer.varint(posted.length);
-  for (const sentry of posted) writer.varint(sentry);
-  if (version === UNDER_LOCKS) writeTurns(writer, turns);
+  for (const waiter of posted) writer.varint(waiter);
+  if (version === UNDER_LOCKS) writeLocalSteps(writer, turns);
   writeClient(writer, args.client);
   writer.varint(keys.length);
   for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
@@ -326,16 +326,16 @@ const transactionUnderLocks: Procedure<
     }
     const posted: number[] = [];
     for (let left = reader.varint(); left > 0; left--) posted.push(reader.varint());
-    const turns = readTurns(reader);
+    const turns = readLocalSteps(reader);
     return [locks, posted, { ...transaction.decode(reader), turns }];
   },
   run(tx, [locks, posted, args]) {
-    const stood = posted.map((sentry) => tx.removeWaiter(sentry));
+    const stood = posted.map((waiter) => tx.removeWaiter(waiter));
     if (stood.includes(false)) return NULL_ARRAY;
     const isHeld = ({ db, key, token }: HeldLock) =>
       tx.get(keyspaceOf(db), key)?.token === token && !isClosed(tx, keyspaceOf(db), key);
     if (!locks.every(isHeld)) {
-      tx.emit(FENCED_WRITE, DOOR);
+      tx.emit(FENCED_WRITE, REDIS_PROTOCOL);
       return NULL_ARRAY;
     }
     for (const { db, key } of locks) tx.bridge?.renews?.(keyspaceOf(db), key);
@@ -381,7 +381,7 @@ export const redisExtension: Extension = {
     transaction,
     transactionUnderLocks,
     endConnection,
-    postSentries,
+    watchAbsent,
     announceSubscriptions,
     forcedRelease,
   ],
@@ -391,7 +391,7 @@ export const redisExtension: Extension = {
       return new CommandExecution({ reader: tx, tx, time, wall, principal, db, nested: true });
     }),
     streamReaders,
-    sentries,
+    absentWatchers,
   ],
   options: [
     notifyKeyspaceEvents,

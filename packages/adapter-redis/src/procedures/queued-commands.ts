@@ -1,6 +1,6 @@
 import type { BinaryReader, BinaryWriter, ByteString, Principal } from '@lockstep/model';
 import { permissionLost } from '../acl/access.ts';
-import { DOOR, type TurnEvent } from '../state/notification.ts';
+import { REDIS_PROTOCOL, type LocalStepEvent } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
 import { type ExecutionOptions, runCommand } from './execution.ts';
 import { loggedExecution } from './tracked-execution.ts';
@@ -11,14 +11,14 @@ export interface QueuedCommand {
 }
 
 /** The position of a connection command in an EXEC, and the identity of the commands after it. */
-export interface Turn {
+export interface LocalStep {
   /** Number of data commands before it. */
   readonly after: number;
   readonly principal: Principal;
   readonly tracked: boolean;
 }
 
-export function writeTurns(writer: BinaryWriter, turns: readonly Turn[]): void {
+export function writeLocalSteps(writer: BinaryWriter, turns: readonly LocalStep[]): void {
   writer.varint(turns.length);
   for (const { after, principal, tracked } of turns) {
     writer.varint(after).varint(principal);
@@ -26,8 +26,8 @@ export function writeTurns(writer: BinaryWriter, turns: readonly Turn[]): void {
   }
 }
 
-export function readTurns(reader: BinaryReader): Turn[] {
-  const turns: Turn[] = [];
+export function readLocalSteps(reader: BinaryReader): LocalStep[] {
+  const turns: LocalStep[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     turns.push({ after: reader.varint(), principal: reader.varint(), tracked: reader.u8() === 1 });
   }
@@ -38,7 +38,7 @@ export function readTurns(reader: BinaryReader): Turn[] {
 export function runQueued(
   first: Omit<ExecutionOptions, 'db'>,
   commands: readonly QueuedCommand[],
-  turns: readonly Turn[] = [],
+  turns: readonly LocalStep[] = [],
 ): Reply[] {
   const results: Reply[] = [];
   let options = first;
@@ -51,8 +51,8 @@ export function runQueued(
     runUpTo(after);
     const { tx, client } = first;
     if (client === undefined) continue;
-    const event: TurnEvent = { kind: 'turn', connection: client.id, results };
-    if (tx?.wanted === true) tx.emit(DOOR, event);
+    const event: LocalStepEvent = { kind: 'turn', connection: client.id, results };
+    if (tx?.wanted === true) tx.emit(REDIS_PROTOCOL, event);
     options = { ...first, principal, client: { ...client, tracked } };
   }
   runUpTo(commands.length);

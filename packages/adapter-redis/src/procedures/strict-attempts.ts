@@ -8,7 +8,7 @@ import type { CommandSpec, Execution } from '../state/command.ts';
 import { keysOf, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { heldLock, raisesFence } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { Unserved } from '../state/unserved-claims.ts';
+import { Unserved } from '../state/locks/unserved-claims.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { refuseIfBridged } from '../values/bridged-claims.ts';
 import { isError, isQueued, type Reply } from '../wire/reply.ts';

@@ -3,7 +3,7 @@ import type { StateReader } from '@lockstep/state-machine';
 import { resolveCommand } from '../commands/command-table.ts';
 import { type CommandSpec, hasFlag } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
-import { DOOR, type ReadEvent } from '../state/notification.ts';
+import { REDIS_PROTOCOL, type ReadEvent } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
 import { CommandExecution, type ExecutionOptions } from './execution.ts';
 
@@ -12,18 +12,18 @@ export const TRACKED_LEVEL = 2;
 
 /** Reports the keys of each read for CLIENT TRACKING, including reads inside scripts. */
 export class TrackedExecution extends CommandExecution {
-  readonly #tell: (keys: readonly ByteString[]) => void;
+  readonly #notify: (keys: readonly ByteString[]) => void;
 
-  constructor(options: ExecutionOptions, tell: (keys: readonly ByteString[]) => void) {
+  constructor(options: ExecutionOptions, notify: (keys: readonly ByteString[]) => void) {
     super(options);
-    this.#tell = tell;
+    this.#notify = notify;
   }
 
   override perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     const reply = super.perform(spec, argv);
     // WATCH and scripts name keys that they need not read.
     if (hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript')) {
-      this.#tell(keysOf(spec, argv, (words) => this.resolve(words)) ?? []);
+      this.#notify(keysOf(spec, argv, (words) => this.resolve(words)) ?? []);
     }
     return reply;
   }
@@ -47,6 +47,6 @@ export function loggedExecution(options: ExecutionOptions): CommandExecution {
 function emitting(options: ExecutionOptions): CommandExecution {
   return new TrackedExecution(options, (keys) => {
     const event: ReadEvent = { kind: 'read', connection: options.client!.id, keys };
-    options.tx!.emit(DOOR, event);
+    options.tx!.emit(REDIS_PROTOCOL, event);
   });
 }

@@ -1,6 +1,6 @@
 import { type ByteString, invariant } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
-import { monitorsOfProcess } from '../state/monitored.ts';
+import { monitorsOfProcess } from './monitored.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
 

@@ -18,9 +18,9 @@ import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Refusal } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { raisesFence } from '../state/fence.ts';
-import { monitorsOfProcess } from '../state/monitored.ts';
-import { type DeniedEvent, DOOR, type ScriptLogEvent } from '../state/notification.ts';
-import { tellRefusedOwner } from '../state/redlock.ts';
+import { monitorsOfProcess } from './monitored.ts';
+import { type DeniedEvent, REDIS_PROTOCOL, type ScriptLogEvent } from '../state/notification.ts';
+import { reportRefusedOwner } from '../state/redlock.ts';
 import { REPORTED_VERSION } from '../state/version.ts';
 import { type ErrorReply, error, isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
@@ -110,7 +110,7 @@ export function runScript(
       readOnly: readOnly || script.readOnly,
     });
   // Lock scripts that do not use SET NX return 0 to refuse.
-  if (reply === 0) tellRefusedOwner(execution, keys[0], args[0]);
+  if (reply === 0) reportRefusedOwner(execution, keys[0], args[0]);
   return reply;
 }
 
@@ -246,7 +246,7 @@ const REFUSED_STEPS = 100;
 function refused(execution: Execution, refusal: Refusal): ErrorReply {
   execution.spend(REFUSED_STEPS);
   const event: DeniedEvent = { kind: 'denied', refusal };
-  execution.tx?.emit(DOOR, event);
+  execution.tx?.emit(REDIS_PROTOCOL, event);
   return error(`ERR The user executing the script ${REFUSED[refusal.reason]}`);
 }
 
@@ -342,7 +342,7 @@ function log(args: LuaValue[], state: LuaState): LuaValue[] {
   const text = args.slice(1).map((value) => argumentText(value) ?? '');
   state.surcharge(text.reduce((steps, word) => steps + word.length, 0));
   const event: ScriptLogEvent = { kind: 'script-log', level, text: text.join(' ') };
-  hostOf(state).execution.tx?.emit(DOOR, event);
+  hostOf(state).execution.tx?.emit(REDIS_PROTOCOL, event);
   return [];
 }
 

@@ -2,7 +2,7 @@ import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
 import { DEFAULT_NAME, usersOf } from '../acl/user-table.ts';
 import { resolveCommand } from '../commands/command-table.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
@@ -19,22 +19,23 @@ const REFUSED = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
 
 /** Refuses a command that changes the whole cluster to a client that may not administer it. */
 export function administrationRefusal(
-  session: DoorSession,
+  session: ClientSession,
   spec: SessionCommand,
   request: Request,
 ): ErrorReply | undefined {
   if (spec.wraps === undefined && !ADMINISTRATIVE.has(spec.name)) return undefined;
-  const { featureLevel } = session.door.replica.state;
+  const { featureLevel } = session.server.replica.state;
   if (!isAdministrative(spec, request.argv(), featureLevel)) return undefined;
   return isAdministrator(session) ? undefined : REFUSED;
 }
 
 /** Members below this feature level cannot decode `mayAdminister` in a log entry. */
-const MARK_LEVEL = 3;
+const ADMIN_RIGHT_LEVEL = 3;
 
 /** A script's calls are known only at apply, so the entry says if the client may administer. */
-export function withStanding(session: DoorSession, identity: ClientIdentity): ClientIdentity {
-  if (session.trusted || session.door.replica.state.featureLevel < MARK_LEVEL) return identity;
+export function withAdminRight(session: ClientSession, identity: ClientIdentity): ClientIdentity {
+  if (session.trusted || session.server.replica.state.featureLevel < ADMIN_RIGHT_LEVEL)
+    return identity;
   return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };
 }
 
@@ -42,11 +43,11 @@ export function withStanding(session: DoorSession, identity: ClientIdentity): Cl
 export const mayRunScript = (spec: SessionCommand): boolean =>
   spec.identified === true && (spec.wraps !== undefined || hasFlag(spec, 'noscript'));
 
-function isAdministrator({ door, trusted, user }: DoorSession): boolean {
+function isAdministrator({ server, trusted, user }: ClientSession): boolean {
   const authenticated =
-    (user === DEFAULT_NAME && door.password !== '') ||
-    usersOf(door.replica.state).user(user)?.nopass === false;
-  return mayAdminister({ trusted, authenticated }, door.isProtected);
+    (user === DEFAULT_NAME && server.password !== '') ||
+    usersOf(server.replica.state).user(user)?.nopass === false;
+  return mayAdminister({ trusted, authenticated }, server.isProtected);
 }
 
 function isAdministrative(

@@ -3,7 +3,7 @@ import { noPermission } from '../acl/access.ts';
 import { usersOf } from '../acl/user-table.ts';
 import { commandTable, resolveCommand } from '../commands/command-table.ts';
 import { NOT_GUARDED } from '../commands/guard.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Refusal } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
@@ -43,7 +43,7 @@ const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');
 
 /** Returns the request's command, an error reply, or `close` for an HTTP request. */
 export function admit(
-  session: DoorSession,
+  session: ClientSession,
   request: Request,
   sizeBytes: number,
   simple: ReadonlyMap<string, SessionCommand>,
@@ -52,7 +52,7 @@ export function admit(
   if (request.count > NAMES_MAX) return tooMany('arguments');
   const name = request.argument(0);
   const known = simple.get(name);
-  const level = session.door.replica.state.featureLevel;
+  const level = session.server.replica.state.featureLevel;
   if (known !== undefined && arityFits(known, request.count) && (known.level ?? 0) <= level) {
     return refusal(session, known, request) ?? known;
   }
@@ -80,17 +80,17 @@ function resolveWords(
 
 /** Why the connection's user may not run the command, or undefined if it is allowed. */
 export function forbids(
-  { door, principal }: Pick<DoorSession, 'door' | 'principal'>,
+  { server, principal }: Pick<ClientSession, 'server' | 'principal'>,
   spec: SessionCommand,
   request: Pick<Request, 'argv'>,
 ): Refusal | undefined {
-  const { state } = door.replica;
+  const { state } = server.replica;
   const access = usersOf(state).accessOf(principal);
   return access?.refuses(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel));
 }
 
 function refusal(
-  session: DoorSession,
+  session: ClientSession,
   spec: SessionCommand,
   request: Request,
 ): ErrorReply | undefined {
@@ -102,7 +102,7 @@ function refusal(
   }
   const notAdministrator = administrationRefusal(session, spec, request);
   if (notAdministrator !== undefined) return notAdministrator;
-  const { state } = session.door.replica;
+  const { state } = session.server.replica;
   if (session.db >= DATABASES && state.featureLevel < INSTANCE_LEVEL) return NO_INSTANCES;
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
     return error(
@@ -117,17 +117,21 @@ function refusal(
 }
 
 /** False if the command must enter the log as a write. */
-export function onlyReads({ door }: DoorSession, spec: SessionCommand, request: Request): boolean {
+export function onlyReads(
+  { server }: ClientSession,
+  spec: SessionCommand,
+  request: Request,
+): boolean {
   if (!hasFlag(spec, 'readonly') || spec.blocks?.(request.argv()) === true) return false;
-  return spec.keeps?.(door.replica.state, request.argv()) !== true;
+  return spec.keeps?.(server.replica.state, request.argv()) !== true;
 }
 
 /** Refuses a request that was not admitted, and counts it for INFO if it names a command. */
-export function reject(session: DoorSession, request: Request, reply: ErrorReply): ErrorReply {
+export function reject(session: ClientSession, request: Request, reply: ErrorReply): ErrorReply {
   const word = (at: number) => request.argument(at).toLowerCase();
   let spec = commandTable.get(word(0));
   if (spec?.subcommands !== undefined && request.count > 1) spec = spec.subcommands.get(word(1));
-  const { rejected } = session.door.log;
+  const { rejected } = session.server.log;
   if (spec !== undefined) rejected.set(spec.name, (rejected.get(spec.name) ?? 0) + 1);
   return refuse(session, reply);
 }
@@ -135,10 +139,10 @@ export function reject(session: DoorSession, request: Request, reply: ErrorReply
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';
 
 /** Aborts the open transaction, if any. A malformed EXEC also ends it, with EXECABORT. */
-export function refuse(session: DoorSession, reply: ErrorReply): ErrorReply {
+export function refuse(session: ClientSession, reply: ErrorReply): ErrorReply {
   if (reply.text === "ERR wrong number of arguments for 'exec' command") {
     session.transaction = undefined;
-    session.door.watches.clear(session);
+    session.server.watches.clear(session);
     return error(`EXECABORT Transaction discarded because of: ${reply.text.slice(4)}`);
   }
   if (session.transaction !== undefined && reply !== WATCH_IN_MULTI) {

@@ -1,11 +1,11 @@
 import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
 import type {
-  DoorCommand,
-  DoorSession,
+  LocalCommand,
+  ClientSession,
   OpenTransaction,
   SessionCommand,
-} from '../local/door-session.ts';
-import { guardedWords } from '../local/lock-news.ts';
+} from '../local/client-session.ts';
+import { guardedWords } from '../local/locks/news.ts';
 import { encodeRequest, encodeWords } from '../procedures/procedures.ts';
 import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
@@ -16,13 +16,13 @@ import { countLookups } from './lookups.ts';
 import { LoggedSlot, type ReadSlot } from './slot.ts';
 
 /** Runs a connection command, and turns a CommandError into its reply. */
-export function runAtDoor<S>(
+export function runLocal<S>(
   session: S,
-  spec: { readonly door?: DoorCommand<S> },
+  spec: { readonly local?: LocalCommand<S> },
   argv: readonly ByteString[],
 ): Reply {
   try {
-    return spec.door!(session, argv);
+    return spec.local!(session, argv);
   } catch (failure) {
     if (failure instanceof CommandError) return failure.reply;
     throw failure;
@@ -36,19 +36,19 @@ const HELD_OVERHEAD_BYTES = 16;
 const COMMANDS_MAX = 10_000;
 const WORDS_MAX = 2 * NAMES_MAX;
 /** No step budget covers connection commands, and some list all commands or connections. */
-const SLOW_AT_DOOR_MAX = 16;
+const SLOW_LOCAL_MAX = 16;
 
-function excessOf({ sizeBytes, commands, words, slowAtDoor }: OpenTransaction) {
+function excessOf({ sizeBytes, commands, words, slowLocal }: OpenTransaction) {
   if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
   if (commands > COMMANDS_MAX) return tooMany('commands in MULTI', COMMANDS_MAX);
   if (words > WORDS_MAX) return tooMany('arguments in MULTI', WORDS_MAX);
-  if (slowAtDoor <= SLOW_AT_DOOR_MAX) return undefined;
-  return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_AT_DOOR_MAX);
+  if (slowLocal <= SLOW_LOCAL_MAX) return undefined;
+  return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_LOCAL_MAX);
 }
 
 /** Queues a command in MULTI. EXEC sends them as one, so they share one command's size limit. */
 export function holdCommand(
-  session: DoorSession,
+  session: ClientSession,
   open: OpenTransaction,
   spec: SessionCommand,
   request: Request,
@@ -56,7 +56,7 @@ export function holdCommand(
   open.sizeBytes += request.sizeBytes + HELD_OVERHEAD_BYTES;
   open.commands++;
   open.words += request.count;
-  if (spec.door !== undefined && !hasFlag(spec, 'fast')) open.slowAtDoor++;
+  if (spec.local !== undefined && !hasFlag(spec, 'fast')) open.slowLocal++;
   const excess = excessOf(open);
   if (excess !== undefined) {
     open.held.length = 0;
@@ -69,11 +69,11 @@ export function holdCommand(
 
 /** Turns the result of a data command into the client's reply. */
 export function completedReply(
-  session: DoorSession,
+  session: ClientSession,
   slot: LoggedSlot | ReadSlot,
   reply: Reply,
 ): Reply {
-  countLookups(session.door, slot, reply);
+  countLookups(session.server, slot, reply);
   if (isError(reply)) return reply;
   if (slot instanceof LoggedSlot && slot.held !== undefined && Array.isArray(reply)) {
     return slot.held.finish(reply);
@@ -84,7 +84,7 @@ export function completedReply(
 
 /** Encodes a command for the log. Copies the request's bytes, unless arguments must change. */
 export function encodeCommand(
-  { principal, db, lockInterest }: DoorSession,
+  { principal, db, lockInterest }: ClientSession,
   identity: ClientIdentity,
   encoder: BinaryWriter,
   readOnly: boolean,

@@ -2,20 +2,20 @@ import { permissionLost } from '../acl/access.ts';
 import { auth, hello, select } from '../commands/connection.ts';
 import { guard } from '../commands/fencing.ts';
 import { caching, track } from '../commands/tracking.ts';
-import type { DoorCommand, DoorSession, HeldCommand } from '../local/door-session.ts';
-import { guardedWords } from '../local/lock-news.ts';
-import { type Standing, TrialStanding } from '../local/standing.ts';
+import type { LocalCommand, ClientSession, HeldCommand } from '../local/client-session.ts';
+import { guardedWords } from '../local/locks/news.ts';
+import { type SessionOptions, TrialOptions } from '../local/session-options.ts';
 import { remembersReads } from '../local/tracking.ts';
-import type { QueuedCommand, Turn } from '../procedures/queued-commands.ts';
+import type { QueuedCommand, LocalStep } from '../procedures/queued-commands.ts';
 import { declaredReads } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
-import { mayRunScript, withStanding } from './administration.ts';
+import { mayRunScript, withAdminRight } from './administration.ts';
 import { forbids } from './admission.ts';
-import { runAtDoor } from './held-commands.ts';
+import { runLocal } from './held-commands.ts';
 
 /** Members below this feature level cannot decode `turns` or the `tracked` flag. */
-const TURNS_LEVEL = 2;
+const LOCAL_STEPS_LEVEL = 2;
 
 /** Inside MULTI, Redis allows SUBSCRIBE and PSUBSCRIBE, but not these. */
 const NOT_IN_MULTI: ReadonlyMap<string, Reply> = new Map([
@@ -24,7 +24,7 @@ const NOT_IN_MULTI: ReadonlyMap<string, Reply> = new Map([
 ]);
 
 /** Connection commands that affect how later commands enter the log. */
-const CHOICES: ReadonlyMap<string, DoorCommand<Standing>> = new Map([
+const CHOICES: ReadonlyMap<string, LocalCommand<SessionOptions>> = new Map([
   ['select', select],
   ['auth', auth],
   ['hello', hello],
@@ -46,40 +46,41 @@ interface Step extends HeldCommand {
  */
 export class HeldRun {
   readonly commands: QueuedCommand[] = [];
-  readonly turns: Turn[] = [];
+  readonly turns: LocalStep[] = [];
   readonly client: ClientIdentity | undefined;
-  readonly #session: DoorSession;
+  readonly #session: ClientSession;
   readonly #steps: Step[] = [];
   readonly #replies: Reply[] = [];
   /** Apply emits `turn` and `read` events. If false, this work is done after apply. */
-  readonly #isTold: boolean;
+  readonly #isReported: boolean;
   readonly #changesProtocol: boolean;
   #resultsTaken = 0;
 
-  constructor(session: DoorSession, held: readonly HeldCommand[]) {
+  constructor(session: ClientSession, held: readonly HeldCommand[]) {
     this.#session = session;
-    this.#isTold = session.door.replica.state.featureLevel >= TURNS_LEVEL;
+    this.#isReported = session.server.replica.state.featureLevel >= LOCAL_STEPS_LEVEL;
     this.#changesProtocol = held.some(({ spec }) => spec.name === 'hello');
-    const trial = new TrialStanding(session);
+    const trial = new TrialOptions(session);
     for (const one of held) this.#plan(trial, one);
     const hasScript = held.some(({ spec }) => mayRunScript(spec));
-    const identity = hasScript ? withStanding(session, session.identity) : session.identity;
+    const identity = hasScript ? withAdminRight(session, session.identity) : session.identity;
     const isNamed = this.turns.length > 0 || held.some(({ spec }) => spec.identified === true);
-    if (this.#isTold && remembersReads(session)) this.client = { ...identity, tracked: true };
+    if (this.#isReported && remembersReads(session)) this.client = { ...identity, tracked: true };
     else this.client = isNamed ? identity : undefined;
   }
 
-  #plan(trial: TrialStanding, { spec, argv }: HeldCommand): void {
-    const door = CHOICES.get(spec.name);
-    if (door !== undefined && forbids(trial, spec, { argv: () => [...argv] }) === undefined) {
-      runAtDoor(trial, { door }, argv);
+  #plan(trial: TrialOptions, { spec, argv }: HeldCommand): void {
+    const local = CHOICES.get(spec.name);
+    if (local !== undefined && forbids(trial, spec, { argv: () => [...argv] }) === undefined) {
+      runLocal(trial, { local }, argv);
     }
     const { db, principal, lockInterest } = trial;
     const tracked = remembersReads(trial);
     this.#steps.push({ spec, argv, db, tracked });
-    if (spec.door === undefined) {
+    if (spec.local === undefined) {
       this.commands.push({ db, argv: guardedWords(lockInterest, spec, argv) });
-    } else if (this.#isTold) this.turns.push({ after: this.commands.length, principal, tracked });
+    } else if (this.#isReported)
+      this.turns.push({ after: this.commands.length, principal, tracked });
   }
 
   /** Whether the transaction has a connection command. */
@@ -88,10 +89,10 @@ export class HeldRun {
   }
 
   /** Completes the data commands up to the next connection command, then runs that command. */
-  takeTurn(results: readonly Reply[]): void {
+  runLocalStep(results: readonly Reply[]): void {
     while (this.#replies.length < this.#steps.length) {
       const step = this.#steps[this.#replies.length]!;
-      const isOwn = step.spec.door !== undefined;
+      const isOwn = step.spec.local !== undefined;
       const reply = isOwn ? this.#run(step) : this.#complete(step, results[this.#resultsTaken++]!);
       const { protocol } = this.#session;
       this.#replies.push(
@@ -103,7 +104,7 @@ export class HeldRun {
 
   /** Builds the reply of EXEC from the results of the entry. */
   finish(results: readonly Reply[]): Reply {
-    while (this.#replies.length < this.#steps.length) this.takeTurn(results);
+    while (this.#replies.length < this.#steps.length) this.runLocalStep(results);
     // CLIENT CACHING inside MULTI lasts only until the end of the transaction.
     if (this.hasOwn) this.#session.caching = undefined;
     return this.#replies;
@@ -118,16 +119,16 @@ export class HeldRun {
       return error(permissionLost(refusal));
     }
     // Send pending invalidations under the old tracking mode.
-    if (spec.name === 'client|tracking') session.door.tracking.tellReaders();
-    return NOT_IN_MULTI.get(spec.name) ?? runAtDoor(session, spec, argv);
+    if (spec.name === 'client|tracking') session.server.tracking.notifyReaders();
+    return NOT_IN_MULTI.get(spec.name) ?? runLocal(session, spec, argv);
   }
 
   #complete({ spec, argv, db, tracked }: Step, result: Reply): Reply {
     const session = this.#session;
-    if (tracked && !this.#isTold) {
-      session.door.tracking.remember(
+    if (tracked && !this.#isReported) {
+      session.server.tracking.remember(
         session,
-        declaredReads(session.door.replica.state, spec, argv),
+        declaredReads(session.server.replica.state, spec, argv),
       );
     }
     if (spec.completed === undefined || isError(result)) return result;

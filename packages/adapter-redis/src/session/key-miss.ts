@@ -20,7 +20,7 @@ export class KeyMisses {
   }
 
   /** Drops the notification if too many bytes are in flight. */
-  tell(db: number, key: ByteString): void {
+  notify(db: number, key: ByteString): void {
     const flags = this.#replica.state.option(notifyKeyspaceEvents);
     if (flags.includes('K')) this.#publish(`__keyspace@${db}__:${key}`, 'keymiss');
     if (flags.includes('E')) this.#publish(`__keyevent@${db}__:keymiss`, key);

@@ -1,5 +1,5 @@
 import { LIMITS, type Scheduler } from '@lockstep/model';
-import type { BufferSizes, DoorStatistics } from '../local/door-session.ts';
+import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
 import { isError, type PushReply, type Reply, type StatusReply } from '../wire/reply.ts';
 import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -27,7 +27,7 @@ export class ReplyQueue {
   readonly #owner: ReplyQueueOwner;
   readonly #wire: Wire;
   readonly #scheduler: Scheduler;
-  readonly #statistics: DoorStatistics;
+  readonly #statistics: ServerStatistics;
   #bytesInFlight = 0;
   #deferred: ReplyWriter | undefined;
   #flushPosted = false;
@@ -38,7 +38,7 @@ export class ReplyQueue {
     owner: ReplyQueueOwner,
     wire: Wire,
     scheduler: Scheduler,
-    statistics: DoorStatistics,
+    statistics: ServerStatistics,
   ) {
     this.#owner = owner;
     this.#wire = wire;

@@ -1,5 +1,5 @@
 import type { Timer } from '@lockstep/model';
-import type { Door } from '../local/door-session.ts';
+import type { ServerContext } from '../local/client-session.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
 
 const RENEWALS_PER_TTL = 3;
@@ -12,12 +12,12 @@ interface Connection {
 
 /** Renews the lease of a connection's SESSION locks while the connection is open. */
 export class SessionLease {
-  readonly #door: Door;
+  readonly #server: ServerContext;
   readonly #connection: Connection;
   #renewal: Timer | undefined;
 
-  constructor(door: Door, connection: Connection) {
-    this.#door = door;
+  constructor(server: ServerContext, connection: Connection) {
+    this.#server = server;
     this.#connection = connection;
   }
 
@@ -25,33 +25,33 @@ export class SessionLease {
   adopt(): void {
     if (this.#renewal !== undefined) return;
     const { id, closed } = this.#connection;
-    if (connectionLease(this.#door.replica.state, id) === undefined) return;
-    if (closed) this.#door.endConnection(id);
+    if (connectionLease(this.#server.replica.state, id) === undefined) return;
+    if (closed) this.#server.endConnection(id);
     else this.keep();
   }
 
   keep(): void {
-    const ttlMs = this.#door.replica.state.option(sessionLockTtl);
-    this.#renewal = this.#door.clock.setTimer(ttlMs / RENEWALS_PER_TTL, () => this.#renew());
+    const ttlMs = this.#server.replica.state.option(sessionLockTtl);
+    this.#renewal = this.#server.clock.setTimer(ttlMs / RENEWALS_PER_TTL, () => this.#renew());
   }
 
   /** Releases the locks of a connection that has closed. */
   end(): void {
     if (this.#renewal === undefined) return;
     this.#renewal.cancel();
-    this.#door.endConnection(this.#connection.id);
+    this.#server.endConnection(this.#connection.id);
   }
 
   #renew(): void {
     const connection = this.#connection;
-    const lease = connectionLease(this.#door.replica.state, connection.id);
+    const lease = connectionLease(this.#server.replica.state, connection.id);
     if (connection.closed) return;
     // The locks are lost. Closing the connection is how their holder finds out.
     if (lease === undefined) {
       connection.destroy();
       return;
     }
-    this.#door.replica.renew(lease.handle, {
+    this.#server.replica.renew(lease.handle, {
       renewed: (alive) => {
         if (!alive) connection.destroy();
         else if (!connection.closed) this.keep();

@@ -1,3 +1,4 @@
+import { readIndex } from '@lockstep/replica';
 import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
@@ -7,8 +8,13 @@ import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from '../acl/us
 import { describeClient } from '../commands/client.ts';
 import { commandTable, resolveCommand } from '../commands/command-table.ts';
 import type { DeniedContext } from '../local/denied-log.ts';
-import type { Door, DoorSession, OpenTransaction, SessionCommand } from '../local/door-session.ts';
-import { type LockInterest, NO_INTEREST } from '../local/lock-news.ts';
+import type {
+  ServerContext,
+  ClientSession,
+  OpenTransaction,
+  SessionCommand,
+} from '../local/client-session.ts';
+import { type LockInterest, NO_INTEREST } from '../local/locks/news.ts';
 import { logIn } from '../local/login.ts';
 import { showCommand } from '../local/monitor.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
@@ -19,7 +25,7 @@ import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { encodeTransaction } from '../procedures/procedures.ts';
 import { declaredReads, TRACKED_LEVEL, TrackedExecution } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity, Refusal } from '../state/command.ts';
-import { monitorsOfProcess } from '../state/monitored.ts';
+import { monitorsOfProcess } from '../scripting/monitored.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import {
@@ -34,11 +40,11 @@ import { Matcher } from '../wire/glob.ts';
 import type { PushReply, StatusReply } from '../wire/reply.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
-import type { Face, Wire } from '../wire/wire.ts';
-import { mayRunScript, withStanding } from './administration.ts';
+import type { PortMode, Wire } from '../wire/wire.ts';
+import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
-import type { RedisDoorCore } from './door.ts';
-import { completedReply, encodeCommand, holdCommand, runAtDoor } from './held-commands.ts';
+import type { RedisServer } from './server.ts';
+import { completedReply, encodeCommand, holdCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import { Pace } from './pace.ts';
 import type { ReadTimes } from './read-queue.ts';
@@ -64,13 +70,13 @@ const PROBES = /^(?:ping|info|quit)$/i;
  * the log if it follows a pending write. Later requests wait for a command that may block, and an
  * `exclusive` connection command waits for all earlier replies.
  */
-export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer {
+export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consumer {
   readonly id: number;
   readonly address: ByteString;
   readonly localAddress: ByteString;
-  readonly face: Face;
+  readonly mode: PortMode;
   readonly home: number | undefined;
-  readonly door: Door;
+  readonly server: ServerContext;
   identity: ClientIdentity;
   readonly connectedMs: number;
   protocol: Protocol = 2;
@@ -81,7 +87,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   user: ByteString = DEFAULT_NAME;
   /** ANONYMOUS until the client authenticates, or runs a command while no password is required. */
   principal: Principal = ANONYMOUS;
-  replyMode: DoorSession['replyMode'] = 'on';
+  replyMode: ClientSession['replyMode'] = 'on';
   transaction: OpenTransaction | undefined;
   watched: WatchedKey[] = [];
   watchedBytes = 0;
@@ -110,7 +116,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   readonly #lease: SessionLease;
   readonly #parser = new RequestParser();
   readonly #replies: ReplyQueue;
-  readonly #core: RedisDoorCore;
+  readonly #core: RedisServer;
   readonly #reads: ReadQueue;
   readonly #wire: Wire;
   readonly #pace: Pace;
@@ -125,25 +131,25 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   #processing = false;
   #paused = false;
 
-  constructor(core: RedisDoorCore, wire: Wire, id: number) {
-    const { door } = core;
-    this.door = door;
+  constructor(core: RedisServer, wire: Wire, id: number) {
+    const server = core.context;
+    this.server = server;
     this.id = id;
     this.address = wire.address;
     this.localAddress = wire.localAddress;
-    this.face = wire.face ?? 'standalone';
+    this.mode = wire.mode ?? wire.face ?? 'standalone';
     this.home = wire.home;
     this.db = wire.home ?? 0;
     this.identity = { id, address: wire.address };
-    this.connectedMs = door.clock.monotonicMs();
+    this.connectedMs = server.clock.monotonicMs();
     this.activeMs = this.connectedMs;
-    this.#subscriptions = new Subscriptions(door.pubsub, this);
-    this.#lease = new SessionLease(door, this);
+    this.#subscriptions = new Subscriptions(server.pubsub, this);
+    this.#lease = new SessionLease(server, this);
     this.#core = core;
     this.#wire = wire;
-    this.#reads = new ReadQueue(this, core.door.clock, core.scheduler);
-    this.#pace = new Pace(core.door.clock, core.scheduler, () => this.#process());
-    this.#replies = new ReplyQueue(this, wire, core.scheduler, core.door.statistics);
+    this.#reads = new ReadQueue(this, core.context.clock, core.scheduler);
+    this.#pace = new Pace(core.context.clock, core.scheduler, () => this.#process());
+    this.#replies = new ReplyQueue(this, wire, core.scheduler, core.context.statistics);
     this.#parser.limited = !this.authenticated;
   }
 
@@ -151,7 +157,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return this.#replies.length;
   }
 
-  get buffers(): DoorSession['buffers'] {
+  get buffers(): ClientSession['buffers'] {
     return { qbuf: this.#parser.buffered, qbufFree: this.#parser.room, ...this.#replies.buffers };
   }
 
@@ -167,7 +173,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   /** Takes ownership of the chunk. */
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
-    this.activeMs = this.door.clock.monotonicMs();
+    this.activeMs = this.server.clock.monotonicMs();
     this.#mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
     this.#parser.append(chunk);
     this.#process();
@@ -207,7 +213,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
   #stopWaiting(): void {
-    if (this.#core.waits.has(this.#blocking) || this.door.pause.waiting.has(this)) this.destroy();
+    if (this.#core.waits.has(this.#blocking) || this.server.pause.waiting.has(this)) this.destroy();
   }
 
   #mayStart(): boolean {
@@ -266,13 +272,13 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
       this.#answer(spec, failure, size);
       return true;
     }
-    if (this.door.monitors.size > 0) showCommand(this, spec, request);
+    if (this.server.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
       this.#answer(spec, holdCommand(this, this.transaction, spec, request), size);
       return true;
     }
-    if (spec.door !== undefined) return this.#atDoor(spec, request, size);
+    if (spec.local !== undefined) return this.#local(spec, request, size);
     return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
@@ -280,11 +286,11 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
   #awaitsJoining(request: Request): boolean {
-    const { replica } = this.door;
+    const { replica } = this.server;
     if (replica.joined !== false || this.#current !== undefined) return false;
     if (PROBES.test(request.argument(0))) return false;
     this.#postponed = true;
-    replica.barrier({
+    readIndex(replica, {
       reached: () => this.#goOn(),
       failed: (failure) => {
         const reply = replyOf(failure);
@@ -326,7 +332,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const { announcer } = this.#core;
     const wants = (transaction?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
     const isNeeded = wants.includes('always');
-    const isPossible = announcer.usesLog && this.door.replica.inContact;
+    const isPossible = announcer.usesLog && this.server.replica.inContact;
     if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
     this.#postponed = true;
     announcer.whenCurrent({
@@ -341,13 +347,13 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     return true;
   }
 
-  #atDoor(spec: SessionCommand, request: Request, size: number): boolean {
+  #local(spec: SessionCommand, request: Request, size: number): boolean {
     // Subscriptions in a pipeline share one commit.
     const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
     if (spec.exclusive === true && this.#replies.length > passed) return false;
     this.lastCommand = spec.name;
     const argv = request.argv();
-    const reply = runAtDoor(this, spec, argv);
+    const reply = runLocal(this, spec, argv);
     if (reply === WRONG_PASSWORD) this.#logInAgain(spec, argv, size);
     else this.#answer(spec, reply, size);
     this.#parser.limited = !this.authenticated;
@@ -359,9 +365,9 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#blocking = slot;
-    this.door.replica.barrier({
+    readIndex(this.server.replica, {
       reached: () => {
-        const reply = runAtDoor(this, spec, argv);
+        const reply = runLocal(this, spec, argv);
         if (reply === WRONG_PASSWORD) this.#deniedLogin(argv);
         this.#parser.limited = !this.authenticated;
         this.#settle(slot, reply);
@@ -400,7 +406,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const argv = again ? request.argv() : undefined;
     const slot = new LoggedSlot(this, base, this.db, argv);
     const identity = base.tracked ? this.#trackedIdentity : this.identity;
-    const sender = mayRunScript(spec) ? withStanding(this, identity) : identity;
+    const sender = mayRunScript(spec) ? withAdminRight(this, identity) : identity;
     this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
     return slot;
   }
@@ -409,7 +415,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     this.#logged++;
     this.#replies.push(slot);
     slot.command = command;
-    slot.sequence = this.door.replica.submit(command, slot);
+    slot.sequence = this.server.replica.submit(command, slot);
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -417,7 +423,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     if (this.#reading > 0 || this.#watching > 0) return false;
     const { transaction, watched, dirty } = this;
     const held = transaction?.held ?? [];
-    const hasData = watched.length > 0 || held.some((one) => one.spec.door === undefined);
+    const hasData = watched.length > 0 || held.some((one) => one.spec.local === undefined);
     // Wait for earlier replies if EXEC changes the connection or has no data commands. Also wait
     // under WATCH: an earlier command may change a watched key and leave it looking as before.
     const isAlone = !hasData || watched.length > 0 || held.some((one) => one.spec.exclusive);
@@ -428,7 +434,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
       return true;
     }
     this.transaction = undefined;
-    this.door.watches.clear(this);
+    this.server.watches.clear(this);
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
     else if (dirty) this.#answer(spec, NULL_ARRAY, size);
     else if (hasData) this.#submitTransaction(spec, transaction, watched);
@@ -469,7 +475,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   #complete(slot: Slot, reply: Reply): void {
     const { announcer } = this.#core;
     // A Sentinel has to work without a quorum.
-    slot.isWithheld = this.#hasAnnounced && this.face !== 'sentinel';
+    slot.isWithheld = this.#hasAnnounced && this.mode !== 'sentinel';
     this.#hasAnnounced = false;
     this.#replies.complete(slot, reply);
     if (!slot.isWithheld) return;
@@ -488,8 +494,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   set libraryName(name: ByteString) {
     this.#libraryName = name;
-    const { id, address, door } = this;
-    const isKnown = name !== '' && door.replica.state.featureLevel >= LIBRARY_LEVEL;
+    const { id, address, server } = this;
+    const isKnown = name !== '' && server.replica.state.featureLevel >= LIBRARY_LEVEL;
     const library = name.slice(0, LIBRARY_BYTES_MAX);
     this.identity = { id, address, ...(isKnown && { library }) };
   }
@@ -499,7 +505,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   /** True when the command must not start yet; it is tried again at `resume`. */
   #postpones(spec: SessionCommand, request: Request): boolean {
     const ending = spec.name === 'exec' ? this.transaction : undefined;
-    const { pause, replica } = this.door;
+    const { pause, replica } = this.server;
     if (
       pause.isOn &&
       pause.stops(replica.state, ending?.held ?? [{ spec, argv: request.argv() }])
@@ -515,7 +521,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const absent = this.watched.filter((one) => one.revision === 0 && one.token === undefined);
     if (absent.length === 0) return;
     this.#postponed = true;
-    catchUp(this.door.replica, this, absent, (posted) => {
+    catchUp(this.server.replica, this, absent, (posted) => {
       if (posted === undefined) this.dirty = true;
       else transaction.posted = posted;
       this.resume();
@@ -534,8 +540,8 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   }
 
   /** Called when apply of this connection's EXEC reaches a connection command. */
-  takeTurn(results: readonly Reply[]): void {
-    this.#queued?.held?.takeTurn(results);
+  runLocalStep(results: readonly Reply[]): void {
+    this.#queued?.held?.runLocalStep(results);
   }
 
   // ---- its user ---------------------------------------------------------------------------
@@ -550,11 +556,11 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   get authenticated(): boolean {
     if (this.principal !== ANONYMOUS) return true;
-    return this.door.password === '' && usersOf(this.door.replica.state).isOpen;
+    return this.server.password === '' && usersOf(this.server.replica.state).isOpen;
   }
 
   authenticate(name: ByteString, password: ByteString): boolean {
-    const principal = logIn(this.door, name, password);
+    const principal = logIn(this.server, name, password);
     if (principal === undefined) return false;
     this.user = name;
     this.principal = principal;
@@ -567,7 +573,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   }
 
   denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
-    const { denied, clock } = this.door;
+    const { denied, clock } = this.server;
     denied.add(
       { reason, object, context, user, client: describeClient(this) },
       clock.monotonicMs(),
@@ -575,12 +581,12 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   }
 
   mayRead(key: ByteString): boolean {
-    const access = usersOf(this.door.replica.state).accessOf(this.principal);
-    return access?.allowsKey(key, READ, this.door.pubsub.matching.of(this)) ?? true;
+    const access = usersOf(this.server.replica.state).accessOf(this.principal);
+    return access?.allowsKey(key, READ, this.server.pubsub.matching.of(this)) ?? true;
   }
 
   mayHear(kind: SubscriptionKind, name: ByteString, matcher = new Matcher()): boolean {
-    const access = usersOf(this.door.replica.state).accessOf(this.principal);
+    const access = usersOf(this.server.replica.state).accessOf(this.principal);
     return access === undefined || access.allowsChannel(name, kind === 'pattern', matcher);
   }
 
@@ -594,7 +600,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   /** False if the user is deleted, or may no longer run its MONITOR, subscriptions or wait. */
   get isWithinRights(): boolean {
-    const { state } = this.door.replica;
+    const { state } = this.server.replica;
     const users = usersOf(state);
     if (this.principal !== ANONYMOUS && principalOf(state, this.user) !== this.principal) {
       return false;
@@ -616,7 +622,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   }
 
   answered(slot: Slot, reply: Reply): void {
-    recordAnswer(this.door, this, slot, isError(reply) ? reply.text : undefined);
+    recordAnswer(this.server, this, slot, isError(reply) ? reply.text : undefined);
   }
 
   // ---- subscriptions ----------------------------------------------------------------------
@@ -626,11 +632,11 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   }
 
   get monitoring(): boolean {
-    return this.door.monitors.has(this);
+    return this.server.monitors.has(this);
   }
 
   set monitoring(on: boolean) {
-    for (const monitors of [this.door.monitors, monitorsOfProcess]) {
+    for (const monitors of [this.server.monitors, monitorsOfProcess]) {
       if (on) monitors.add(this);
       else monitors.delete(this);
     }
@@ -674,14 +680,14 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   setTracking(mode: TrackingMode | undefined): void {
     this.tracking = mode;
-    this.#isToldReads = this.door.replica.state.featureLevel >= TRACKED_LEVEL;
+    this.#isToldReads = this.server.replica.state.featureLevel >= TRACKED_LEVEL;
     if (mode === undefined) this.caching = undefined;
-    this.door.tracking.changedMode(this);
+    this.server.tracking.changedMode(this);
   }
 
   setLockInterest(interest: LockInterest): void {
     this.lockInterest = interest;
-    this.door.lockNews.changedInterest(this);
+    this.server.lockNews.changedInterest(this);
   }
 
   /**
@@ -702,7 +708,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   #trackedExecution(options: ExecutionOptions): TrackedExecution {
     return new TrackedExecution(options, (keys) => {
-      if (!this.closed) this.door.tracking.remember(this, keys);
+      if (!this.closed) this.server.tracking.remember(this, keys);
     });
   }
 
@@ -710,7 +716,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   #rememberLogged({ spec, argv }: LoggedSlot): void {
     if (argv === undefined || this.closed || (this.#isToldReads && spec.identified === true))
       return;
-    this.door.tracking.remember(this, declaredReads(this.door.replica.state, spec, argv));
+    this.server.tracking.remember(this, declaredReads(this.server.replica.state, spec, argv));
   }
 
   // ---- the lease of SESSION locks ---------------------------------------------------------
@@ -801,7 +807,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
     const batch = this.#gathered;
     if (batch === undefined) return;
     this.#gathered = undefined;
-    this.door.replica.barrier(batch);
+    readIndex(this.server.replica, batch);
   }
 
   // ---- out-of-band messages and closing ---------------------------------------------------
@@ -821,7 +827,7 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
 
   reset(): void {
     this.transaction = undefined;
-    this.door.watches.clear(this);
+    this.server.watches.clear(this);
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
     this.#unsubscribeAll();
@@ -848,11 +854,11 @@ export class Session implements DoorSession, SlotOwner, ReadQueueOwner, Consumer
   close(): void {
     if (this.closed) return;
     this.closed = true;
-    this.door.pause.waiting.delete(this);
+    this.server.pause.waiting.delete(this);
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
     this.monitoring = false;
-    this.door.watches.clear(this);
+    this.server.watches.clear(this);
     this.#unsubscribeAll();
     this.#lease.end();
     this.#core.forget(this, this.#blocking);

@@ -1,7 +1,7 @@
 import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
-import type { BarrierWaiter, CommandWaiter } from '@lockstep/replica';
+import type { ReadIndexWaiter, CommandWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { SessionCommand } from '../local/door-session.ts';
+import type { SessionCommand } from '../local/client-session.ts';
 import type { Reply } from '../wire/reply.ts';
 import type { HeldRun } from './held-run.ts';
 
@@ -117,7 +117,7 @@ export class ReadSlot extends Slot {
 }
 
 /** Pipelined reads of one connection that share a read index. */
-export class ReadBatch implements BarrierWaiter {
+export class ReadBatch implements ReadIndexWaiter {
   readonly owner: SlotOwner;
   readonly slots: ReadSlot[] = [];
 

@@ -1,6 +1,6 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import { excerpts } from '../local/command-log.ts';
-import type { Door } from '../local/door-session.ts';
+import type { ServerContext } from '../local/client-session.ts';
 import { commandWords } from '../procedures/procedures.ts';
 import { hasFlag } from '../state/command.ts';
 import type { Sent, Slot } from './slot.ts';
@@ -22,18 +22,18 @@ function wordsLater({ sent }: Slot): () => readonly ByteString[] {
 
 /** Records a command's duration in the statistics, and in SLOWLOG and LATENCY if it was slow. */
 export function recordAnswer(
-  door: Door,
+  server: ServerContext,
   client: { readonly address: ByteString; readonly name: ByteString },
   slot: Slot,
   error: ByteString | undefined,
 ): void {
-  const tookMs = Math.max(0, door.clock.monotonicMs() - slot.startedMs);
-  door.log.answered(slot.spec, tookMs, error);
-  if (slot.hasWaited) door.meter?.count();
-  else door.meter?.observe(tookMs);
+  const tookMs = Math.max(0, server.clock.monotonicMs() - slot.startedMs);
+  server.log.answered(slot.spec, tookMs, error);
+  if (slot.hasWaited) server.meter?.count();
+  else server.meter?.observe(tookMs);
   // Time spent blocked does not make a command slow.
   if (hasFlag(slot.spec, 'blocking')) return;
-  const { log, clock } = door;
+  const { log, clock } = server;
   if (tookMs >= log.slowMs) {
     const { address, name: clientName } = client;
     log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(slot), address, clientName });

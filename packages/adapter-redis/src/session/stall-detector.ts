@@ -7,7 +7,7 @@ const STALL_MS = 300;
 /** Time after a stall in which a request may have come from the backlog of a socket. */
 const BACKLOG_MS = 500;
 /** A socket reports its end one event loop iteration after its last data. */
-const TURN_MS = 5;
+const ITERATION_MS = 5;
 
 /**
  * Detects that this process stalled. During a stall a client may send a request, give up, and
@@ -35,7 +35,7 @@ export class StallDetector {
 
   /** Calls back once a socket that was just read would have reported its end. */
   afterBacklog(done: () => void): void {
-    this.#clock.setTimer(TURN_MS, () => this.#clock.setTimer(TURN_MS, done));
+    this.#clock.setTimer(ITERATION_MS, () => this.#clock.setTimer(ITERATION_MS, done));
   }
 
   close(): void {

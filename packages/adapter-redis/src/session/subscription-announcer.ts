@@ -1,8 +1,9 @@
+import { readIndex } from '@lockstep/replica';
 import type { ByteString, Incarnation, Scheduler, Timer } from '@lockstep/model';
-import type { BarrierWaiter } from '@lockstep/replica';
+import type { ReadIndexWaiter } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';
-import type { Door } from '../local/door-session.ts';
-import { DOOR } from '../state/notification.ts';
+import type { ServerContext } from '../local/client-session.ts';
+import { REDIS_PROTOCOL } from '../state/notification.ts';
 import {
   type Announcement,
   encodeAnnouncements,
@@ -26,7 +27,7 @@ const BYTES_MAX = 256 * 1024;
  * the changes since the previous one. Below SUBSCRIPTIONS_LEVEL it uses gossip.
  */
 export class SubscriptionAnnouncer {
-  readonly #door: Door;
+  readonly #server: ServerContext;
   readonly #scheduler: Scheduler;
   /** Rows to announce, oldest first, each with a getter for its current value. */
   #changed = new Map<ByteString, () => ByteString>();
@@ -44,24 +45,24 @@ export class SubscriptionAnnouncer {
   #contactMs = 0;
   #closed = false;
 
-  constructor(door: Door, scheduler: Scheduler) {
-    this.#door = door;
+  constructor(server: ServerContext, scheduler: Scheduler) {
+    this.#server = server;
     this.#scheduler = scheduler;
   }
 
   get usesLog(): boolean {
-    return this.#door.replica.state.featureLevel >= SUBSCRIPTIONS_LEVEL;
+    return this.#server.replica.state.featureLevel >= SUBSCRIPTIONS_LEVEL;
   }
 
   changedCount(kind: SubscriptionKind, name: ByteString): void {
     if (!this.usesLog) this.#gossipSoon();
-    else this.#add(Row[kind] + name, () => String(this.#door.pubsub.countHere(kind, name) || ''));
+    else this.#add(Row[kind] + name, () => String(this.#server.pubsub.countHere(kind, name) || ''));
   }
 
   changedClient(id: number): void {
     if (!this.usesLog) return;
     this.#add(Row.client + id, () => {
-      const session = this.#door.sessions.get(id);
+      const session = this.#server.sessions.get(id);
       return session?.subscribed === true ? describeClient(session) : '';
     });
   }
@@ -82,14 +83,14 @@ export class SubscriptionAnnouncer {
   }
 
   /** Calls back once this member sees every subscription that was confirmed anywhere. */
-  whenCurrent(waiter: BarrierWaiter): void {
-    if (this.usesLog) this.#door.replica.barrier(waiter);
-    else this.#afterGossip(() => this.#door.replica.barrier(waiter));
+  whenCurrent(waiter: ReadIndexWaiter): void {
+    if (this.usesLog) readIndex(this.#server.replica, waiter);
+    else this.#afterGossip(() => readIndex(this.#server.replica, waiter));
   }
 
   /** Called several times a second. */
   tick(nowMs: number): void {
-    const { pubsub, replica } = this.#door;
+    const { pubsub, replica } = this.#server;
     const { isEmpty } = pubsub;
     if (isEmpty || !this.usesLog || replica.inContact) this.#contactMs = nowMs;
     if (!this.usesLog) {
@@ -101,7 +102,7 @@ export class SubscriptionAnnouncer {
     if (nowMs - this.#contactMs <= subscriberGraceMs(replica.state)) return;
     // The others will soon stop counting our subscribers, so close them. Sentinel subscribers stay:
     // they are waiting for the failover message.
-    for (const one of pubsub.subscribers()) if (one.face !== 'sentinel') one.destroy();
+    for (const one of pubsub.subscribers()) if (one.mode !== 'sentinel') one.destroy();
   }
 
   close(): void {
@@ -119,7 +120,7 @@ export class SubscriptionAnnouncer {
 
   /** An incarnation first announces all subscriptions: some may predate SUBSCRIPTIONS_LEVEL. */
   #begin(): void {
-    const { pubsub, replica, sessions } = this.#door;
+    const { pubsub, replica, sessions } = this.#server;
     if (this.#incarnation === replica.incarnation) return;
     this.#incarnation = replica.incarnation;
     for (const [kind, name] of pubsub.namesHere()) this.changedCount(kind, name);
@@ -145,7 +146,7 @@ export class SubscriptionAnnouncer {
       taken.set(row, present);
       this.#changed.delete(row);
     }
-    this.#door.replica.submit(encodeAnnouncements(rows), {
+    this.#server.replica.submit(encodeAnnouncements(rows), {
       applied: ({ kind }) => (kind === 'done' ? this.#confirm(rows.length) : this.#fail(taken)),
       failed: () => this.#fail(taken),
     });
@@ -170,17 +171,17 @@ export class SubscriptionAnnouncer {
   }
 
   #afterGossip(done: () => void): void {
-    if (this.#door.replica.state.members().length === 1) done();
-    else this.#door.clock.setTimer(GOSSIP_WAIT_MS, done);
+    if (this.#server.replica.state.members().length === 1) done();
+    else this.#server.clock.setTimer(GOSSIP_WAIT_MS, done);
   }
 
   #gossipSoon(): void {
     if (this.#gossip !== undefined || this.#closed) return;
-    const { clock, replica, pubsub } = this.#door;
+    const { clock, replica, pubsub } = this.#server;
     this.#gossip = clock.setTimer(GOSSIP_DELAY_MS, () => {
       this.#gossip = undefined;
       this.#gossipedMs = clock.monotonicMs();
-      replica.gossip(DOOR, pubsub.encodeCounts());
+      replica.gossip(REDIS_PROTOCOL, pubsub.encodeCounts());
     });
   }
 }

@@ -2,7 +2,7 @@ import type { BinaryWriter, ByteString, Incarnation, Sequence } from '@lockstep/
 import type { Replica } from '@lockstep/replica';
 import { encodeReleaseWaiter, type WaiterEvent } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
-import type { DoorSession } from '../local/door-session.ts';
+import type { ClientSession } from '../local/client-session.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { encodeWords } from '../procedures/procedures.ts';
 import { keysOf } from '../state/command-keys.ts';
@@ -11,7 +11,7 @@ import { error, type Reply } from '../wire/reply.ts';
 import { LoggedSlot, type Slot } from './slot.ts';
 
 /** A connection whose command waits in a replicated queue. */
-export interface BlockedSession extends DoorSession {
+export interface BlockedSession extends ClientSession {
   readonly closed: boolean;
   unblock(slot: LoggedSlot, reply: Reply): void;
 }

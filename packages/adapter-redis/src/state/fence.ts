@@ -9,7 +9,7 @@ import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Execution } from './command.ts';
 import { keyspaceOf } from './keyspaces.ts';
-import { DOOR } from './notification.ts';
+import { REDIS_PROTOCOL } from './notification.ts';
 import type { RedisRecord } from './value.ts';
 
 /** Throws `not an integer` for anything but a non-negative safe integer. */
@@ -47,7 +47,7 @@ export function admitToken(
   token: Token,
 ): void {
   if (token > tx.revision && tx.option(futureTokens) === 'refuse') {
-    tx.emit(FENCED_WRITE, DOOR);
+    tx.emit(FENCED_WRITE, REDIS_PROTOCOL);
     throw new CommandError(
       `FENCED Token ${token} for '${shown}' is above the cluster's revision ${tx.revision}: ` +
         'use the token of a lock of this cluster',
@@ -55,7 +55,7 @@ export function admitToken(
   }
   const highest = tx.fence(resource);
   if (token < highest) {
-    tx.emit(FENCED_WRITE, DOOR);
+    tx.emit(FENCED_WRITE, REDIS_PROTOCOL);
     throw new CommandError(`FENCED Stale token ${token} for '${shown}', highest is ${highest}`);
   }
   if (token > highest) tx.raiseFence(resource, token);

@@ -5,10 +5,10 @@ import type { Refusal } from './command.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 
 /** This adapter's name in events and gossip. */
-export const DOOR = 'redis';
+export const REDIS_PROTOCOL = 'redis';
 
 /** The events that this adapter's procedures emit at apply. */
-export type RedisDoorEvent =
+export type RedisEvent =
   | MessageEvent
   | NotificationEvent
   | ScriptLogEvent
@@ -18,7 +18,7 @@ export type RedisDoorEvent =
   | ForcedEvent
   | QueuedEvent
   | ReadEvent
-  | TurnEvent
+  | LocalStepEvent
   | FlushedEvent
   | KillEvent
   | RefusedOwnerEvent;
@@ -39,7 +39,7 @@ export interface AuditEvent {
 }
 
 export function audit(tx: Transaction, action: string, subject: ByteString): void {
-  tx.emit(DOOR, { kind: 'audit', action, subject } satisfies AuditEvent);
+  tx.emit(REDIS_PROTOCOL, { kind: 'audit', action, subject } satisfies AuditEvent);
 }
 
 /** A script's call, for MONITOR. Emitted only on the origin member. */
@@ -78,7 +78,7 @@ export interface ReadEvent {
 }
 
 /** An EXEC has reached a connection command. Emitted only on the origin member. */
-export interface TurnEvent {
+export interface LocalStepEvent {
   readonly kind: 'turn';
   readonly connection: number;
   /** The results of the entry's data commands. */
@@ -171,14 +171,14 @@ export function notifyKeyspace(
     keyspace,
     keyevent,
   };
-  tx.emit(DOOR, payload);
+  tx.emit(REDIS_PROTOCOL, payload);
 }
 
 /** Below this feature level, members emit no `keymiss`. */
 const KEY_MISS_LEVEL = 2;
 
 /** Whether this command emits `keymiss` for a key that it does not find. */
-export function tellsMisses(reader: StateReader, spec: CommandSpec): boolean {
+export function reportsMisses(reader: StateReader, spec: CommandSpec): boolean {
   if (!reader.option(notifyKeyspaceEvents).includes('m')) return false;
   const reads = hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');
   return reads && reader.featureLevel >= KEY_MISS_LEVEL && !/^(object|memory)\|/.test(spec.name);

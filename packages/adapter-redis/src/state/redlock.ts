@@ -1,7 +1,7 @@
 import type { ByteString, MemberId } from '@lockstep/model';
 import type { Execution } from './command.ts';
 import { DATABASES, INSTANCES } from './keyspace-numbers.ts';
-import { DOOR, type RefusedOwnerEvent } from './notification.ts';
+import { REDIS_PROTOCOL, type RefusedOwnerEvent } from './notification.ts';
 
 /**
  * Redlock needs a majority of independent servers to grant a lock. A cluster's members share one
@@ -21,7 +21,7 @@ export const INSTANCE_LEVEL = 2;
 const OWNER_BYTES_MIN = 16;
 
 /** Emits an event if an owner was refused a lock that it already holds. */
-export function tellRefusedOwner(
+export function reportRefusedOwner(
   execution: Execution,
   key: ByteString | undefined,
   owner: ByteString | undefined,
@@ -30,7 +30,7 @@ export function tellRefusedOwner(
   const value = execution.get(key)?.value;
   if (value?.kind !== 'string' || value.text !== owner) return;
   const event: RefusedOwnerEvent = { kind: 'refused-owner', lock: `${execution.db}:${key}`, owner };
-  execution.tx?.emit(DOOR, event);
+  execution.tx?.emit(REDIS_PROTOCOL, event);
 }
 
 const TOGETHER_MS = 1000;

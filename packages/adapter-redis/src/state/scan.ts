@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
-import { isClientLock } from './lock-signs.ts';
+import { isClientLock } from './locks/recognize.ts';
 import type { RedisRecord } from './value.ts';
 
 const HASH_BITS = 48;
@@ -137,7 +137,7 @@ export class ScanIndex implements KeyspaceIndex {
     for (;;) {
       const bucket = this.#directory[this.#slot(hash)]!;
       if (bucket.keys.length < BUCKET_KEYS_MAX || bucket.depth >= DEPTH_MAX) {
-        const at = placeOf(bucket, hash, key);
+        const at = positionOf(bucket, hash, key);
         bucket.keys.splice(at, 0, key);
         bucket.hashes.splice(at, 0, hash);
         return;
@@ -171,7 +171,7 @@ export class ScanIndex implements KeyspaceIndex {
     this.#size--;
     const hash = scanHash(key);
     const bucket = this.#directory[this.#slot(hash)]!;
-    const at = placeOf(bucket, hash, key);
+    const at = positionOf(bucket, hash, key);
     bucket.keys.splice(at, 1);
     bucket.hashes.splice(at, 1);
   }
@@ -204,7 +204,7 @@ function firstFrom({ hashes }: Bucket, hash: number): number {
 }
 
 /** Index at which the key is, or would be inserted. */
-function placeOf(bucket: Bucket, hash: number, key: ByteString): number {
+function positionOf(bucket: Bucket, hash: number, key: ByteString): number {
   const { keys, hashes } = bucket;
   let at = firstFrom(bucket, hash);
   while (at < keys.length && hashes[at] === hash && keys[at]! < key) at++;

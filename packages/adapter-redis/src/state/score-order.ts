@@ -37,7 +37,7 @@ export class ScoreOrder {
       return;
     }
     const run = this.#runs[at]!;
-    run.splice(placeIn(run, precedes), 0, element);
+    run.splice(indexIn(run, precedes), 0, element);
     if (run.length > RUN_MAX) this.#runs.splice(at + 1, 0, run.splice(RUN_MAX / 2));
   }
 
@@ -46,7 +46,7 @@ export class ScoreOrder {
     const precedes = (other: Element) => comesBefore(other, element);
     const at = this.#runOf(precedes);
     const run = this.#runs[at]!;
-    run.splice(placeIn(run, precedes), 1);
+    run.splice(indexIn(run, precedes), 1);
     if (run.length === 0) this.#runs.splice(at, 1);
     this.#size--;
   }
@@ -57,7 +57,7 @@ export class ScoreOrder {
     let rank = 0;
     for (let i = 0; i < at; i++) rank += this.#runs[i]!.length;
     const run = this.#runs[at];
-    return run === undefined ? rank : rank + placeIn(run, precedes);
+    return run === undefined ? rank : rank + indexIn(run, precedes);
   }
 
   /** Iterates from a rank, downwards if `step` is -1. */
@@ -88,7 +88,7 @@ export class ScoreOrder {
   }
 }
 
-function placeIn(run: readonly Element[], precedes: (element: Element) => boolean): number {
+function indexIn(run: readonly Element[], precedes: (element: Element) => boolean): number {
   let low = 0;
   let high = run.length;
   while (low < high) {

@@ -20,7 +20,7 @@ import {
   type Transaction,
 } from '@lockstep/state-machine';
 import { SUBSCRIPTIONS_TABLE } from './keyspace-numbers.ts';
-import { DOOR, type KillEvent } from './notification.ts';
+import { REDIS_PROTOCOL, type KillEvent } from './notification.ts';
 
 /**
  * Each member's subscriptions, as replicated state. Some lock libraries count holders by counting
@@ -143,7 +143,7 @@ export const announceSubscriptions: Procedure<readonly Announcement[], undefined
       const key = `${tx.origin}:${row}`;
       if (row[0] === Row.kill) {
         const event: KillEvent = { kind: 'kill', connection: Number(row.slice(1)) };
-        tx.emit(DOOR, event);
+        tx.emit(REDIS_PROTOCOL, event);
       } else if (value === '') tx.delete(subscriptionKeyspace, key);
       else tx.put(subscriptionKeyspace, key, value, { lease, deadline: 0 });
     }

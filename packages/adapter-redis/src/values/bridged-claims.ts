@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import { isMirrorKey, lockPlaceAt } from '@lockstep/state-machine';
-import { placeName } from '../state/bridge-place.ts';
+import { placeName } from '../state/locks/bridge.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { Unserved } from '../state/unserved-claims.ts';
+import { Unserved } from '../state/locks/unserved-claims.ts';
 
 /** Undoes the client's whole transaction if `bridged` is a bridged key under the strict rules. */
 export function refuseIfBridged(
@@ -13,8 +13,9 @@ export function refuseIfBridged(
   key = bridged,
   db = selected,
 ): void {
-  const spot = tx && lockPlaceAt(tx, keyspaceOf(db), bridged);
-  if (spot) tx.bridge?.rejectIfStrict?.({ lock: spot.lock.name, place: placeName(db), key, cause });
+  const binding = tx && lockPlaceAt(tx, keyspaceOf(db), bridged);
+  if (binding)
+    tx.bridge?.rejectIfStrict?.({ lock: binding.lock.name, place: placeName(db), key, cause });
 }
 
 /** ShedLock's values are `ADDED:TIME@HOST`, since version 6 with a colon and an id after that. */
@@ -29,6 +30,6 @@ export function renewIfBridged(execution: Execution, key: ByteString, text: Byte
   if (value === undefined) return;
   // ShedLock does not compare values, so a client that lost its lock would overwrite the next.
   const [host, holder] = [text, value.kind === 'string' ? value.text : ''].map(shedLockHost);
-  if (host !== undefined && host !== holder) refuseIfBridged(execution, key, Unserved.Stranger);
+  if (host !== undefined && host !== holder) refuseIfBridged(execution, key, Unserved.OtherHolder);
   if (value.kind === 'string') tx.bridge.renews?.(keyspaceOf(db), key);
 }

@@ -205,8 +205,8 @@ function merged(kind: NamedKind, before: readonly Element[], added: readonly Ele
     const at = elements.findIndex(({ name }) => name === element.name);
     if (kind === 'zset') {
       if (at >= 0) elements.splice(at, 1);
-      const place = elements.findIndex((other) => comesBefore(element, other));
-      elements.splice(place < 0 ? elements.length : place, 0, element);
+      const position = elements.findIndex((other) => comesBefore(element, other));
+      elements.splice(position < 0 ? elements.length : position, 0, element);
     } else elements[at < 0 ? elements.length : at] = element;
   }
   return elements;

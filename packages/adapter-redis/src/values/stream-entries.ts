@@ -33,7 +33,7 @@ const RUN_BYTES_MAX = 1024;
 const ENTRY_STEPS = 32;
 const FIELD_STEPS = 4;
 
-type Place = Pick<Execution, 'reader' | 'db'>;
+type Database = Pick<Execution, 'reader' | 'db'>;
 
 export const getStream = (execution: Execution, key: ByteString) =>
   getCollection(execution, key, 'stream');
@@ -81,27 +81,32 @@ interface Run {
 }
 
 /** Iterates runs from a rank, downwards if `step` is -1. */
-function* runsFrom(place: Place, stream: Collection, rank: number, step: 1 | -1): Generator<Run> {
-  for (const { name, value } of scoresOf(place, stream).from(rank, step)) {
+function* runsFrom(
+  database: Database,
+  stream: Collection,
+  rank: number,
+  step: 1 | -1,
+): Generator<Run> {
+  for (const { name, value } of scoresOf(database, stream).from(rank, step)) {
     const isHere = stream.elements !== undefined;
-    const entries = isHere ? value : elementValue(place.reader, place.db, stream, name);
+    const entries = isHere ? value : elementValue(database.reader, database.db, stream, name);
     yield { name, value: entries as readonly ByteString[] };
   }
 }
 
 /** Rank of the run that would contain the ID, or -1 if all runs start after it. */
-function rankOf(place: Place, stream: Collection, id: StreamId): number {
-  return scoresOf(place, stream).rank(({ name }) => name <= id) - 1;
+function rankOf(database: Database, stream: Collection, id: StreamId): number {
+  return scoresOf(database, stream).rank(({ name }) => name <= id) - 1;
 }
 
-function newestRun(place: Place, stream: Collection): Run | undefined {
-  for (const run of runsFrom(place, stream, scoresOf(place, stream).size - 1, -1)) return run;
+function newestRun(database: Database, stream: Collection): Run | undefined {
+  for (const run of runsFrom(database, stream, scoresOf(database, stream).size - 1, -1)) return run;
   return undefined;
 }
 
 /** The ID of the newest existing entry, or LOWEST_ID if the stream is empty. */
-export function newestId(place: Place, stream: Collection): StreamId {
-  const run = newestRun(place, stream);
+export function newestId(database: Database, stream: Collection): StreamId {
+  const run = newestRun(database, stream);
   return run === undefined ? LOWEST_ID : idOf(run.value.at(-1)!);
 }
 

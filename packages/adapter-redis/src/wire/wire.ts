@@ -1,5 +1,5 @@
 /** A port's mode: standalone Redis, a Sentinel, or a node of a one-shard Redis Cluster. */
-export type Face = 'standalone' | 'sentinel' | 'cluster';
+export type PortMode = 'standalone' | 'sentinel' | 'cluster';
 
 /** A session's view of its connection. The listener implements it with a socket. */
 export interface Wire {
@@ -11,7 +11,9 @@ export interface Wire {
   /** For the audit log; see `describeSocket`. */
   origin?(): string;
   /** The mode of the port. Default: `standalone`. */
-  readonly face?: Face | undefined;
+  readonly mode?: PortMode | undefined;
+  /** @deprecated Use `mode`. */
+  readonly face?: PortMode | undefined;
   /** The only database of a Redlock port. */
   readonly home?: number | undefined;
   /** Takes ownership of the bytes. */

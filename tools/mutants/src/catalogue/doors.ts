@@ -80,7 +80,7 @@ export const DOORS: readonly Mutant[] = [
     title: 'subscribers stay connected when a snapshot skips messages',
     edits: [
       {
-        file: 'packages/adapter-redis/src/session/door.ts',
+        file: 'packages/adapter-redis/src/session/server.ts',
         find: 'if (session.blocked || lost.has(session)) session.destroy();',
         replace: 'if (session.blocked && lost.has(session)) session.destroy();',
       },

@@ -150,7 +150,7 @@ export const LOCKS: readonly Mutant[] = [
     killedBy: ['ConfirmedStands'],
     edits: [
       {
-        file: 'packages/adapter-redis/src/commands/lock.ts',
+        file: 'packages/adapter-redis/src/commands/lock/lock.ts',
         find: 'tx.principal === MEMBER && isWantedAgain(tx, keyspace, argv[2]!)',
         replace: 'false',
       },
@@ -163,7 +163,7 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: SESSION,
-        find: "slot.isWithheld = this.#hasAnnounced && this.face !== 'sentinel';",
+        find: "slot.isWithheld = this.#hasAnnounced && this.mode !== 'sentinel';",
         replace: '',
       },
     ],

@@ -1,11 +1,17 @@
 import type { ByteString } from '@lockstep/model';
-import type { Execution } from '../state/command.ts';
-import { DELAY_MS_MAX, isPrefix, lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
-import { audit } from '../state/notification.ts';
-import { writing } from '../values/access.ts';
-import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
-import { clampInteger, requireInteger } from '../wire/integer.ts';
-import { OK, type Reply } from '../wire/reply.ts';
+import type { Execution } from '../../state/command.ts';
+import {
+  DELAY_MS_MAX,
+  isPrefix,
+  lockDelay,
+  parseDelays,
+  showDelays,
+} from '../../state/lock-delay.ts';
+import { audit } from '../../state/notification.ts';
+import { writing } from '../../values/access.ts';
+import { CommandError, SYNTAX_ERROR } from '../../wire/errors.ts';
+import { clampInteger, requireInteger } from '../../wire/integer.ts';
+import { OK, type Reply } from '../../wire/reply.ts';
 
 const NOT_AN_ADMINISTRATOR = 'NOPERM LOCK DELAY affects the whole cluster; authenticate first';
 

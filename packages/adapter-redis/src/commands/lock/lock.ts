@@ -14,31 +14,36 @@ import {
   type Sender,
   type Transaction,
 } from '@lockstep/state-machine';
-import { MEMBER } from '../acl/user-table.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import { isNoSentry } from '../state/absent-watch.ts';
-import type { Execution } from '../state/command.ts';
-import { heldLock, parseToken } from '../state/fence.ts';
-import { keyspaceOf, lockQueueMax } from '../state/keyspaces.ts';
+import { MEMBER } from '../../acl/user-table.ts';
+import type { ClientSession, SessionCommand } from '../../local/client-session.ts';
+import { isNoAbsentWatcher } from '../../state/absent-watch.ts';
+import type { Execution } from '../../state/command.ts';
+import { heldLock, parseToken } from '../../state/fence.ts';
+import { keyspaceOf, lockQueueMax } from '../../state/keyspaces.ts';
 import {
   decodeLockDetails,
   encodeLockDetails,
   openConnectionLease,
-} from '../state/lock-session.ts';
-import { audit, DOOR, type ForcedEvent, type QueuedEvent } from '../state/notification.ts';
-import type { RedisKeyspace, RedisRecord } from '../state/value.ts';
-import { lockOfVirtualKey } from '../state/virtual-token.ts';
-import { getText, spendOnQueue, writing } from '../values/access.ts';
-import { absoluteExpiryMs, millisecondsLeft } from '../values/expiry.ts';
-import { type AcquireOptions, parseAcquire, parseTtl } from '../values/lock-options.ts';
-import { memberValue } from '../values/members.ts';
-import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
-import { requireInteger } from '../wire/integer.ts';
-import type { Reply } from '../wire/reply.ts';
-import { forcedDelay, setDelay } from './lock-delay.ts';
-import { lockFences } from './lock-fences.ts';
-import { listLocks } from './lock-list.ts';
-import { lockWatch } from './lock-watch.ts';
+} from '../../state/lock-session.ts';
+import {
+  audit,
+  REDIS_PROTOCOL,
+  type ForcedEvent,
+  type QueuedEvent,
+} from '../../state/notification.ts';
+import type { RedisKeyspace, RedisRecord } from '../../state/value.ts';
+import { lockOfVirtualKey } from '../../state/virtual-token.ts';
+import { getText, spendOnQueue, writing } from '../../values/access.ts';
+import { absoluteExpiryMs, millisecondsLeft } from '../../values/expiry.ts';
+import { type AcquireOptions, parseAcquire, parseTtl } from '../../values/lock-options.ts';
+import { memberValue } from '../../values/members.ts';
+import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../../wire/errors.ts';
+import { requireInteger } from '../../wire/integer.ts';
+import type { Reply } from '../../wire/reply.ts';
+import { forcedDelay, setDelay } from './delay.ts';
+import { lockFences } from './fences.ts';
+import { listLocks } from './list.ts';
+import { lockWatch } from './watch.ts';
 
 /** Steps per waiter that is decoded, and per holder of a shared lock that is rewritten. */
 const CLAIM_STEPS = 25;
@@ -126,12 +131,19 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     case 'held':
       return null;
     case 'queued':
-      tx.emit(DOOR, { kind: 'queued', db: execution.db, key, owner } satisfies QueuedEvent);
+      tx.emit(REDIS_PROTOCOL, {
+        kind: 'queued',
+        db: execution.db,
+        key,
+        owner,
+      } satisfies QueuedEvent);
       return { kind: 'queued', waiter: outcome.waiter.id };
     case 'granted': {
       execution.notify('$', 'set', key);
       // Leave out the waiters of WATCH, which leave at the end of this transaction.
-      const queued = options.withInfo ? tx.waiters(keyspace, key).filter(isNoSentry).length : 0;
+      const queued = options.withInfo
+        ? tx.waiters(keyspace, key).filter(isNoAbsentWatcher).length
+        : 0;
       return grantReply(owner, options, outcome.token, queued, outcome.holds);
     }
   }
@@ -148,13 +160,13 @@ function blocks(argv: readonly ByteString[]): boolean {
 
 /** Builds the reply, on the origin member, for a waiter that was granted the lock. */
 function served(
-  session: DoorSession,
+  session: ClientSession,
   argv: readonly ByteString[],
   result: unknown,
   db: number,
 ): Reply {
   const { token } = result as LockGrant;
-  const queued = session.door.replica.state.waiterCount(keyspaceOf(db), argv[2]!);
+  const queued = session.server.replica.state.waiterCount(keyspaceOf(db), argv[2]!);
   return grantReply(argv[3]!, parseAcquire(argv), token, queued, 1);
 }
 
@@ -301,20 +313,20 @@ function force(execution: Execution, argv: readonly ByteString[]): Reply {
   const freed = forceLock(writing(execution), keyspaceOf(execution.db), argv[2]!, delayMs);
   if (freed === 0) return null;
   const forced: ForcedEvent = { kind: 'forced', key: argv[2]!, token: freed };
-  writing(execution).emit(DOOR, forced);
+  writing(execution).emit(REDIS_PROTOCOL, forced);
   audit(writing(execution), 'release lock', `redis ${argv[2]} (token ${freed})`);
   execution.notify('g', 'del', argv[2]!);
   return freed;
 }
 
 /** What this member has seen of a lock, newest first. */
-function history(session: DoorSession, argv: readonly ByteString[]): Reply {
+function history(session: ClientSession, argv: readonly ByteString[]): Reply {
   const [word, text, ...rest] = argv.slice(3);
   const isCount = word === undefined || (word.toUpperCase() === 'COUNT' && text !== undefined);
   if (!isCount || rest.length > 0) throw new CommandError(SYNTAX_ERROR);
   const count = text === undefined ? Number.POSITIVE_INFINITY : Number(requireInteger(text));
   if (count < 1) throw new CommandError(NOT_POSITIVE);
-  const events = session.door.lockHistory.of(session.db, argv[2]!).slice(0, count);
+  const events = session.server.lockHistory.of(session.db, argv[2]!).slice(0, count);
   return events.map(({ name, token, owner, wallMs, client }): Reply => {
     const items: Reply[] = ['event', name, 'token', token, 'owner', owner];
     return { kind: 'map', items: [...items, 'time', wallMs, 'client', client] };
@@ -401,7 +413,7 @@ subcommands.set('history', {
   flags: ['readonly'],
   keys: [2, 2, 1],
   summary: 'Who had a lock, and how each lost it.',
-  door: history,
+  local: history,
   exclusive: true,
 });
 subcommands.set('list', {

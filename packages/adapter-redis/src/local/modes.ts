@@ -1,17 +1,17 @@
 import type { ByteString, MemberId } from '@lockstep/model';
 import type { MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
-import type { Face } from '../wire/wire.ts';
-import type { Door } from './door-session.ts';
+import type { PortMode } from '../wire/wire.ts';
+import type { ServerContext } from './client-session.ts';
 
 /** In Cluster mode, a member that is not the leader reports as a replica, but accepts writes. */
-export function isReplica(door: Door, face: Face): boolean {
-  const { leader, member } = door.replica.status();
-  return face === 'cluster' && leader !== member;
+export function isReplica(server: ServerContext, mode: PortMode): boolean {
+  const { leader, member } = server.replica.status();
+  return mode === 'cluster' && leader !== member;
 }
 
 /** A member as Sentinel and Cluster clients see it. */
-export interface FacedMember {
+export interface PublishedMember {
   readonly member: MemberId;
   readonly host: ByteString;
   readonly port: number;
@@ -20,14 +20,17 @@ export interface FacedMember {
 }
 
 /** Voters that publish an address under `name`: `redis`, `redis-sentinel` or `redis-cluster`. */
-export function publishedMembers(door: Door, name: string): FacedMember[] {
-  return door.replica.state
+export function publishedMembers(server: ServerContext, name: string): PublishedMember[] {
+  return server.replica.state
     .members()
     .filter(({ learner }) => !learner)
-    .flatMap((record) => facedMember(record, name));
+    .flatMap((record) => publishedMember(record, name));
 }
 
-function facedMember({ id, addresses, dataDirectory }: MemberRecord, name: string): FacedMember[] {
+function publishedMember(
+  { id, addresses, dataDirectory }: MemberRecord,
+  name: string,
+): PublishedMember[] {
   const address = addresses[name];
   if (address === undefined) return [];
   const split = address.lastIndexOf(':');

@@ -6,12 +6,12 @@ import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { PushReply, Reply, StatusReply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
-import type { Face } from '../wire/wire.ts';
+import type { PortMode } from '../wire/wire.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLog } from './command-log.ts';
 import type { DeniedContext, DeniedLog } from './denied-log.ts';
-import type { LockHistory } from './lock-history.ts';
-import type { LockInterest, LockNews } from './lock-news.ts';
+import type { LockHistory } from './locks/history.ts';
+import type { LockInterest, LockNews } from './locks/news.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
 import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
@@ -19,12 +19,14 @@ import type { TrackingMode, TrackingTable } from './tracking.ts';
 /** A command together with the parts that need its connection, which apply never sees. */
 export interface SessionCommand extends CommandSpec {
   /** A connection command: it runs on the connection's own state, outside the log. */
-  readonly door?: DoorCommand;
+  readonly local?: LocalCommand;
+  /** @deprecated Use `local`. */
+  readonly door?: LocalCommand;
   /** Post-processes the reply of `run` on the state that it ran on. Not called in scripts. */
   readonly completed?: Completion;
   /** Builds a blocked command's reply from its waiter's result, on the origin member. */
   readonly served?: (
-    session: DoorSession,
+    session: ClientSession,
     argv: readonly ByteString[],
     result: unknown,
     db: number,
@@ -39,12 +41,12 @@ export interface SessionCommand extends CommandSpec {
 
 /** `db` is the database that was selected when the command was sent. */
 export type Completion = (
-  session: DoorSession,
+  session: ClientSession,
   argv: readonly ByteString[],
   reply: Reply,
   db: number,
 ) => Reply;
-export type DoorCommand<S = DoorSession> = (session: S, argv: readonly ByteString[]) => Reply;
+export type LocalCommand<S = ClientSession> = (session: S, argv: readonly ByteString[]) => Reply;
 
 /** A command held by MULTI until EXEC. */
 export interface HeldCommand {
@@ -58,7 +60,7 @@ export interface OpenTransaction {
   /** Includes commands that were refused for exceeding a limit. */
   commands: number;
   words: number;
-  slowAtDoor: number;
+  slowLocal: number;
   /** A command was refused when queued: EXEC answers EXECABORT. */
   failed: boolean;
   /**
@@ -74,14 +76,14 @@ export type BufferSizes = Readonly<
 >;
 
 /** A connection as connection commands see it. */
-export interface DoorSession extends Subscriber {
+export interface ClientSession extends Subscriber {
   readonly id: number;
   /** `host:port` of the client and of the server. */
   readonly address: ByteString;
   readonly localAddress: ByteString;
   /** The mode of the port that it connected to. */
-  readonly face: Face;
-  readonly door: Door;
+  readonly mode: PortMode;
+  readonly server: ServerContext;
   protocol: Protocol;
   db: number;
   name: ByteString;
@@ -160,14 +162,14 @@ export interface WatchRegistry {
 
 /** Publishes the `keymiss` notification for a read that only this member ran. */
 export interface KeyMisses {
-  tell(db: number, key: ByteString): void;
+  notify(db: number, key: ByteString): void;
 }
 
 export interface Monitor {
   deliver(message: StatusReply, ahead: boolean): void;
 }
 
-export interface DoorStatistics {
+export interface ServerStatistics {
   connections: number;
   rejectedConnections: number;
   commands: number;
@@ -184,7 +186,7 @@ export interface DoorStatistics {
 /** The default user's password on this member, or a function that returns the valid ones. */
 export type OwnPassword = ByteString | (() => readonly ByteString[]);
 
-export interface Door {
+export interface ServerContext {
   readonly replica: Replica;
   readonly clock: Clock;
   /** Empty if no password is required. */
@@ -198,13 +200,13 @@ export interface Door {
   readonly masterNews: MasterNews;
   readonly startedMs: number;
   readonly runId: ByteString;
-  readonly sessions: ReadonlyMap<number, DoorSession>;
+  readonly sessions: ReadonlyMap<number, ClientSession>;
   readonly pubsub: PubSub;
   readonly watches: WatchRegistry;
   readonly tracking: TrackingTable;
   /** Directives shown by CONFIG GET; CONFIG SET changes tuning ones. */
   readonly settings: Map<string, string>;
-  readonly statistics: DoorStatistics;
+  readonly statistics: ServerStatistics;
   readonly monitors: Set<Monitor>;
   readonly keyMisses: KeyMisses;
   readonly pause: ClientPause;

@@ -1,5 +1,5 @@
 import type { PlaceAddress } from '@lockstep/state-machine';
-import { DATABASES } from './keyspace-numbers.ts';
+import { DATABASES } from '../keyspace-numbers.ts';
 
 export const redisAddress = (db: number): PlaceAddress => ({
   ...(db === 0 && { defaultLocation: (name) => name }),

@@ -1,6 +1,6 @@
 import { type ByteString, NameMap, type Token } from '@lockstep/model';
 import { type AppliedTransaction, ForcedRelease } from '@lockstep/state-machine';
-import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
+import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 
 /**
  * How a client's request removed a lock. A connection proves nothing, since holders use pools. So
@@ -97,8 +97,8 @@ function search({ events }: AppliedTransaction): Findings {
   searched = { events, forced: undefined, endsLease: false };
   for (const event of events) {
     if (event.kind === 'lease-ended') searched.endsLease = true;
-    if (event.kind !== 'door' || event.door !== DOOR) continue;
-    const payload = event.payload as RedisDoorEvent;
+    if (event.kind !== 'door' || event.door !== REDIS_PROTOCOL) continue;
+    const payload = event.payload as RedisEvent;
     if (payload.kind !== 'forced') continue;
     searched.forced ??= new NameMap();
     searched.forced.set(payload.key, payload.token);

@@ -8,7 +8,7 @@ import {
   type StateReader,
   type UnservedClaim,
 } from '@lockstep/state-machine';
-import { type RedisKeyspace, type RedisRecord, type RedisValue, sizeOf } from './value.ts';
+import { type RedisKeyspace, type RedisRecord, type RedisValue, sizeOf } from '../value.ts';
 
 export const Unserved = {
   Counter:
@@ -27,7 +27,7 @@ export const Unserved = {
   Semaphore: 'A client used a semaphore of Redisson or redis-semaphore under this name.',
   Majority: 'rueidislock voted without holding its first key. Bridge only rueidislock:0:NAME.',
   Channel: "A client took the lock by subscribing to a channel, as portalocker's RedisLock does.",
-  Stranger: 'ShedLock tried to extend a lock that another host or library holds.',
+  OtherHolder: 'ShedLock tried to extend a lock that another host or library holds.',
 } as const;
 
 /** Symfony keeps an exclusive lock in a sorted set with the holder and this member. */

@@ -1,23 +1,23 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import type { Protocol } from '../wire/reply-writer.ts';
-import type { DoorSession } from './door-session.ts';
-import type { LockInterest } from './lock-news.ts';
+import type { ClientSession } from './client-session.ts';
+import type { LockInterest } from './locks/news.ts';
 import { logIn } from './login.ts';
 import type { TrackingMode } from './tracking.ts';
 
 /** The connection state that decides how commands enter the log. */
-export type Standing = Pick<
-  DoorSession,
-  | ('id' | 'face' | 'door' | 'protocol' | 'db' | 'name')
+export type SessionOptions = Pick<
+  ClientSession,
+  | ('id' | 'mode' | 'server' | 'protocol' | 'db' | 'name')
   | ('principal' | 'authenticated' | 'authenticate')
   | ('tracking' | 'caching' | 'setTracking' | 'lockInterest' | 'setLockInterest')
 >;
 
 /** A copy for a dry run of MULTI's commands: EXEC builds its entry before any of them runs. */
-export class TrialStanding implements Standing {
+export class TrialOptions implements SessionOptions {
   readonly id: number;
-  readonly face: Standing['face'];
-  readonly door: Standing['door'];
+  readonly mode: SessionOptions['mode'];
+  readonly server: SessionOptions['server'];
   readonly authenticated: boolean;
   protocol: Protocol;
   db: number;
@@ -27,10 +27,10 @@ export class TrialStanding implements Standing {
   caching: boolean | undefined;
   lockInterest: LockInterest;
 
-  constructor(present: Standing) {
+  constructor(present: SessionOptions) {
     this.id = present.id;
-    this.face = present.face;
-    this.door = present.door;
+    this.mode = present.mode;
+    this.server = present.server;
     this.authenticated = present.authenticated;
     this.protocol = present.protocol;
     this.db = present.db;
@@ -41,7 +41,7 @@ export class TrialStanding implements Standing {
   }
 
   authenticate(name: ByteString, password: ByteString): boolean {
-    const principal = logIn(this.door, name, password);
+    const principal = logIn(this.server, name, password);
     this.principal = principal ?? this.principal;
     return principal !== undefined;
   }

@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { type ChangeEvent, isClosed, type StateReader } from '@lockstep/state-machine';
-import { keyspaceOf } from '../state/keyspaces.ts';
-import type { RedisRecord } from '../state/value.ts';
-import { LOCK_CHANNELS, type PubSub } from './pubsub.ts';
+import { keyspaceOf } from '../../state/keyspaces.ts';
+import type { RedisRecord } from '../../state/value.ts';
+import { LOCK_CHANNELS, type PubSub } from '../pubsub.ts';
 
 export function lockChannel(db: number, key: ByteString): ByteString {
   return `${LOCK_CHANNELS}${db}__:${key}`;
@@ -27,7 +27,7 @@ function holderOf({ value }: RedisRecord): ByteString {
 }
 
 /** Publishes a change of holder or token on the key's lock channel. */
-export function tellLock(
+export function publishLock(
   pubsub: PubSub,
   db: number,
   event: ChangeEvent,
@@ -41,13 +41,13 @@ export function tellLock(
   const isSame =
     record?.token === previous?.token &&
     (record && holderOf(record)) === (previous && holderOf(previous));
-  if (!isSame) pubsub.tellOfLock(key, lockChannel(db, key), lockState(reader, db, key, record));
+  if (!isSame) pubsub.publishLock(key, lockChannel(db, key), lockState(reader, db, key, record));
 }
 
 /** FLUSHDB, FLUSHALL: every lock of a database is free. */
-export function tellFlushed(pubsub: PubSub, db: number): void {
+export function publishFlushed(pubsub: PubSub, db: number): void {
   const prefix = lockChannel(db, '');
   for (const channel of pubsub.lockChannelsFrom(prefix)) {
-    pubsub.tellOfLock(channel.slice(prefix.length), channel, 'free');
+    pubsub.publishLock(channel.slice(prefix.length), channel, 'free');
   }
 }

@@ -1,9 +1,12 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, ProcedureFamily } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '@lockstep/state-machine';
-import type { Collection, RedisRecord } from './value.ts';
+import type { Collection, RedisRecord } from '../value.ts';
 
 /** From this feature level on, a string records that it was `claimed`. */
 export const CLAIMS_LEVEL = 3;
+
+/** The id of the procedure that `unlock --force` submits. */
+export const FORCED_RELEASE = ProcedureFamily.Redis + 6;
 
 /** Redisson's hash field for a holder: client id, thread id, and `:write` in a write lock. */
 const REDISSON_HOLDER = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?\d+(:write)?$/;

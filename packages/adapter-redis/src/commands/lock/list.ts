@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
-import type { Execution } from '../state/command.ts';
-import { keyspaceOf } from '../state/keyspaces.ts';
-import { lockOwner } from '../state/lock-signs.ts';
-import type { ScanIndex } from '../state/scan.ts';
+import type { Execution } from '../../state/command.ts';
+import { keyspaceOf } from '../../state/keyspaces.ts';
+import { lockOwner } from '../../state/locks/recognize.ts';
+import type { ScanIndex } from '../../state/scan.ts';
 import {
   matches,
   pageOf,
@@ -10,8 +10,8 @@ import {
   parseScanOptions,
   recordOnPage,
   SCAN_CURSOR_MAX,
-} from '../values/scan-options.ts';
-import type { Reply } from '../wire/reply.ts';
+} from '../../values/scan-options.ts';
+import type { Reply } from '../../wire/reply.ts';
 
 /** LOCK LIST cursor [MATCH p] [OWNER o] [COUNT n]; pages like SCAN. */
 export function listLocks(execution: Execution, argv: readonly ByteString[]): Reply {

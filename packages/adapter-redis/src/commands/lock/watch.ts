@@ -1,13 +1,13 @@
 import type { ByteString } from '@lockstep/model';
-import { noPermission } from '../acl/access.ts';
-import type { DoorSession, SessionCommand } from '../local/door-session.ts';
-import { lockChannel, lockState } from '../local/lock-channel.ts';
-import type { Execution } from '../state/command.ts';
-import { parseToken } from '../state/fence.ts';
-import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
-import { error, type Reply } from '../wire/reply.ts';
-import { NAME_BYTES_MAX, refusesMore } from './pubsub.ts';
-import { keptWatched } from './transaction.ts';
+import { noPermission } from '../../acl/access.ts';
+import type { ClientSession, SessionCommand } from '../../local/client-session.ts';
+import { lockChannel, lockState } from '../../local/locks/channel.ts';
+import type { Execution } from '../../state/command.ts';
+import { parseToken } from '../../state/fence.ts';
+import { CommandError, SYNTAX_ERROR } from '../../wire/errors.ts';
+import { error, type Reply } from '../../wire/reply.ts';
+import { NAME_BYTES_MAX, refusesMore } from '../pubsub.ts';
+import { keptWatched } from '../transaction.ts';
 
 /** Returns the lock's state, or the given token. `watch` subscribes on this same state. */
 function look(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -20,10 +20,15 @@ function look(execution: Execution, argv: readonly ByteString[]): Reply {
   return lockState(execution.reader, execution.db, key, execution.get(key));
 }
 
-function watch(session: DoorSession, argv: readonly ByteString[], reply: Reply, db: number): Reply {
+function watch(
+  session: ClientSession,
+  argv: readonly ByteString[],
+  reply: Reply,
+  db: number,
+): Reply {
   const key = argv[2]!;
   if (typeof reply === 'number') {
-    session.door.watches.add(session, { db, key, revision: 0, token: reply });
+    session.server.watches.add(session, { db, key, revision: 0, token: reply });
     return keptWatched(session);
   }
   const channel = lockChannel(db, key);

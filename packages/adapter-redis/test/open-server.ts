@@ -8,10 +8,10 @@ import {
   type StateMachine,
 } from '@lockstep/state-machine';
 import {
-  type RedisDoor,
-  type RedisDoorOptions,
+  type RedisServerHandle,
+  type RedisServerOptions,
   redisExtension,
-  startRedisDoor,
+  startRedisServer,
 } from '../src/index.ts';
 import { ManualClock, nodeRandom, nodeScheduler } from './node-ports.ts';
 
@@ -23,7 +23,7 @@ export const BOOTSTRAP: Bootstrap = {
   electionTimeoutMs: 1_000_000_000,
 };
 
-export interface OpenDoor {
+export interface OpenServer {
   readonly port: number;
   readonly replica: LocalReplica;
   readonly clock: ManualClock;
@@ -31,14 +31,14 @@ export interface OpenDoor {
   close(): Promise<void>;
 }
 
-/** A door on a real socket over a local replica; its clock moves when the test says so. */
-export function openDoor(
-  options: Partial<RedisDoorOptions> = {},
+/** A server on a real socket over a local replica; its clock moves when the test says so. */
+export function openServer(
+  options: Partial<RedisServerOptions> = {},
   loaded?: StateMachine,
   featureLevel = FEATURE_LEVEL,
   softwareLevel = featureLevel,
   changes: Partial<Bootstrap> = {},
-): Promise<OpenDoor> {
+): Promise<OpenServer> {
   const image = new LocalImage();
   const clock = new ManualClock();
   const extensions = [redisExtension];
@@ -60,20 +60,20 @@ export function openDoor(
   replica.step();
   const given = { replica, clock, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {
-    startRedisDoor({ ...given, ...options }, (error, door) => {
-      if (error !== undefined || door === undefined) {
+    startRedisServer({ ...given, ...options }, (error, server) => {
+      if (error !== undefined || server === undefined) {
         reject(error);
         return;
       }
-      const port = Number(door.address.slice(door.address.lastIndexOf(':') + 1));
-      resolve({ port, replica, clock, image, close: () => closeDoor(door, replica) });
+      const port = Number(server.address.slice(server.address.lastIndexOf(':') + 1));
+      resolve({ port, replica, clock, image, close: () => closeServer(server, replica) });
     });
   });
 }
 
-function closeDoor(door: RedisDoor, replica: LocalReplica): Promise<void> {
+function closeServer(server: RedisServerHandle, replica: LocalReplica): Promise<void> {
   return new Promise((resolve) => {
-    door.close(() => {
+    server.close(() => {
       replica.close();
       resolve();
     });

@@ -18,10 +18,10 @@ import { commandsAsTyped } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
 import { CommandLog } from '../local/command-log.ts';
 import { DeniedLog } from '../local/denied-log.ts';
-import type { Door, DoorStatistics, SessionCommand } from '../local/door-session.ts';
-import { tellFlushed, tellLock } from '../local/lock-channel.ts';
-import { LockHistory } from '../local/lock-history.ts';
-import { LockNews } from '../local/lock-news.ts';
+import type { ServerContext, ServerStatistics, SessionCommand } from '../local/client-session.ts';
+import { publishFlushed, publishLock } from '../local/locks/channel.ts';
+import { LockHistory } from '../local/locks/history.ts';
+import { LockNews } from '../local/locks/news.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
@@ -33,9 +33,9 @@ import { encodeEndConnection } from '../procedures/procedures.ts';
 import { databaseOf } from '../state/keyspaces.ts';
 import {
   type CalledEvent,
-  DOOR,
+  REDIS_PROTOCOL,
   type NotificationEvent,
-  type RedisDoorEvent,
+  type RedisEvent,
 } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
@@ -49,12 +49,12 @@ import { StallDetector } from './stall-detector.ts';
 import { SubscriptionAnnouncer } from './subscription-announcer.ts';
 import { WaitTable } from './wait-table.ts';
 
-export interface DoorCoreOptions {
+export interface RedisServerSettings {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;
-  readonly password: Door['password'];
+  readonly password: ServerContext['password'];
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
@@ -71,8 +71,8 @@ const REFRESH_MS = 5_000;
 const WARNING = 3;
 
 /** The Redis server without its sockets: sessions, subscriptions, watches and waits. */
-export class RedisDoorCore implements EventSink {
-  readonly door: Door;
+export class RedisServer implements EventSink {
+  readonly context: ServerContext;
   readonly scheduler: Scheduler;
   readonly encoder = new BinaryWriter(16_384);
   readonly waits: WaitTable;
@@ -82,13 +82,13 @@ export class RedisDoorCore implements EventSink {
   readonly announcer: SubscriptionAnnouncer;
   /** Commands without subcommands or wrapping, by their lower-case and upper-case names. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
-  readonly #options: DoorCoreOptions;
+  readonly #options: RedisServerSettings;
   readonly #sessions = new Map<number, Session>();
   readonly #watches = new WatchTable();
   readonly #pubsub: PubSub;
   readonly #tracking = new TrackingTable(this.#sessions);
   readonly #unsubscribe: () => void;
-  readonly #called = (event: CalledEvent) => showCall(this.door, event);
+  readonly #called = (event: CalledEvent) => showCall(this.context, event);
   #incarnation: Incarnation;
   #applying: Sequence = 0;
   /** The session that sent the command being applied. Looked up on first use. */
@@ -103,7 +103,7 @@ export class RedisDoorCore implements EventSink {
   #lastConnection = 0;
   #refresh: Timer | undefined;
 
-  constructor(options: DoorCoreOptions) {
+  constructor(options: RedisServerSettings) {
     this.#options = options;
     const { replica, clock, random, password, port, sentinelName = 'mymaster' } = options;
     this.scheduler = options.scheduler;
@@ -114,7 +114,7 @@ export class RedisDoorCore implements EventSink {
     this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
-    const statistics: DoorStatistics = {
+    const statistics: ServerStatistics = {
       connections: 0,
       rejectedConnections: 0,
       commands: 0,
@@ -124,7 +124,7 @@ export class RedisDoorCore implements EventSink {
       hits: 0,
       misses: 0,
     };
-    this.door = {
+    this.context = {
       replica,
       clock,
       password,
@@ -154,15 +154,20 @@ export class RedisDoorCore implements EventSink {
         replica.submit(encodeEndConnection(connection));
       },
     };
-    this.announcer = new SubscriptionAnnouncer(this.door, this.scheduler);
+    this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
     this.#pubsub.changed = (kind, name) => this.announcer.changedCount(kind, name);
     this.#unsubscribe = replica.subscribe(this);
     this.#refreshLater();
   }
 
+  /** @deprecated Use `context`. */
+  get door(): ServerContext {
+    return this.context;
+  }
+
   /** Returns undefined at the connection limit. */
   accept(wire: Wire): Session | undefined {
-    const { statistics } = this.door;
+    const { statistics } = this.context;
     statistics.connections++;
     if (this.#sessions.size >= this.#options.clientsMax) {
       statistics.rejectedConnections++;
@@ -179,7 +184,7 @@ export class RedisDoorCore implements EventSink {
 
   /** Ids increase within an incarnation, and differ between members and incarnations. */
   #nextId(): number {
-    const { member, incarnation } = this.door.replica;
+    const { member, incarnation } = this.context.replica;
     this.#lastConnection++;
     return (member % 512) * 2 ** 44 + (incarnation % 4096) * 2 ** 32 + this.#lastConnection;
   }
@@ -187,7 +192,7 @@ export class RedisDoorCore implements EventSink {
   /** Options for a read that runs after a read index, outside the log. */
   readOptions(session: Session, db: number, times: ReadTimes): ExecutionOptions {
     return {
-      reader: this.door.replica.state,
+      reader: this.context.replica.state,
       time: times.clusterMs,
       wall: times.wallMs,
       db,
@@ -218,7 +223,7 @@ export class RedisDoorCore implements EventSink {
     this.#refresh?.cancel();
     this.stalls.close();
     for (const session of [...this.#sessions.values()]) session.destroy();
-    this.door.pause.end();
+    this.context.pause.end();
     this.#unsubscribe();
   }
 
@@ -226,13 +231,15 @@ export class RedisDoorCore implements EventSink {
 
   get idle(): boolean {
     if (this.waits.size > 0 || this.#pubsub.subscriptionsHere > 0) return false;
-    return this.#tracking.isEmpty && this.door.lockNews.isEmpty && this.door.monitors.size === 0;
+    return (
+      this.#tracking.isEmpty && this.context.lockNews.isEmpty && this.context.monitors.size === 0
+    );
   }
 
   transaction(transaction: AppliedTransaction): void {
     const { events } = transaction;
     if (events.length === 0) return;
-    const own = transaction.origin === this.door.replica.member;
+    const own = transaction.origin === this.context.replica.member;
     this.#applying = own ? transaction.sequence : 0;
     this.#pubsub.renew();
     for (const event of events) this.#event(event, transaction);
@@ -251,11 +258,11 @@ export class RedisDoorCore implements EventSink {
         }
         const db = databaseOf.get(event.keyspace);
         if (db === undefined) return;
-        const { lockHistory, lockNews, replica, statistics } = this.door;
+        const { lockHistory, lockNews, replica, statistics } = this.context;
         // A deletion that no client's command caused is an expiry.
         if (event.record === undefined && transaction.origin === 0) statistics.expiredKeys++;
         lockHistory.changed(db, event, transaction, replica.state);
-        if (this.#pubsub.hearsOfLocks) tellLock(this.#pubsub, db, event, replica.state);
+        if (this.#pubsub.hearsOfLocks) publishLock(this.#pubsub, db, event, replica.state);
         if (!lockNews.isEmpty) lockNews.changed(db, event, transaction, replica.state);
         if (!this.#watches.isEmpty) this.#watches.changed(db, event.key);
         if (!this.#tracking.isEmpty) this.#tracking.changed(event.key);
@@ -266,9 +273,9 @@ export class RedisDoorCore implements EventSink {
         if (db === undefined) return;
         this.#clears ??= lastClears(transaction);
         if (this.#clears.get(event.keyspace) !== event) return;
-        tellFlushed(this.#pubsub, db);
-        this.door.lockNews.cleared(db);
-        this.door.lockHistory.cleared(db, transaction.wall);
+        publishFlushed(this.#pubsub, db);
+        this.context.lockNews.cleared(db);
+        this.context.lockHistory.cleared(db, transaction.wall);
         this.#tracking.changedAll();
         return;
       }
@@ -276,16 +283,16 @@ export class RedisDoorCore implements EventSink {
         this.waits.ended(event);
         return;
       case 'door':
-        if (event.door === DOOR)
-          this.#doorEvent(event.payload as RedisDoorEvent, transaction.origin);
+        if (event.door === REDIS_PROTOCOL)
+          this.#adapterEvent(event.payload as RedisEvent, transaction.origin);
         return;
       default:
         return;
     }
   }
 
-  #doorEvent(event: RedisDoorEvent, origin: MemberId): void {
-    const own = origin === this.door.replica.member;
+  #adapterEvent(event: RedisEvent, origin: MemberId): void {
+    const own = origin === this.context.replica.member;
     switch (event.kind) {
       case 'message':
         if (event.sharded) this.#pubsub.publishSharded(event.channel, event.message);
@@ -300,7 +307,7 @@ export class RedisDoorCore implements EventSink {
         return;
       }
       case 'turn':
-        this.#sessions.get(event.connection)?.takeTurn(event.results);
+        this.#sessions.get(event.connection)?.runLocalStep(event.results);
         return;
       case 'kill':
         this.#sessions.get(event.connection)?.destroy();
@@ -327,7 +334,7 @@ export class RedisDoorCore implements EventSink {
         return;
       }
       case 'refused-owner': {
-        const { clock, redlock } = this.door;
+        const { clock, redlock } = this.context;
         const isRedlock = redlock.refused(event, origin, clock.monotonicMs());
         // Warn only once, and only on the member that received the request.
         if (isRedlock && own && redlock.seen === 1) this.#options.log(WARNING, REDLOCK_WARNING);
@@ -365,17 +372,17 @@ export class RedisDoorCore implements EventSink {
 
   /** A new incarnation closes all connections, because their locks and waiters are gone. */
   changed(): void {
-    this.door.masterNews.changed(this.door);
-    const { incarnation } = this.door.replica;
+    this.context.masterNews.changed(this.context);
+    const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;
     this.#incarnation = incarnation;
     for (const session of [...this.#sessions.values()]) session.destroy();
   }
 
-  gossip(from: MemberId, door: string, payload: Uint8Array): void {
-    if (door !== DOOR) return;
+  gossip(from: MemberId, protocol: string, payload: Uint8Array): void {
+    if (protocol !== REDIS_PROTOCOL) return;
     try {
-      this.#pubsub.receiveCounts(from, payload, this.door.clock.monotonicMs());
+      this.#pubsub.receiveCounts(from, payload, this.context.clock.monotonicMs());
     } catch (failure) {
       // Another version may use another format. Only subscriber counts are affected.
       if (!(failure instanceof BinaryFormatError)) throw failure;
@@ -383,12 +390,12 @@ export class RedisDoorCore implements EventSink {
   }
 
   #refreshLater(): void {
-    const { statistics } = this.door;
+    const { statistics } = this.context;
     const { commands } = statistics;
-    this.#refresh = this.door.clock.setTimer(REFRESH_MS, () => {
+    this.#refresh = this.context.clock.setTimer(REFRESH_MS, () => {
       const recent = Math.max(0, statistics.commands - commands);
       statistics.commandsPerSecond = Math.round((1000 * recent) / REFRESH_MS);
-      this.#pubsub.forgetSilent(this.door.clock.monotonicMs());
+      this.#pubsub.forgetSilent(this.context.clock.monotonicMs());
       this.#refreshLater();
     });
   }

@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec, Execution } from '../state/command.ts';
-import { matches, parseScanOptions } from '../values/scan-options.ts';
-import { CommandError } from '../wire/errors.ts';
-import type { Reply } from '../wire/reply.ts';
+import type { CommandSpec, Execution } from '../../state/command.ts';
+import { matches, parseScanOptions } from '../../values/scan-options.ts';
+import { CommandError } from '../../wire/errors.ts';
+import type { Reply } from '../../wire/reply.ts';
 
 /** A page ends after this many names or bytes of names, whatever COUNT says. */
 const PAGE_MAX = 1000;

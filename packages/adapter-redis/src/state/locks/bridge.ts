@@ -7,15 +7,15 @@ import {
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import { redisAddress } from './bridge-address.ts';
-import { dropElements } from './collections.ts';
-import type { Execution } from './command.ts';
-import { DATABASES } from './keyspace-numbers.ts';
-import { keyspaceOf } from './keyspaces.ts';
-import { delayOf, lockDelay } from './lock-delay.ts';
-import { DOOR, type MessageEvent } from './notification.ts';
-import { type SubscriptionKind, subscriptionsOf } from './subscription-table.ts';
+import { dropElements } from '../collections.ts';
+import type { Execution } from '../command.ts';
+import { DATABASES } from '../keyspace-numbers.ts';
+import { keyspaceOf } from '../keyspaces.ts';
+import { delayOf, lockDelay } from '../lock-delay.ts';
+import { REDIS_PROTOCOL, type MessageEvent } from '../notification.ts';
+import { type SubscriptionKind, subscriptionsOf } from '../subscription-table.ts';
 import { objectionTo, redissonName, SYMFONY_MARK, unservedIn } from './unserved-claims.ts';
-import { type RedisValue, stringValue } from './value.ts';
+import { type RedisValue, stringValue } from '../value.ts';
 
 /** The owner of a bridged lock, whether a library keeps it in a string or, as Redisson, a hash. */
 export function bridgedOwner(value: RedisValue): ByteString {
@@ -46,7 +46,12 @@ const redissonChannel = (key: ByteString): ByteString =>
   redissonName('redisson_lock__channel', key);
 
 function publish(tx: Transaction, channel: ByteString, message: ByteString): void {
-  tx.emit(DOOR, { kind: 'message', channel, message, sharded: false } satisfies MessageEvent);
+  tx.emit(REDIS_PROTOCOL, {
+    kind: 'message',
+    channel,
+    message,
+    sharded: false,
+  } satisfies MessageEvent);
 }
 
 const isSubscribed = (reader: StateReader, kind: SubscriptionKind, name: ByteString): boolean =>

@@ -1,6 +1,6 @@
 import { type ByteString, type Clock, NameMap, type Timer, type Token } from '@lockstep/model';
-import type { RedisRecord } from '../state/value.ts';
-import type { DoorSession } from './door-session.ts';
+import type { RedisRecord } from '../../state/value.ts';
+import type { ClientSession } from '../client-session.ts';
 
 interface Alarm {
   readonly token: Token;
@@ -19,12 +19,12 @@ const TTL_MS_MAX = 2 ** 31;
  * client that was paused finds the warning when it reads again.
  */
 export class LockAlarms {
-  readonly #session: DoorSession;
+  readonly #session: ClientSession;
   readonly #clock: Clock;
   /** By database and key. */
   readonly #alarms = new NameMap<Alarm>();
 
-  constructor(session: DoorSession, clock: Clock) {
+  constructor(session: ClientSession, clock: Clock) {
     this.#session = session;
     this.#clock = clock;
   }

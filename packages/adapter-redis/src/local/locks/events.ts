@@ -14,17 +14,17 @@ import {
   type StateEvent,
   type StateReader,
 } from '@lockstep/state-machine';
-import { databaseOf } from '../state/keyspaces.ts';
+import { databaseOf } from '../../state/keyspaces.ts';
 import {
   CLAIMS_LEVEL,
   isClientLock,
   lockKey,
   redissonHolders,
   splitLockKey,
-} from '../state/lock-signs.ts';
-import { DOOR, type RedisDoorEvent } from '../state/notification.ts';
-import type { RedisRecord } from '../state/value.ts';
-import { type Loss, lossOf } from './lock-removal.ts';
+} from '../../state/locks/recognize.ts';
+import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
+import type { RedisRecord } from '../../state/value.ts';
+import { type Loss, lossOf } from './removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
@@ -79,8 +79,8 @@ export class LockEvents {
   }
 
   #other(event: StateEvent): void {
-    if (event.kind === 'door' && event.door === DOOR) {
-      const payload = event.payload as RedisDoorEvent;
+    if (event.kind === 'door' && event.door === REDIS_PROTOCOL) {
+      const payload = event.payload as RedisEvent;
       if (payload.kind !== 'queued') return;
       this.#observer.queued(lockKey(payload.db, payload.key), payload.owner, undefined);
     } else if (event.kind === 'waiter' && event.waiter.kind === LOCK_WAITER_KIND) {

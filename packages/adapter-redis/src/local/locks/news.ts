@@ -1,12 +1,12 @@
 import type { ByteString, Clock, Token } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
-import type { CommandSpec } from '../state/command.ts';
-import { hasFlag } from '../state/command.ts';
-import { decodeLockDetails } from '../state/lock-session.ts';
-import type { RedisRecord } from '../state/value.ts';
-import { ownerOf } from '../state/value.ts';
-import type { DoorSession } from './door-session.ts';
-import { LockAlarms } from './lock-alarms.ts';
+import type { CommandSpec } from '../../state/command.ts';
+import { hasFlag } from '../../state/command.ts';
+import { decodeLockDetails } from '../../state/lock-session.ts';
+import type { RedisRecord } from '../../state/value.ts';
+import { ownerOf } from '../../state/value.ts';
+import type { ClientSession } from '../client-session.ts';
+import { LockAlarms } from './alarms.ts';
 
 /** CLIENT FENCE: the connection's writes succeed only while the lock has this token. */
 export interface Guard {
@@ -18,22 +18,22 @@ export interface Guard {
 /** The lock notifications and the guard that a connection has asked for. */
 export interface LockInterest {
   /** CLIENT FENCING: push the token of each lock that the connection acquires. */
-  readonly tellsTokens: boolean;
+  readonly wantsTokens: boolean;
   /** CLIENT FENCING ON EXPIRING: also warn before those locks expire. */
-  readonly tellsExpiry: boolean;
+  readonly wantsExpiry: boolean;
   readonly guard: Guard | undefined;
 }
 
 export const NO_INTEREST: LockInterest = {
-  tellsTokens: false,
-  tellsExpiry: false,
+  wantsTokens: false,
+  wantsExpiry: false,
   guard: undefined,
 };
 
 /** Sends RESP3 pushes when a connection acquires a lock, or its guard's token becomes stale. */
 export class LockNews {
   readonly #clock: Clock;
-  readonly #listeners = new Map<DoorSession, LockAlarms>();
+  readonly #listeners = new Map<ClientSession, LockAlarms>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -43,11 +43,11 @@ export class LockNews {
     return this.#listeners.size === 0;
   }
 
-  changedInterest(session: DoorSession): void {
-    const { tellsTokens, tellsExpiry, guard } = session.lockInterest;
+  changedInterest(session: ClientSession): void {
+    const { wantsTokens, wantsExpiry, guard } = session.lockInterest;
     const alarms = this.#listeners.get(session);
-    if (!tellsExpiry) alarms?.clear();
-    if (!tellsTokens && guard === undefined) this.#listeners.delete(session);
+    if (!wantsExpiry) alarms?.clear();
+    if (!wantsTokens && guard === undefined) this.#listeners.delete(session);
     else if (alarms === undefined) {
       this.#listeners.set(session, new LockAlarms(session, this.#clock));
     }
@@ -61,12 +61,12 @@ export class LockNews {
     const taker = isTaken ? takerOf(state, event) : undefined;
     for (const [session, alarms] of [...this.#listeners]) {
       if (session.protocol !== 3) continue;
-      const { tellsTokens, tellsExpiry, guard } = session.lockInterest;
+      const { wantsTokens, wantsExpiry, guard } = session.lockInterest;
       const ttl = record === undefined || record.deadline === 0 ? -1 : record.deadline - time;
-      if (tellsTokens && isTaken && session.isAuthor) {
+      if (wantsTokens && isTaken && session.isAuthor) {
         session.deliver({ kind: 'push', items: ['fence', key, record.token, ttl] }, true);
       }
-      if (tellsExpiry) {
+      if (wantsExpiry) {
         const isOwn = isTaken && (session.isAuthor || session.id === taker);
         alarms.changed(`${db}/${key}`, key, record, ttl, isOwn);
       }

@@ -1,27 +1,27 @@
 import { LeaseKind } from '@lockstep/model';
 import { afterEach, describe, expect, it } from 'vitest';
 import { listRedisLocks } from '../src/index.ts';
-import { type OpenDoor, openDoor } from './open-door.ts';
+import { type OpenServer, openServer } from './open-server.ts';
 import { encode, RawClient } from './raw-client.ts';
 
-describe('the door', () => {
-  let door: OpenDoor | undefined;
+describe('the server', () => {
+  let server: OpenServer | undefined;
   const clients: RawClient[] = [];
 
-  const open = async (options: Parameters<typeof openDoor>[0] = {}) => {
-    door = await openDoor(options);
-    return door;
+  const open = async (options: Parameters<typeof openServer>[0] = {}) => {
+    server = await openServer(options);
+    return server;
   };
   const connect = async () => {
-    const client = await RawClient.open(door!.port);
+    const client = await RawClient.open(server!.port);
     clients.push(client);
     return client;
   };
 
   afterEach(async () => {
     for (const client of clients.splice(0)) client.close();
-    await door?.close();
-    door = undefined;
+    await server?.close();
+    server = undefined;
   });
 
   it('lets every GET of a pipeline see the SET before it', async () => {
@@ -428,7 +428,7 @@ describe('the door', () => {
   });
 });
 
-/** Lets the door and the replica have their turn. */
+/** Lets the server and the replica have their turn. */
 function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,11 +1,11 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
-import { decodeLockDetails } from '../state/lock-session.ts';
-import { isClientLock, lockKey } from '../state/lock-signs.ts';
-import type { RedisRecord } from '../state/value.ts';
-import { ownerOf } from '../state/value.ts';
-import { lossOf, type Removal } from './lock-removal.ts';
-import { Recent, RecentTable } from './recent-table.ts';
+import { decodeLockDetails } from '../../state/lock-session.ts';
+import { isClientLock, lockKey } from '../../state/locks/recognize.ts';
+import type { RedisRecord } from '../../state/value.ts';
+import { ownerOf } from '../../state/value.ts';
+import { lossOf, type Removal } from './removal.ts';
+import { Recent, RecentTable } from '../recent-table.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
 export type LockEventName = ChangeName | 'flush';
@@ -42,7 +42,7 @@ const SPARE_MAX = 16;
 /** The events of a lock that was acquired once. A spare keeps its ring, so it must be small. */
 const SPARE_EVENTS_MAX = 3;
 /** A lock moves to the newest position at most once per this many events, to save work. */
-const PLACE_EVENTS = 4096;
+const MOVE_EVENTS = 4096;
 /** Estimated overhead of an event without its owner, and of a lock without its name. */
 const EVENT_BYTES = 160;
 const LOCK_BYTES = 200;
@@ -73,7 +73,7 @@ class Remembered extends Recent {
   /** Number of this lock's last event, counted across all locks. */
   at = 0;
   /** The event count at which this lock last moved to the newest position. */
-  placedAt = 0;
+  movedAt = 0;
   /** The client of the last event. */
   client: ByteString | null = null;
 
@@ -91,30 +91,30 @@ class Remembered extends Recent {
     const ring = this.#ring;
     // Consecutive extensions collapse into the latest one.
     const isRepeated =
-      name === 'extend' && this.count > 0 && ring[this.#placeOf(0) + NAME] === 'extend';
+      name === 'extend' && this.count > 0 && ring[this.#startOf(0) + NAME] === 'extend';
     if (!isRepeated) this.count++;
-    const place = this.#placeOf(0);
+    const start = this.#startOf(0);
     const isReplaced = isRepeated || this.count > EVENTS_MAX;
     this.bytes +=
-      owner.length + (isReplaced ? -(ring[place + OWNER_BYTES] as number) : EVENT_BYTES);
+      owner.length + (isReplaced ? -(ring[start + OWNER_BYTES] as number) : EVENT_BYTES);
     const high = Math.floor(wallMs / WALL_SPLIT);
-    ring[place + NAME] = name;
-    ring[place + TOKEN] = token;
-    ring[place + OWNER] = owner;
-    ring[place + OWNER_BYTES] = owner.length;
-    ring[place + WALL_HIGH] = high;
-    ring[place + WALL_LOW] = wallMs - high * WALL_SPLIT;
-    ring[place + CLIENT] = client;
+    ring[start + NAME] = name;
+    ring[start + TOKEN] = token;
+    ring[start + OWNER] = owner;
+    ring[start + OWNER_BYTES] = owner.length;
+    ring[start + WALL_HIGH] = high;
+    ring[start + WALL_LOW] = wallMs - high * WALL_SPLIT;
+    ring[start + CLIENT] = client;
     this.client = client;
   }
 
   /** `back` is 0 for the newest event. */
-  #placeOf(back: number): number {
+  #startOf(back: number): number {
     return ((this.count - 1 - back) % EVENTS_MAX) * FIELDS;
   }
 
   #event(back: number): LockEvent {
-    const field = <T>(offset: number): T => this.#ring[this.#placeOf(back) + offset] as T;
+    const field = <T>(offset: number): T => this.#ring[this.#startOf(back) + offset] as T;
     return {
       name: field(NAME),
       token: field(TOKEN),
@@ -168,7 +168,7 @@ export class LockHistory {
     const before = ownerOf(previous as RedisRecord | undefined);
     if (after === undefined && before === undefined) return;
     if (key.length > NAME_BYTES_MAX || (after ?? before)!.length > NAME_BYTES_MAX) return;
-    const lock = this.#placed(lockKey(db, key));
+    const lock = this.#touched(lockKey(db, key));
     const { bytes } = lock;
     const flush = this.#flushOf(db, lock);
     if (flush !== undefined) lock.add(flush);
@@ -207,7 +207,7 @@ export class LockHistory {
   }
 
   /** Finds or creates a lock's entry, and keeps it among the newest. */
-  #placed(name: string): Remembered {
+  #touched(name: string): Remembered {
     let lock = this.#locks.get(name);
     if (lock === undefined) {
       lock = this.#spare.pop() ?? new Remembered();
@@ -215,9 +215,9 @@ export class LockHistory {
       lock.client = null;
       lock.bytes = LOCK_BYTES + name.length;
       this.#bytes += lock.bytes;
-    } else if (this.#count - lock.placedAt > PLACE_EVENTS) this.#locks.remove(lock);
+    } else if (this.#count - lock.movedAt > MOVE_EVENTS) this.#locks.remove(lock);
     else return lock;
-    lock.placedAt = this.#count;
+    lock.movedAt = this.#count;
     this.#locks.add(name, lock);
     return lock;
   }

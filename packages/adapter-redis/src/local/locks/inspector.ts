@@ -16,18 +16,18 @@ import {
   type StateReader,
   type StateView,
 } from '@lockstep/state-machine';
-import { LockEvents } from '../local/lock-events.ts';
-import { keyspaceOf, redisKeyspaces } from '../state/keyspaces.ts';
+import { LockEvents } from './events.ts';
+import { keyspaceOf, redisKeyspaces } from '../../state/keyspaces.ts';
 import {
+  FORCED_RELEASE,
   isClientLock,
   lockKey,
   lockOwner,
   redissonHolders,
   splitLockKey,
-} from '../state/lock-signs.ts';
-import type { ScanIndex } from '../state/scan.ts';
-import type { RedisRecord } from '../state/value.ts';
-import { forcedRelease } from './forced-release.ts';
+} from '../../state/locks/recognize.ts';
+import type { ScanIndex } from '../../state/scan.ts';
+import type { RedisRecord } from '../../state/value.ts';
 
 /** `3:job` names the key `job` of database 3. Undefined for a name without a database. */
 function databaseIn(name: ByteString): number | undefined {
@@ -147,7 +147,7 @@ class RedisLockInspector implements LockInspector {
   releaseCommand(joined: string, tokens: readonly Token[], by: string, reason: string): Uint8Array {
     const [db, key] = splitLockKey(joined);
     const holders = tokens.map((token) => ({ key: String.fromCharCode(db) + key, token }));
-    return encodeForcedRelease(forcedRelease.id, new ForcedRelease(holders, by, reason));
+    return encodeForcedRelease(FORCED_RELEASE, new ForcedRelease(holders, by, reason));
   }
 
   /** Returns undefined if the record is not a lock. */
