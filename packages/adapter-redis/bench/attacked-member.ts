@@ -43,8 +43,8 @@ export async function startMember() {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-costly-'));
   const port = await freePort();
   const flags = ['--data-dir', directory, '--listen-redis', `127.0.0.1:${port}`];
-  for (const port of ['peer', 'etcd', 'zookeeper', 'admin']) {
-    flags.push(`--listen-${port}`, `127.0.0.1:${await freePort()}`);
+  for (const protocol of ['peer', 'etcd', 'zookeeper', 'admin']) {
+    flags.push(`--listen-${protocol}`, `127.0.0.1:${await freePort()}`);
   }
   const meter = `data:text/javascript,${encodeURIComponent(TURN_METER)}`;
   const child = spawn(process.execPath, ['--import', meter, MAIN, 'serve', ...flags], {

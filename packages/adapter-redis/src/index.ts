@@ -1,7 +1,7 @@
-export * from './deprecated.ts';
 export { isRedisOpen } from './acl/user-table.ts';
 export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
+export * from './deprecated.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
 export { listRedisLocks } from './local/locks/inspector.ts';
 export {
@@ -13,8 +13,8 @@ export {
 export { RedisServer } from './session/server.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {
-  REDIS_PROTOCOL,
   notifyKeyspaceEvents,
+  REDIS_PROTOCOL,
   type RedisEvent,
 } from './state/notification.ts';
 export { REDLOCK_INSTANCES_MAX } from './state/redlock.ts';

@@ -19,8 +19,7 @@ const RETIRED: readonly (readonly [word: RegExp, instead: string])[] = [
   [/^(standings?|sentry|sentries|spots?)$/, 'a word that says what it is'],
 ];
 
-/** The packages whose names follow the docs. The glossary maps the names of the others. */
-const SOURCE = /^(apps|packages)\/(?!adapter-redis)[\w-]+\/src\//;
+const SOURCE = /^(apps|packages)\/[\w-]+\/src\//;
 /** Aliases of released names. */
 const EXEMPT = /\/src\/deprecated\.ts$/;
 const WORD = /[A-Z]+(?![a-z])|[A-Z]?[a-z]+/g;

@@ -36,7 +36,7 @@ function setInfo(session: ClientSession, argv: readonly ByteString[]): Reply {
 }
 
 function flagsOf(session: ClientSession): string {
-  let flags = session.blocked ? 'b' : session.subscribed ? 'P' : session.transaction ? 'x' : '';
+  let flags = session.blocked ? 'b' : session.subscribed ? 'P' : session.multi.open ? 'x' : '';
   if (session.tracking !== undefined) flags += session.tracking.prefixes === undefined ? 't' : 'tB';
   return flags === '' ? 'N' : flags;
 }
@@ -51,8 +51,8 @@ export function describeClient(session: ClientSession): ByteString {
   const seconds = (sinceMs: number) => Math.floor((nowMs - sinceMs) / 1000);
   const flags = flagsOf(session);
   const { qbuf, qbufFree, argvMem, rbs, rbp, obl, oll, omem } = session.buffers;
-  const multiMem = session.transaction?.sizeBytes ?? 0;
-  const multi = session.transaction?.held.length ?? -1;
+  const multiMem = session.multi.open?.sizeBytes ?? 0;
+  const multi = session.multi.open?.held.length ?? -1;
   const events = omem > 0 ? 'rw' : 'r';
   const { channel, pattern, shard } = session.counts;
   return (

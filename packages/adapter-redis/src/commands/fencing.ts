@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { ClientSession, LocalCommand } from '../local/client-session.ts';
 import type { SessionOptions } from '../local/session-options.ts';
 import { parseToken } from '../state/fence.ts';
 import { SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';

@@ -1,6 +1,6 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
+import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
 import {

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
+import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';
-import type { ServerContext, ClientSession } from '../local/client-session.ts';
 import { isReplica, publishedMembers } from '../local/modes.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';

@@ -1,9 +1,9 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { ownerAsText } from '../state/locks/bridge.ts';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
-import { REDIS_PROTOCOL, type FlushedEvent, notifyKeyspace } from '../state/notification.ts';
+import { ownerAsText } from '../state/locks/bridge.ts';
+import { type FlushedEvent, notifyKeyspace, REDIS_PROTOCOL } from '../state/notification.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';

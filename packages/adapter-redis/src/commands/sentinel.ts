@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { ServerContext, ClientSession, SessionCommand } from '../local/client-session.ts';
+import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
 import { type PublishedMember, publishedMembers } from '../local/modes.ts';
 import { masterOf } from '../local/sentinel-master.ts';
 import { unknownCommand } from '../wire/errors.ts';

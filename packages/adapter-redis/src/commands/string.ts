@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
+import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
 import { CommandError, NOT_AN_INTEGER, OVERFLOW, wrongArity } from '../wire/errors.ts';

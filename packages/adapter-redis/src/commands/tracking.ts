@@ -1,5 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { ClientSession, LocalCommand } from '../local/client-session.ts';
 import type { SessionOptions } from '../local/session-options.ts';
 import type { TrackingMode } from '../local/tracking.ts';
 import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';

@@ -6,17 +6,16 @@ import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
 function multi(session: ClientSession): Reply {
-  if (session.transaction !== undefined) return error('ERR MULTI calls can not be nested');
-  const { watchedBytes: sizeBytes, watched } = session;
+  if (session.multi.open !== undefined) return error('ERR MULTI calls can not be nested');
+  const { watchedBytes: sizeBytes, watched } = session.multi;
   const words = watched.length;
-  session.transaction = { held: [], sizeBytes, commands: 0, words, slowLocal: 0, failed: false };
+  session.multi.open = { held: [], sizeBytes, commands: 0, words, slowLocal: 0, failed: false };
   return OK;
 }
 
 function discard(session: ClientSession): Reply {
-  if (session.transaction === undefined) return error('ERR DISCARD without MULTI');
-  session.transaction = undefined;
-  session.server.watches.clear(session);
+  if (session.multi.open === undefined) return error('ERR DISCARD without MULTI');
+  session.multi.discard();
   return OK;
 }
 
@@ -35,18 +34,18 @@ function watched(
   revisions.forEach((revision, i) => {
     const named = argv[i + 1]!;
     const key = lockOfVirtualKey(session.server.replica.state, named) ?? named;
-    session.server.watches.add(session, { db, key, revision });
+    session.server.watches.add(session.multi, { db, key, revision });
   });
   return keptWatched(session);
 }
 
 /** The watched keys go into EXEC's entry. If they do not fit, EXEC will return null. */
 export function keptWatched(session: ClientSession): Reply {
-  const { watchedBytes } = session;
-  const isFew = session.watched.length <= NAMES_MAX;
+  const { watchedBytes } = session.multi;
+  const isFew = session.multi.watched.length <= NAMES_MAX;
   if (isFew && watchedBytes <= LIMITS.commandBytesMaxRedis) return OK;
-  session.server.watches.clear(session);
-  session.dirty = true;
+  session.server.watches.clear(session.multi);
+  session.multi.dirty = true;
   return isFew ? tooLarge(watchedBytes) : tooMany('watched keys');
 }
 
@@ -97,7 +96,7 @@ export const transactionCommands: readonly SessionCommand[] = [
     summary: 'Forgets watched keys.',
     exclusive: true,
     local(session) {
-      session.server.watches.clear(session);
+      session.server.watches.clear(session.multi);
       return OK;
     },
   },

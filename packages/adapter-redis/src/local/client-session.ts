@@ -95,12 +95,8 @@ export interface ClientSession extends Subscriber {
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
   replyMode: 'on' | 'off' | 'skip-next';
-  transaction: OpenTransaction | undefined;
-  watched: WatchedKey[];
-  /** Bytes that the watched keys add to EXEC's entry. */
-  watchedBytes: number;
-  /** A watched key has changed, so EXEC returns null. */
-  dirty: boolean;
+  readonly multi: MultiState;
+  readonly closed: boolean;
   /** CLIENT TRACKING; undefined when off. */
   readonly tracking: TrackingMode | undefined;
   /** CLIENT CACHING, for the next command only. */
@@ -151,8 +147,16 @@ export interface ClientSession extends Subscriber {
 
 export interface WatchingSession {
   watched: WatchedKey[];
+  /** Bytes that the watched keys add to EXEC's entry. */
   watchedBytes: number;
+  /** A watched key has changed, so EXEC returns null. */
   dirty: boolean;
+}
+
+export interface MultiState extends WatchingSession {
+  open: OpenTransaction | undefined;
+  /** Drops the transaction and the watched keys. */
+  discard(): void;
 }
 
 export interface WatchRegistry {

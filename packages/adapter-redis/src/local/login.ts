@@ -1,7 +1,7 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import { hashPassword } from '../acl/password.ts';
 import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
-import type { ServerContext, OwnPassword } from './client-session.ts';
+import type { OwnPassword, ServerContext } from './client-session.ts';
 
 /** Returns the user's principal, or undefined if authentication fails. */
 export function logIn(

@@ -3,8 +3,8 @@ import { type CommandSpec, hasFlag } from '../state/command.ts';
 import type { CalledEvent } from '../state/notification.ts';
 import type { Request } from '../wire/codec.ts';
 import { status } from '../wire/reply.ts';
+import type { ClientSession, ServerContext } from './client-session.ts';
 import { excerpt } from './command-log.ts';
-import type { ServerContext, ClientSession } from './client-session.ts';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',

@@ -1,8 +1,8 @@
-import { readIndex } from '@lockstep/replica';
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
-import { encodeWatchAbsent, ABSENT_KEYS_MAX, ABSENT_WATCH_LEVEL } from '../state/absent-watch.ts';
+import { ABSENT_KEYS_MAX, ABSENT_WATCH_LEVEL, encodeWatchAbsent } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { WatchingSession, WatchRegistry } from './client-session.ts';
 
@@ -65,7 +65,7 @@ function nameOf(db: number, key: ByteString): string {
  */
 export function catchUp(
   replica: Replica,
-  session: { readonly dirty: boolean; readonly closed: boolean },
+  isWanted: () => boolean,
   absent: readonly WatchedKey[],
   done: (posted?: readonly number[]) => void,
 ): void {
@@ -78,7 +78,7 @@ export function catchUp(
     applied(outcome) {
       const posted = outcome.kind === 'void' ? [] : (outcome.result as readonly number[]);
       if (posted.length === 0) return done();
-      if (session.dirty || session.closed) replica.submit(encodeReleaseWaiter(sequence));
+      if (!isWanted()) replica.submit(encodeReleaseWaiter(sequence));
       return done(posted);
     },
     failed,

@@ -1,15 +1,15 @@
 import type { ByteString } from '@lockstep/model';
 import { BRIDGED_OWNER_BYTES_MAX, lockPlaceAt, type Transaction } from '@lockstep/state-machine';
 import { resolveInLog } from '../commands/command-table.ts';
-import { bridgedOwner } from '../state/locks/bridge.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
+import { bridgedOwner } from '../state/locks/bridge.ts';
 import { isError, isQueued, type Reply } from '../wire/reply.ts';
 import type { QueuedCommand } from './queued-commands.ts';
 
-/** Scripts count, because many lock libraries only ask EXISTS before they give up. */
+/** Any script may be an attempt: many lock libraries give up after EXISTS, without a write. */
 export const SCRIPTS = new Set(['eval', 'evalsha', 'fcall']);
-/** An attempt has no more words than this before NX, or among which its owner is. */
+/** Bounds the search for NX, and for the owner among a script's arguments. */
 const WORDS_MAX = 16;
 
 /** The words that may name the owner; undefined if the command cannot be an attempt. */
@@ -28,20 +28,20 @@ export function ownerWords(name: string, argv: readonly ByteString[]): ByteStrin
 
 export const isNumber = (word: ByteString): boolean => /^[\d.-]+$/.test(word);
 
-/** The longest word that is no number: TTLs are alike for all clients, and timestamps change. */
+/** The longest word that is not a number. A TTL or a timestamp does not identify a client. */
 export function claimantIn(words: readonly ByteString[]): ByteString {
   const names = words.filter((word) => !isNumber(word));
   return names.reduce((longest, word) => (word.length > longest.length ? word : longest), '');
 }
 
 interface Attempt {
-  /** The bridged keys among its keys. */
+  /** The command's bridged keys. */
   readonly keys: readonly ByteString[];
   /** A script without a TTL. Redlock's libraries send their release after each failed attempt. */
   readonly mayBeRelease: boolean;
 }
 
-/** Tells the bridge of a command that is about to run, if it may be an attempt. */
+/** Reports a command to the bridge before it runs, if it may be an attempt. */
 function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undefined {
   const resolve = (words: readonly ByteString[]) => resolveInLog(words, tx.featureLevel);
   const spec = resolve(argv);
@@ -53,7 +53,7 @@ function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undef
   if (!bridged?.length) return undefined;
   const claimant = claimantIn(words);
   const isScript = SCRIPTS.has(spec.name);
-  // A script of the holder that writes nothing only looks at its lock.
+  // The holder's own script is not an attempt, even if it writes nothing.
   const isHolder = (key: ByteString): boolean => {
     const value = tx.get(keyspace, key)?.value;
     return value !== undefined && claimant !== '' && bridgedOwner(value) === claimant;

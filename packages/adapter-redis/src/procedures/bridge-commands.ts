@@ -1,5 +1,5 @@
-// Which commands may touch a bridged key from STRICT_BRIDGE_LEVEL on. What they leave there is
-// checked at the end of the transaction, by the place's `objection`.
+// The commands that may touch a bridged key from STRICT_BRIDGE_LEVEL on. The place's `objection`
+// checks the resulting value at the end of the transaction.
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
@@ -73,12 +73,12 @@ export function checkWrite(execution: Execution, spec: CommandSpec, key: ByteStr
     return;
   }
   const takesAway = !hasFlag(spec, 'denyoom') && !hasFlag(spec, 'blocking');
-  // A holder from before the strict rules can still leave its collection.
+  // A holder from before the strict rules can still remove itself from its collection.
   if (takesAway && kind !== undefined && kind !== 'string' && kind !== 'hash') return;
   refuseIfBridged(execution, key, CAUSES.get(name) ?? Unserved.OtherType);
 }
 
-/** Redisson's semaphores only read the key while they wait, so the source has to show them. */
+/** Redisson's semaphores only read the key while they wait, so look for them in the source. */
 const COUNTED_KEY = /['"](?:in|de)cr(?:by)?['"]\s{0,8},\s{0,8}KEYS\[(\d{1,4})\]/gi;
 
 const UNPAID_BYTES_MAX = 4096;

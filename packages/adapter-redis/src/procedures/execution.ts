@@ -21,8 +21,8 @@ import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import {
   type CalledEvent,
-  REDIS_PROTOCOL,
   notifyKeyspace,
+  REDIS_PROTOCOL,
   reportsMisses,
 } from '../state/notification.ts';
 import { scanHash } from '../state/scan.ts';

@@ -1,11 +1,11 @@
-import { type ByteString } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import { forcedReleaseProcedure, type Transaction } from '@lockstep/state-machine';
 import { dropElements, elementValue } from '../state/collections.ts';
 import { numberKey } from '../state/element-index.ts';
-import { FORCED_RELEASE } from '../state/locks/recognize.ts';
 import { redisKeyspaces } from '../state/keyspaces.ts';
-import { REDIS_PROTOCOL, type MessageEvent, notifyKeyspace } from '../state/notification.ts';
+import { FORCED_RELEASE } from '../state/locks/recognize.ts';
 import { redissonName } from '../state/locks/unserved-claims.ts';
+import { type MessageEvent, notifyKeyspace, REDIS_PROTOCOL } from '../state/notification.ts';
 import type { Collection } from '../state/value.ts';
 
 /** Deletes a lock. A holder's `key` is one byte for the database, then the Redis key. */

@@ -24,8 +24,7 @@ import { blockingListPops } from '../commands/blocking-list.ts';
 import { blockingSortedSetPops } from '../commands/blocking-sorted-set.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import { streamReaders } from '../commands/stream-read.ts';
-import { watchAbsent, absentWatchers } from '../state/absent-watch.ts';
-import { redisPlaces } from '../state/locks/bridge.ts';
+import { absentWatchers, watchAbsent } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { futureTokens } from '../state/fence.ts';
@@ -40,7 +39,8 @@ import {
 } from '../state/keyspaces.ts';
 import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
-import { REDIS_PROTOCOL, notifyKeyspaceEvents } from '../state/notification.ts';
+import { redisPlaces } from '../state/locks/bridge.ts';
+import { notifyKeyspaceEvents, REDIS_PROTOCOL } from '../state/notification.ts';
 import {
   announceSubscriptions,
   endSubscriptions,
@@ -58,10 +58,10 @@ import { CommandExecution, type CommandWatcher, runCommand } from './execution.t
 import { forcedRelease } from './forced-release.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import {
+  type LocalStep,
   type QueuedCommand,
   readLocalSteps,
   runQueued,
-  type LocalStep,
   writeLocalSteps,
 } from './queued-commands.ts';
 import { StrictAttempts } from './strict-attempts.ts';

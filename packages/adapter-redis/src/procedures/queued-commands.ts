@@ -1,6 +1,6 @@
 import type { BinaryReader, BinaryWriter, ByteString, Principal } from '@lockstep/model';
 import { permissionLost } from '../acl/access.ts';
-import { REDIS_PROTOCOL, type LocalStepEvent } from '../state/notification.ts';
+import { type LocalStepEvent, REDIS_PROTOCOL } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
 import { type ExecutionOptions, runCommand } from './execution.ts';
 import { loggedExecution } from './tracked-execution.ts';

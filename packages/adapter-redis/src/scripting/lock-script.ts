@@ -1,8 +1,8 @@
 import { type ByteString, invariant } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
-import { monitorsOfProcess } from './monitored.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
+import { monitorsOfProcess } from './monitored.ts';
 
 /**
  * The script that most lock libraries send: if KEYS[1] holds the owner ARGV[1], delete the key or

@@ -18,7 +18,6 @@ import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Refusal } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { raisesFence } from '../state/fence.ts';
-import { monitorsOfProcess } from './monitored.ts';
 import { type DeniedEvent, REDIS_PROTOCOL, type ScriptLogEvent } from '../state/notification.ts';
 import { reportRefusedOwner } from '../state/redlock.ts';
 import { REPORTED_VERSION } from '../state/version.ts';
@@ -27,6 +26,7 @@ import type { Protocol } from '../wire/reply-writer.ts';
 import { sha1 } from '../wire/sha1.ts';
 import { type LockScript, recogniseLockScript, runLockScript } from './lock-script.ts';
 import { argumentText, LINE_STEPS, luaToReply, replyToLua } from './lua-values.ts';
+import { monitorsOfProcess } from './monitored.ts';
 import { type Borrower, isScriptable, settle } from './script-limits.ts';
 import { Sources } from './script-sources.ts';
 

@@ -97,7 +97,7 @@ function refusal(
   if (!session.authenticated && !hasFlag(spec, 'no_auth')) return error(NO_AUTH);
   const denied = forbids(session, spec, request);
   if (denied !== undefined) {
-    session.denied(denied, session.transaction === undefined ? 'toplevel' : 'multi');
+    session.denied(denied, session.multi.open === undefined ? 'toplevel' : 'multi');
     return error(noPermission(denied));
   }
   const notAdministrator = administrationRefusal(session, spec, request);
@@ -110,7 +110,7 @@ function refusal(
         'RESET are allowed in this context',
     );
   }
-  if (session.transaction === undefined) return undefined;
+  if (session.multi.open === undefined) return undefined;
   if (spec.name === 'watch') return WATCH_IN_MULTI;
   if (!hasFlag(spec, 'no_multi')) return undefined;
   return error('ERR Command not allowed inside a transaction');
@@ -139,14 +139,13 @@ export function reject(session: ClientSession, request: Request, reply: ErrorRep
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.';
 
 /** Aborts the open transaction, if any. A malformed EXEC also ends it, with EXECABORT. */
-export function refuse(session: ClientSession, reply: ErrorReply): ErrorReply {
+function refuse(session: ClientSession, reply: ErrorReply): ErrorReply {
   if (reply.text === "ERR wrong number of arguments for 'exec' command") {
-    session.transaction = undefined;
-    session.server.watches.clear(session);
+    session.multi.discard();
     return error(`EXECABORT Transaction discarded because of: ${reply.text.slice(4)}`);
   }
-  if (session.transaction !== undefined && reply !== WATCH_IN_MULTI) {
-    session.transaction.failed = true;
+  if (session.multi.open !== undefined && reply !== WATCH_IN_MULTI) {
+    session.multi.open.failed = true;
   }
   return reply;
 }

@@ -1,17 +1,11 @@
-import { type BinaryWriter, type ByteString, LIMITS } from '@lockstep/model';
-import type {
-  LocalCommand,
-  ClientSession,
-  OpenTransaction,
-  SessionCommand,
-} from '../local/client-session.ts';
+import type { BinaryWriter, ByteString } from '@lockstep/model';
+import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { guardedWords } from '../local/locks/news.ts';
 import { encodeRequest, encodeWords } from '../procedures/procedures.ts';
-import { type ClientIdentity, hasFlag } from '../state/command.ts';
+import type { ClientIdentity } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
-import { CommandError, NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
-import { isError, QUEUED, type Reply } from '../wire/reply.ts';
-import { refuse } from './admission.ts';
+import { CommandError } from '../wire/errors.ts';
+import { isError, type Reply } from '../wire/reply.ts';
 import { countLookups } from './lookups.ts';
 import { LoggedSlot, type ReadSlot } from './slot.ts';
 
@@ -27,44 +21,6 @@ export function runLocal<S>(
     if (failure instanceof CommandError) return failure.reply;
     throw failure;
   }
-}
-
-/** Added to the size of each queued command. */
-const HELD_OVERHEAD_BYTES = 16;
-
-/** EXEC runs all commands without yielding. */
-const COMMANDS_MAX = 10_000;
-const WORDS_MAX = 2 * NAMES_MAX;
-/** No step budget covers connection commands, and some list all commands or connections. */
-const SLOW_LOCAL_MAX = 16;
-
-function excessOf({ sizeBytes, commands, words, slowLocal }: OpenTransaction) {
-  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
-  if (commands > COMMANDS_MAX) return tooMany('commands in MULTI', COMMANDS_MAX);
-  if (words > WORDS_MAX) return tooMany('arguments in MULTI', WORDS_MAX);
-  if (slowLocal <= SLOW_LOCAL_MAX) return undefined;
-  return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_LOCAL_MAX);
-}
-
-/** Queues a command in MULTI. EXEC sends them as one, so they share one command's size limit. */
-export function holdCommand(
-  session: ClientSession,
-  open: OpenTransaction,
-  spec: SessionCommand,
-  request: Request,
-): Reply {
-  open.sizeBytes += request.sizeBytes + HELD_OVERHEAD_BYTES;
-  open.commands++;
-  open.words += request.count;
-  if (spec.local !== undefined && !hasFlag(spec, 'fast')) open.slowLocal++;
-  const excess = excessOf(open);
-  if (excess !== undefined) {
-    open.held.length = 0;
-    return refuse(session, excess);
-  }
-  const argv = request.argv();
-  open.held.push({ spec, argv: spec.sealed?.(argv) ?? argv });
-  return QUEUED;
 }
 
 /** Turns the result of a data command into the client's reply. */

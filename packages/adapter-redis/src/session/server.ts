@@ -16,9 +16,9 @@ import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { userKeyspace } from '../acl/user-table.ts';
 import { commandsAsTyped } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
+import type { ServerContext, ServerStatistics, SessionCommand } from '../local/client-session.ts';
 import { CommandLog } from '../local/command-log.ts';
 import { DeniedLog } from '../local/denied-log.ts';
-import type { ServerContext, ServerStatistics, SessionCommand } from '../local/client-session.ts';
 import { publishFlushed, publishLock } from '../local/locks/channel.ts';
 import { LockHistory } from '../local/locks/history.ts';
 import { LockNews } from '../local/locks/news.ts';
@@ -33,8 +33,8 @@ import { encodeEndConnection } from '../procedures/procedures.ts';
 import { databaseOf } from '../state/keyspaces.ts';
 import {
   type CalledEvent,
-  REDIS_PROTOCOL,
   type NotificationEvent,
+  REDIS_PROTOCOL,
   type RedisEvent,
 } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';

@@ -1,31 +1,24 @@
-import { readIndex } from '@lockstep/replica';
 import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
-import { ANONYMOUS, type ByteString, LIMITS, type Principal } from '@lockstep/model';
+import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
+import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { READ } from '../acl/key-access.ts';
-import { DEFAULT_NAME, DEFAULT_PRINCIPAL, principalOf, usersOf } from '../acl/user-table.ts';
 import { describeClient } from '../commands/client.ts';
-import { commandTable, resolveCommand } from '../commands/command-table.ts';
-import type { DeniedContext } from '../local/denied-log.ts';
 import type {
-  ServerContext,
   ClientSession,
   OpenTransaction,
+  ServerContext,
   SessionCommand,
 } from '../local/client-session.ts';
+import type { DeniedContext } from '../local/denied-log.ts';
 import { type LockInterest, NO_INTEREST } from '../local/locks/news.ts';
-import { logIn } from '../local/login.ts';
 import { showCommand } from '../local/monitor.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
-import { remembersReads, type TrackingMode } from '../local/tracking.ts';
-import { catchUp } from '../local/watch-registry.ts';
-import type { ExecutionOptions } from '../procedures/execution.ts';
+import type { TrackingMode } from '../local/tracking.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { encodeTransaction } from '../procedures/procedures.ts';
-import { declaredReads, TRACKED_LEVEL, TrackedExecution } from '../procedures/tracked-execution.ts';
-import type { ClientIdentity, Refusal } from '../state/command.ts';
 import { monitorsOfProcess } from '../scripting/monitored.ts';
+import type { ClientIdentity, Refusal } from '../state/command.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import {
@@ -36,24 +29,26 @@ import {
   replyOf,
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
-import { Matcher } from '../wire/glob.ts';
 import type { PushReply, StatusReply } from '../wire/reply.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode, Wire } from '../wire/wire.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
-import type { RedisServer } from './server.ts';
-import { completedReply, encodeCommand, holdCommand, runLocal } from './held-commands.ts';
+import { Authentication, recordDeniedLogin } from './authentication.ts';
+import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
+import { Multi } from './multi.ts';
 import { Pace } from './pace.ts';
+import { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
+import { ReadTracking } from './read-tracking.ts';
 import { ReplyQueue } from './reply-queue.ts';
+import type { RedisServer } from './server.ts';
 import { SessionLease } from './session-lease.ts';
 import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
-import { changesLock } from './stall-detector.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Members below this feature level cannot decode a client identity with a library name. */
@@ -62,8 +57,6 @@ const LIBRARY_LEVEL = 2;
 const LIBRARY_BYTES_MAX = 64;
 /** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
-/** Commands that a member answers before it has joined its cluster. */
-const PROBES = /^(?:ping|info|quit)$/i;
 
 /**
  * One connection. Replies go out in request order. A read waits for a read index, or goes through
@@ -84,34 +77,21 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   name: ByteString = '';
   #libraryName: ByteString = '';
   libraryVersion: ByteString = '';
-  user: ByteString = DEFAULT_NAME;
-  /** ANONYMOUS until the client authenticates, or runs a command while no password is required. */
-  principal: Principal = ANONYMOUS;
   replyMode: ClientSession['replyMode'] = 'on';
-  transaction: OpenTransaction | undefined;
-  watched: WatchedKey[] = [];
-  watchedBytes = 0;
-  dirty = false;
-  tracking: TrackingMode | undefined;
-  caching: boolean | undefined;
+  readonly multi: Multi = new Multi(this);
   lockInterest: LockInterest = NO_INTEREST;
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
-  /** No request starts until `resume`. */
-  #postponed = false;
   /** The client has half-closed the connection. */
-  #hasSentAll = false;
-  /** The received bytes may have waited in the socket while this member stalled. */
-  #mayBeStale = false;
+  hasSentAll = false;
   /** The current command changed subscriptions or killed a subscriber on another member. */
   #hasAnnounced = false;
   /** Number of replies that wait until the other members can see such a change. */
   #withheld = 0;
-  /** Set when the waiting request has its read index, or the error instead. */
-  #current: { readonly failure?: Reply } | undefined;
-  /** Whether apply emits `read` events for this connection's scripts and transactions. */
-  #isToldReads = false;
+  readonly #auth: Authentication;
+  readonly #tracking: ReadTracking = new ReadTracking(this);
+  readonly #preconditions: Preconditions;
   readonly #subscriptions: Subscriptions;
   readonly #lease: SessionLease;
   readonly #parser = new RequestParser();
@@ -146,6 +126,8 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#subscriptions = new Subscriptions(server.pubsub, this);
     this.#lease = new SessionLease(server, this);
     this.#core = core;
+    this.#auth = new Authentication(server);
+    this.#preconditions = new Preconditions(this, core);
     this.#wire = wire;
     this.#reads = new ReadQueue(this, core.context.clock, core.scheduler);
     this.#pace = new Pace(core.context.clock, core.scheduler, () => this.#process());
@@ -174,7 +156,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.server.clock.monotonicMs();
-    this.#mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
+    this.#preconditions.mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
     this.#parser.append(chunk);
     this.#process();
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
@@ -208,7 +190,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     }
     this.#sendReads();
     this.#throttle();
-    if (this.#hasSentAll) this.#stopWaiting();
+    if (this.hasSentAll) this.#stopWaiting();
   }
 
   /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
@@ -218,7 +200,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom && !this.#postponed && !this.#pace.isResting;
+    return this.#replies.hasRoom && !this.#preconditions.isWaiting && !this.#pace.isResting;
   }
 
   /** Starts one request. Returns false if there is none, or if it has to wait. */
@@ -226,7 +208,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     let request = this.#waiting;
     if (request === undefined) {
       const parsed = this.#parser.next();
-      if (parsed === undefined && this.#hasSentAll) this.end();
+      if (parsed === undefined && this.hasSentAll) this.end();
       if (parsed === undefined) return false;
       if (isProtocolError(parsed)) {
         // Requests before the error still get their replies first.
@@ -238,7 +220,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     }
     const started = this.#start(request);
     this.#waiting = started ? undefined : request;
-    if (started) this.#current = undefined;
+    if (started) this.#preconditions.started();
     return started;
   }
 
@@ -255,96 +237,32 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   #start(request: Request): boolean {
     const size = request.sizeBytes;
-    if (this.#awaitsJoining(request)) return false;
+    if (this.#preconditions.awaitsJoining(request)) return false;
     const spec = admit(this, request, size, this.#core.simple);
     if (spec === 'close') {
       this.destroy();
       return false;
     }
     if (isErrorReply(spec)) {
-      this.#answer(NO_COMMAND, this.#current?.failure ?? reject(this, request, spec), size);
+      this.#answer(NO_COMMAND, this.#preconditions.failure ?? reject(this, request, spec), size);
       return true;
     }
-    if (this.#postpones(spec, request) || this.#checksClient(spec, request)) return false;
-    if (this.#awaitsSubscribers(spec)) return false;
-    const failure = this.#current?.failure;
+    if (this.#preconditions.delays(spec, request)) return false;
+    const { failure } = this.#preconditions;
     if (failure !== undefined) {
       this.#answer(spec, failure, size);
       return true;
     }
     if (this.server.monitors.size > 0) showCommand(this, spec, request);
     if (spec.name === 'exec') return this.#exec(spec, size);
-    if (this.transaction !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
-      this.#answer(spec, holdCommand(this, this.transaction, spec, request), size);
+    if (this.multi.open !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
+      this.#answer(spec, this.multi.hold(spec, request), size);
       return true;
     }
     if (spec.local !== undefined) return this.#local(spec, request, size);
     return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
-  }
-
-  /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
-  #awaitsJoining(request: Request): boolean {
-    const { replica } = this.server;
-    if (replica.joined !== false || this.#current !== undefined) return false;
-    if (PROBES.test(request.argument(0))) return false;
-    this.#postponed = true;
-    readIndex(replica, {
-      reached: () => this.#goOn(),
-      failed: (failure) => {
-        const reply = replyOf(failure);
-        if (reply === undefined) this.destroy();
-        else this.#goOn(reply);
-      },
-    });
-    return true;
-  }
-
-  /** Resumes the waiting request, with its read index or with an error. */
-  #goOn(failure?: Reply): void {
-    this.#current = failure === undefined ? {} : { failure };
-    this.resume();
-  }
-
-  /** After a stall, delays a lock change until it is clear that the client is still connected. */
-  #checksClient(spec: SessionCommand, request: Request): boolean {
-    if (!this.#mayBeStale) return false;
-    const commands = this.transaction?.held ?? [{ spec, argv: request.argv() }];
-    const runsNow = this.transaction === undefined || spec.name === 'exec';
-    if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
-    this.#postponed = true;
-    this.#core.stalls.afterBacklog(() => {
-      this.#mayBeStale = false;
-      if (this.#hasSentAll) this.destroy();
-      else this.resume();
-    });
-    return true;
-  }
-
-  /** Delays a reply about subscribers until this member has every confirmed subscription. */
-  #awaitsSubscribers(spec: SessionCommand): boolean {
-    const { transaction } = this;
-    if (spec.seesSubscribers === undefined && transaction === undefined) return false;
-    if (this.#current !== undefined || (transaction !== undefined && spec.name !== 'exec')) {
-      return false;
-    }
-    const { announcer } = this.#core;
-    const wants = (transaction?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
-    const isNeeded = wants.includes('always');
-    const isPossible = announcer.usesLog && this.server.replica.inContact;
-    if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
-    this.#postponed = true;
-    announcer.whenCurrent({
-      reached: () => this.#goOn(),
-      failed: (failure) => {
-        const reply = replyOf(failure);
-        if (!isNeeded) this.#goOn();
-        else if (reply === undefined || transaction !== undefined) this.destroy();
-        else this.#goOn(reply);
-      },
-    });
-    return true;
   }
 
   #local(spec: SessionCommand, request: Request, size: number): boolean {
@@ -368,7 +286,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     readIndex(this.server.replica, {
       reached: () => {
         const reply = runLocal(this, spec, argv);
-        if (reply === WRONG_PASSWORD) this.#deniedLogin(argv);
+        if (reply === WRONG_PASSWORD) recordDeniedLogin(this, argv);
         this.#parser.limited = !this.authenticated;
         this.#settle(slot, reply);
       },
@@ -405,7 +323,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
     const slot = new LoggedSlot(this, base, this.db, argv);
-    const identity = base.tracked ? this.#trackedIdentity : this.identity;
+    const identity = base.tracked ? this.#tracking.identity : this.identity;
     const sender = mayRunScript(spec) ? withAdminRight(this, identity) : identity;
     this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
     return slot;
@@ -421,24 +339,18 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   #exec(spec: SessionCommand, size: number): boolean {
     // EXEC carries what WATCH saw, and a write waits for the reads before it.
     if (this.#reading > 0 || this.#watching > 0) return false;
-    const { transaction, watched, dirty } = this;
-    const held = transaction?.held ?? [];
-    const hasData = watched.length > 0 || held.some((one) => one.spec.local === undefined);
-    // Wait for earlier replies if EXEC changes the connection or has no data commands. Also wait
-    // under WATCH: an earlier command may change a watched key and leave it looking as before.
-    const isAlone = !hasData || watched.length > 0 || held.some((one) => one.spec.exclusive);
-    if (isAlone && this.#replies.length > 0) return false;
+    const { open: transaction, watched, dirty, hasData, runsAlone } = this.multi;
+    if (runsAlone && this.#replies.length > 0) return false;
     this.lastCommand = spec.name;
     if (transaction === undefined) {
       this.#answer(spec, error('ERR EXEC without MULTI'), size);
       return true;
     }
-    this.transaction = undefined;
-    this.server.watches.clear(this);
+    this.multi.discard();
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
     else if (dirty) this.#answer(spec, NULL_ARRAY, size);
     else if (hasData) this.#submitTransaction(spec, transaction, watched);
-    else this.#answer(spec, new HeldRun(this, held).finish([]), size);
+    else this.#answer(spec, new HeldRun(this, transaction.held).finish([]), size);
     return true;
   }
 
@@ -460,7 +372,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     const exempt = spec.name === 'client|reply';
     const silent = !exempt && this.replyMode !== 'on';
     if (!exempt && this.replyMode === 'skip-next') this.replyMode = 'on';
-    const tracked = this.#takeCaching(spec);
+    const tracked = this.#tracking.takeCaching(spec);
     return { spec, sizeBytes, silent, tracked, startedMs: this.activeMs };
   }
 
@@ -500,42 +412,14 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.identity = { id, address, ...(isKnown && { library }) };
   }
 
-  // ---- what a command waits for before it starts -------------------------------------------
-
-  /** True when the command must not start yet; it is tried again at `resume`. */
-  #postpones(spec: SessionCommand, request: Request): boolean {
-    const ending = spec.name === 'exec' ? this.transaction : undefined;
-    const { pause, replica } = this.server;
-    if (
-      pause.isOn &&
-      pause.stops(replica.state, ending?.held ?? [{ spec, argv: request.argv() }])
-    ) {
-      this.#postponed = true;
-      pause.waiting.add(this);
-    } else if (ending !== undefined) this.#catchUp(ending);
-    return this.#postponed;
-  }
-
-  #catchUp(transaction: OpenTransaction): void {
-    if (transaction.posted || transaction.failed || this.dirty || this.pending > 0) return;
-    const absent = this.watched.filter((one) => one.revision === 0 && one.token === undefined);
-    if (absent.length === 0) return;
-    this.#postponed = true;
-    catchUp(this.server.replica, this, absent, (posted) => {
-      if (posted === undefined) this.dirty = true;
-      else transaction.posted = posted;
-      this.resume();
-    });
-  }
-
   /** The client has half-closed. Pending requests are answered, then the connection ends. */
   receivedAll(): void {
-    this.#hasSentAll = true;
+    this.hasSentAll = true;
     this.drained();
   }
 
   resume(): void {
-    this.#postponed = false;
+    this.#preconditions.isWaiting = false;
     this.drained();
   }
 
@@ -554,22 +438,20 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     return this.#wire.origin?.() ?? this.address;
   }
 
+  get user(): ByteString {
+    return this.#auth.user;
+  }
+
+  get principal(): Principal {
+    return this.#auth.principal;
+  }
+
   get authenticated(): boolean {
-    if (this.principal !== ANONYMOUS) return true;
-    return this.server.password === '' && usersOf(this.server.replica.state).isOpen;
+    return this.#auth.isAuthenticated;
   }
 
   authenticate(name: ByteString, password: ByteString): boolean {
-    const principal = logIn(this.server, name, password);
-    if (principal === undefined) return false;
-    this.user = name;
-    this.principal = principal;
-    return true;
-  }
-
-  /** As in Redis, a client admitted without a password stays authenticated if one is set later. */
-  #letIn(): void {
-    if (this.principal === ANONYMOUS && this.authenticated) this.principal = DEFAULT_PRINCIPAL;
+    return this.#auth.logIn(name, password);
   }
 
   denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
@@ -581,44 +463,15 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   mayRead(key: ByteString): boolean {
-    const access = usersOf(this.server.replica.state).accessOf(this.principal);
-    return access?.allowsKey(key, READ, this.server.pubsub.matching.of(this)) ?? true;
+    return this.#auth.mayRead(key, this);
   }
 
-  mayHear(kind: SubscriptionKind, name: ByteString, matcher = new Matcher()): boolean {
-    const access = usersOf(this.server.replica.state).accessOf(this.principal);
-    return access === undefined || access.allowsChannel(name, kind === 'pattern', matcher);
+  mayHear(kind: SubscriptionKind, name: ByteString): boolean {
+    return this.#auth.mayHear(kind, name);
   }
 
-  /** `AUTH [name] password`, `HELLO … AUTH name password …`. */
-  #deniedLogin(argv: readonly ByteString[]): void {
-    const object = argv[0]!.toUpperCase();
-    const at = object === 'HELLO' ? argv.findIndex((word) => /^auth$/i.test(word)) + 1 : 1;
-    const name = object === 'AUTH' && argv.length === 2 ? DEFAULT_NAME : argv[at]!;
-    this.denied({ reason: 'auth', object }, 'toplevel', name);
-  }
-
-  /** False if the user is deleted, or may no longer run its MONITOR, subscriptions or wait. */
   get isWithinRights(): boolean {
-    const { state } = this.server.replica;
-    const users = usersOf(state);
-    if (this.principal !== ANONYMOUS && principalOf(state, this.user) !== this.principal) {
-      return false;
-    }
-    const access = users.accessOf(this.principal);
-    if (access === undefined) return true;
-    const matcher = new Matcher();
-    const mayHear = (kind: SubscriptionKind) =>
-      this.subscriptions(kind).every((name) => this.mayHear(kind, name, matcher));
-    const waiting = this.#queued;
-    const resolve = (words: readonly ByteString[]) => resolveCommand(words, state.featureLevel);
-    const monitor = commandTable.get('monitor')!;
-    return (
-      (!this.monitoring || access.refuses(monitor, ['monitor'], resolve) === undefined) &&
-      (['channel', 'pattern', 'shard'] as const).every(mayHear) &&
-      (waiting === undefined ||
-        access.refuses(waiting.spec, waiting.argv ?? [], resolve) === undefined)
-    );
+    return this.#auth.stillAllows(this, this.#queued);
   }
 
   answered(slot: Slot, reply: Reply): void {
@@ -678,52 +531,25 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   // ---- tracking ---------------------------------------------------------------------------
 
+  get tracking(): TrackingMode | undefined {
+    return this.#tracking.mode;
+  }
+
   setTracking(mode: TrackingMode | undefined): void {
-    this.tracking = mode;
-    this.#isToldReads = this.server.replica.state.featureLevel >= TRACKED_LEVEL;
-    if (mode === undefined) this.caching = undefined;
-    this.server.tracking.changedMode(this);
+    this.#tracking.set(mode);
+  }
+
+  get caching(): boolean | undefined {
+    return this.#tracking.caching;
+  }
+
+  set caching(caching: boolean | undefined) {
+    this.#tracking.caching = caching;
   }
 
   setLockInterest(interest: LockInterest): void {
     this.lockInterest = interest;
     this.server.lockNews.changedInterest(this);
-  }
-
-  /**
-   * Whether to track the command's reads. Uses up CLIENT CACHING, except for a CLIENT command or a
-   * command queued in MULTI.
-   */
-  #takeCaching({ name }: SessionCommand): boolean {
-    if (this.tracking === undefined || this.transaction !== undefined) return false;
-    if (name.startsWith('client|')) return false;
-    const tracked = remembersReads(this);
-    this.caching = undefined;
-    return tracked;
-  }
-
-  get #trackedIdentity(): ClientIdentity {
-    return this.#isToldReads ? { ...this.identity, tracked: true } : this.identity;
-  }
-
-  #trackedExecution(options: ExecutionOptions): TrackedExecution {
-    return new TrackedExecution(options, (keys) => {
-      if (!this.closed) this.server.tracking.remember(this, keys);
-    });
-  }
-
-  /** Tracks the keys that a logged command declares, unless apply reports its actual reads. */
-  #rememberLogged({ spec, argv }: LoggedSlot): void {
-    if (argv === undefined || this.closed || (this.#isToldReads && spec.identified === true))
-      return;
-    this.server.tracking.remember(this, declaredReads(this.server.replica.state, spec, argv));
-  }
-
-  // ---- the lease of SESSION locks ---------------------------------------------------------
-
-  /** Starts renewing if LOCK, possibly inside a script, has given this connection a lease. */
-  adoptLease(): void {
-    this.#lease.adopt();
   }
 
   keepLease(): void {
@@ -735,10 +561,10 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   applied(slot: LoggedSlot, outcome: CommandOutcome): void {
     this.#logged--;
     this.#core.audits.applied(slot.sequence, this);
-    this.#letIn();
+    this.#auth.ranCommand();
     if (slot.spec.watches) this.#watching--;
-    if (slot.spec.identified === true || slot.held !== undefined) this.adoptLease();
-    if (slot.tracked) this.#rememberLogged(slot);
+    if (slot.spec.identified === true || slot.held !== undefined) this.#lease.adopt();
+    if (slot.tracked) this.#tracking.applied(slot);
     if (outcome.kind === 'void') {
       if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
       else if (outcome.reason === 'bridged')
@@ -751,7 +577,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, this);
     else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
-    if (this.#hasSentAll) this.#stopWaiting();
+    if (this.hasSentAll) this.#stopWaiting();
   }
 
   leaveQueue(withError: boolean): boolean {
@@ -780,10 +606,10 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   answerRead(slot: ReadSlot, times: ReadTimes): void {
     const { spec, argv, db } = slot;
     this.#reading--;
-    this.#letIn();
+    this.#auth.ranCommand();
     const options = this.#core.readOptions(this, db, times);
     const execution = slot.tracked
-      ? this.#trackedExecution(options)
+      ? this.#tracking.execution(options)
       : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
     if (spec.watches) this.#watching--;
@@ -826,8 +652,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   reset(): void {
-    this.transaction = undefined;
-    this.server.watches.clear(this);
+    this.multi.discard();
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
     this.#unsubscribeAll();
@@ -836,8 +661,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.protocol = 2;
     this.db = this.home ?? 0;
     this.replyMode = 'on';
-    this.user = DEFAULT_NAME;
-    this.principal = ANONYMOUS;
+    this.#auth.reset();
   }
 
   end(): void {
@@ -858,7 +682,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);
     this.monitoring = false;
-    this.server.watches.clear(this);
+    this.server.watches.clear(this.multi);
     this.#unsubscribeAll();
     this.#lease.end();
     this.#core.forget(this, this.#blocking);

@@ -1,5 +1,5 @@
 import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
-import type { ReadIndexWaiter, CommandWaiter } from '@lockstep/replica';
+import type { CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SessionCommand } from '../local/client-session.ts';
 import type { Reply } from '../wire/reply.ts';

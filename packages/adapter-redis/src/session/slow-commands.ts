@@ -1,6 +1,6 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
-import { excerpts } from '../local/command-log.ts';
 import type { ServerContext } from '../local/client-session.ts';
+import { excerpts } from '../local/command-log.ts';
 import { commandWords } from '../procedures/procedures.ts';
 import { hasFlag } from '../state/command.ts';
 import type { Sent, Slot } from './slot.ts';

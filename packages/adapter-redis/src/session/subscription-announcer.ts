@@ -1,6 +1,6 @@
-import { readIndex } from '@lockstep/replica';
 import type { ByteString, Incarnation, Scheduler, Timer } from '@lockstep/model';
 import type { ReadIndexWaiter } from '@lockstep/replica';
+import { readIndex } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';
 import type { ServerContext } from '../local/client-session.ts';
 import { REDIS_PROTOCOL } from '../state/notification.ts';

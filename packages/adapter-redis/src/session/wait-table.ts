@@ -12,7 +12,6 @@ import { LoggedSlot, type Slot } from './slot.ts';
 
 /** A connection whose command waits in a replicated queue. */
 export interface BlockedSession extends ClientSession {
-  readonly closed: boolean;
   unblock(slot: LoggedSlot, reply: Reply): void;
 }
 

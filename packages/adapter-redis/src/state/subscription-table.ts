@@ -20,7 +20,7 @@ import {
   type Transaction,
 } from '@lockstep/state-machine';
 import { SUBSCRIPTIONS_TABLE } from './keyspace-numbers.ts';
-import { REDIS_PROTOCOL, type KillEvent } from './notification.ts';
+import { type KillEvent, REDIS_PROTOCOL } from './notification.ts';
 
 /**
  * Each member's subscriptions, as replicated state. Some lock libraries count holders by counting

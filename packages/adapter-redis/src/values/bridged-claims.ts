@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { isMirrorKey, lockPlaceAt } from '@lockstep/state-machine';
-import { placeName } from '../state/locks/bridge.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
+import { placeName } from '../state/locks/bridge.ts';
 import { Unserved } from '../state/locks/unserved-claims.ts';
 
 /** Undoes the client's whole transaction if `bridged` is a bridged key under the strict rules. */

@@ -173,7 +173,11 @@ export const LOCKS: readonly Mutant[] = [
     title: 'PUBSUB NUMSUB is answered without a read index',
     killedBy: ['SubscriptionCounts'],
     edits: [
-      { file: SESSION, find: 'if (this.#awaitsSubscribers(spec)) return false;', replace: '' },
+      {
+        file: 'packages/adapter-redis/src/session/preconditions.ts',
+        find: 'return this.#awaitsSubscribers(spec);',
+        replace: 'return false;',
+      },
     ],
   },
 ];

@@ -27,9 +27,9 @@ import {
 } from '../../state/lock-session.ts';
 import {
   audit,
-  REDIS_PROTOCOL,
   type ForcedEvent,
   type QueuedEvent,
+  REDIS_PROTOCOL,
 } from '../../state/notification.ts';
 import type { RedisKeyspace, RedisRecord } from '../../state/value.ts';
 import { lockOfVirtualKey } from '../../state/virtual-token.ts';

@@ -28,7 +28,7 @@ function watch(
 ): Reply {
   const key = argv[2]!;
   if (typeof reply === 'number') {
-    session.server.watches.add(session, { db, key, revision: 0, token: reply });
+    session.server.watches.add(session.multi, { db, key, revision: 0, token: reply });
     return keptWatched(session);
   }
   const channel = lockChannel(db, key);

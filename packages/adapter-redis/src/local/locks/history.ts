@@ -4,8 +4,8 @@ import { decodeLockDetails } from '../../state/lock-session.ts';
 import { isClientLock, lockKey } from '../../state/locks/recognize.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { ownerOf } from '../../state/value.ts';
-import { lossOf, type Removal } from './removal.ts';
 import { Recent, RecentTable } from '../recent-table.ts';
+import { lossOf, type Removal } from './removal.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
 export type LockEventName = ChangeName | 'flush';

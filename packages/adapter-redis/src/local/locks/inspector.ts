@@ -16,7 +16,6 @@ import {
   type StateReader,
   type StateView,
 } from '@lockstep/state-machine';
-import { LockEvents } from './events.ts';
 import { keyspaceOf, redisKeyspaces } from '../../state/keyspaces.ts';
 import {
   FORCED_RELEASE,
@@ -28,6 +27,7 @@ import {
 } from '../../state/locks/recognize.ts';
 import type { ScanIndex } from '../../state/scan.ts';
 import type { RedisRecord } from '../../state/value.ts';
+import { LockEvents } from './events.ts';
 
 /** `3:job` names the key `job` of database 3. Undefined for a name without a database. */
 function databaseIn(name: ByteString): number | undefined {

@@ -6,42 +6,42 @@ import {
   lockPlaceAt,
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
-import { redisAddress } from './bridge-address.ts';
 import { dropElements } from '../collections.ts';
 import type { Execution } from '../command.ts';
 import { DATABASES } from '../keyspace-numbers.ts';
 import { keyspaceOf } from '../keyspaces.ts';
 import { delayOf, lockDelay } from '../lock-delay.ts';
-import { REDIS_PROTOCOL, type MessageEvent } from '../notification.ts';
+import { type MessageEvent, REDIS_PROTOCOL } from '../notification.ts';
 import { type SubscriptionKind, subscriptionsOf } from '../subscription-table.ts';
-import { objectionTo, redissonName, SYMFONY_MARK, unservedIn } from './unserved-claims.ts';
 import { type RedisValue, stringValue } from '../value.ts';
+import { redisAddress } from './bridge-address.ts';
+import { objectionTo, redissonName, SYMFONY_MARK, unservedIn } from './unserved-claims.ts';
 
-/** The owner of a bridged lock, whether a library keeps it in a string or, as Redisson, a hash. */
+/** The owner of a bridged lock: a string's text, or the first field of Redisson's hash. */
 export function bridgedOwner(value: RedisValue): ByteString {
   return value.kind === 'string' ? value.text : (value.elements?.[0]?.name ?? '');
 }
 
-/** The same, and from the strict level on also of Symfony's sorted set. */
+/** Like `bridgedOwner`. From STRICT_BRIDGE_LEVEL on, it also reads Symfony's sorted set. */
 export function shownOwner({ featureLevel }: StateReader, value: RedisValue): ByteString {
   if (value.kind !== 'zset' || featureLevel < STRICT_BRIDGE_LEVEL) return bridgedOwner(value);
   return value.elements?.find(({ name }) => name !== SYMFONY_MARK)?.name ?? '';
 }
 
-/** The holder of a bridged collection, for a library that looks for a string there. */
+/** The holder of a bridged collection, for a library that expects a string at the key. */
 export function ownerAsText(execution: Execution, key: ByteString): ByteString | undefined {
   if (execution.reader.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
   const value = bridgedValue(execution, key);
   return value && value.kind !== 'string' ? shownOwner(execution.reader, value) : undefined;
 }
 
-/** Libraries keep a lock in a string or a hash. On a bridged key, each may look at the other's. */
+/** The value at a bridged key. A library that expects a string may find a hash, and vice versa. */
 export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisValue | undefined {
   const keyspace = keyspaceOf(db);
   return lockPlaceAt(reader, keyspace, key) && reader.get(keyspace, key)?.value;
 }
 
-/** Where Redisson's waiters listen for a release. */
+/** The channel on which Redisson's waiters expect a release. */
 const redissonChannel = (key: ByteString): ByteString =>
   redissonName('redisson_lock__channel', key);
 
@@ -57,7 +57,7 @@ function publish(tx: Transaction, channel: ByteString, message: ByteString): voi
 const isSubscribed = (reader: StateReader, kind: SubscriptionKind, name: ByteString): boolean =>
   [...subscriptionsOf(reader).values()].some(({ counts }) => counts[kind].has(name));
 
-/** The name of a Spring Integration registry has no more colons than this. */
+/** Bounds the search for the end of a Spring Integration registry's name. */
 const REGISTRY_COLONS_MAX = 8;
 
 /** Spring Integration's waiters for `REGISTRY:NAME` expect that key on their registry's channel. */

@@ -1,5 +1,5 @@
-// The locks of Redis libraries that a bridge cannot queue, and how each shows itself. Apply decides
-// by these rules, so a change needs a new feature level.
+// Recognizes the locks of Redis libraries that a bridge cannot queue. Apply uses these rules, so a
+// change needs a new feature level.
 import type { ByteString } from '@lockstep/model';
 import {
   bridgedLock,
@@ -36,22 +36,22 @@ export const SYMFONY_MARK = '__write__';
 export const redissonName = (prefix: string, key: ByteString): ByteString =>
   key.includes('{') ? `${prefix}:${key}` : `${prefix}:{${key}}`;
 
-/** Redisson's scripts name these beside the lock's key. */
+/** Prefixes of the keys that Redisson's scripts declare beside the lock's key. */
 export const REDISSON_COMPANIONS = [
   { prefix: 'redisson_lock_queue', cause: Unserved.Fair },
   { prefix: 'redisson_sc', cause: Unserved.Semaphore },
 ] as const;
 
-/** A key in which a library keeps its holders, where no mirror would stop them. */
+/** A second key in which a library keeps holders. The bridge's mirror does not block it. */
 interface SideKey {
   /** The command that adds a holder. */
   readonly command: string;
   readonly cause: string;
-  /** It is a further vote, which the holder of the bridged key may add with its own value. */
+  /** The key is one vote of a majority. The bridged key's holder may set it to its own value. */
   readonly isVote?: true;
-  /** Its key for the lock at a bridged key. */
+  /** The side key that belongs to a bridged key. */
   of(bridged: ByteString): ByteString;
-  /** The inverse of `of`: none for the keys of others. */
+  /** The inverse of `of`. Empty if `key` is not such a side key. */
   locksOf(key: ByteString): readonly ByteString[];
 }
 
@@ -143,7 +143,7 @@ function claimsAt(
   return cause === undefined ? others : [[bridged, cause], ...others];
 }
 
-/** The keyspace has no order, but each record under a bound pattern is in a queue. */
+/** The keyspace is unordered. Under a bound pattern, the bridge's queues replace a full scan. */
 function* keysUnder(
   reader: StateReader,
   keyspace: RedisKeyspace,
@@ -162,7 +162,6 @@ function* keysUnder(
   }
 }
 
-/** A place's `unserved`. */
 export function unservedIn(keyspace: RedisKeyspace, place: string) {
   return (
     reader: StateReader,

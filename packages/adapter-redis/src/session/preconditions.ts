@@ -1,0 +1,131 @@
+import { readIndex } from '@lockstep/replica';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import type { Request } from '../wire/codec.ts';
+import { replyOf } from '../wire/errors.ts';
+import type { Reply } from '../wire/reply.ts';
+import type { Multi } from './multi.ts';
+import type { RedisServer } from './server.ts';
+import { changesLock } from './stall-detector.ts';
+
+/** Commands that a member answers before it has joined its cluster. */
+const PROBES = /^(?:ping|info|quit)$/i;
+
+interface WaitingSession extends ClientSession {
+  readonly multi: Multi;
+  /** The client has half-closed the connection. */
+  readonly hasSentAll: boolean;
+  resume(): void;
+}
+
+/**
+ * What a connection's next request waits for before it starts. A method that returns true has set
+ * `isWaiting`, and the session tries the request again at `resume`.
+ */
+export class Preconditions {
+  isWaiting = false;
+  /** The received bytes may have waited in the socket while this member stalled. */
+  mayBeStale = false;
+  /** The request's reply, if its read index failed. */
+  failure: Reply | undefined;
+  #hasAskedReadIndex = false;
+  readonly #session: WaitingSession;
+  readonly #core: RedisServer;
+
+  constructor(session: WaitingSession, core: RedisServer) {
+    this.#session = session;
+    this.#core = core;
+  }
+
+  started(): void {
+    this.#hasAskedReadIndex = false;
+    this.failure = undefined;
+  }
+
+  /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
+  awaitsJoining(request: Request): boolean {
+    const { replica } = this.#core.context;
+    if (replica.joined !== false || this.#hasAskedReadIndex) return false;
+    if (PROBES.test(request.argument(0))) return false;
+    this.isWaiting = true;
+    readIndex(replica, {
+      reached: () => this.#afterReadIndex(),
+      failed: (failure) => {
+        const reply = replyOf(failure);
+        if (reply === undefined) this.#session.destroy();
+        else this.#afterReadIndex(reply);
+      },
+    });
+    return true;
+  }
+
+  /** The conditions of an admitted command. */
+  delays(spec: SessionCommand, request: Request): boolean {
+    if (this.#isPaused(spec, request)) return true;
+    if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
+    if (this.mayBeStale && this.#awaitsDisconnect(spec, request)) return true;
+    return this.#awaitsSubscribers(spec);
+  }
+
+  #afterReadIndex(failure?: Reply): void {
+    this.#hasAskedReadIndex = true;
+    this.failure = failure;
+    this.#session.resume();
+  }
+
+  #isPaused(spec: SessionCommand, request: Request): boolean {
+    const { pause, replica } = this.#core.context;
+    if (!pause.isOn) return false;
+    const held = spec.name === 'exec' ? this.#session.multi.open?.held : undefined;
+    if (!pause.stops(replica.state, held ?? [{ spec, argv: request.argv() }])) return false;
+    this.isWaiting = true;
+    pause.waiting.add(this.#session);
+    return true;
+  }
+
+  #awaitsWatchedKeys(): boolean {
+    const session = this.#session;
+    if (session.pending > 0 || !session.multi.mustCatchUp) return false;
+    this.isWaiting = true;
+    session.multi.catchUp(() => session.resume());
+    return this.isWaiting;
+  }
+
+  /** After a stall, delays a lock change until it is clear that the client is still connected. */
+  #awaitsDisconnect(spec: SessionCommand, request: Request): boolean {
+    const session = this.#session;
+    const { open } = session.multi;
+    const commands = open?.held ?? [{ spec, argv: request.argv() }];
+    const runsNow = open === undefined || spec.name === 'exec';
+    if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
+    this.isWaiting = true;
+    this.#core.stalls.afterBacklog(() => {
+      this.mayBeStale = false;
+      if (session.hasSentAll) session.destroy();
+      else session.resume();
+    });
+    return true;
+  }
+
+  /** Delays a reply about subscribers until this member has every confirmed subscription. */
+  #awaitsSubscribers(spec: SessionCommand): boolean {
+    const { open } = this.#session.multi;
+    if (spec.seesSubscribers === undefined && open === undefined) return false;
+    if (this.#hasAskedReadIndex || (open !== undefined && spec.name !== 'exec')) return false;
+    const { announcer, context } = this.#core;
+    const wants = (open?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
+    const isNeeded = wants.includes('always');
+    const isPossible = announcer.usesLog && context.replica.inContact;
+    if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
+    this.isWaiting = true;
+    announcer.whenCurrent({
+      reached: () => this.#afterReadIndex(),
+      failed: (failure) => {
+        const reply = replyOf(failure);
+        if (!isNeeded) this.#afterReadIndex();
+        else if (reply === undefined || open !== undefined) this.#session.destroy();
+        else this.#afterReadIndex(reply);
+      },
+    });
+    return true;
+  }
+}
