@@ -1,6 +1,11 @@
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
-import { subscriberGraceMs, subscriptionsOf } from '../src/state/subscription-table.ts';
+import { PubSub } from '../src/local/pubsub.ts';
+import {
+  MemberSubscriptions,
+  subscriberGraceMs,
+  subscriptionsOf,
+} from '../src/state/subscription-table.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -14,7 +19,7 @@ async function connect(): Promise<RawClient> {
 
 afterEach(() => {
   for (const client of clients.splice(0)) client.close();
-  return server.close();
+  return server?.close();
 });
 
 const announced = (name: string) =>
@@ -62,4 +67,20 @@ it('a member out of contact closes its subscribers before the others forget them
   expect(await client.call('PING')).toContain('pong');
   server.clock.advance(400);
   await client.whenClosed();
+});
+
+it('counts the names that other members have announced, each once', () => {
+  const announced = new Map([2, 3].map((member) => [member, new MemberSubscriptions()]));
+  announced.get(2)!.counts.channel.set('both', 1);
+  announced.get(3)!.counts.channel.set('both', 2);
+  announced.get(3)!.counts.channel.set('there', 1);
+  const pubsub = new PubSub(1, () => announced);
+  const subscriber = {
+    mode: 'standalone',
+    deliver() {},
+    mayRead: () => true,
+    destroy() {},
+  } as const;
+  for (const name of ['here', 'both']) pubsub.subscribe('channel', name, subscriber);
+  expect([pubsub.nameCount('channel'), pubsub.nameCount('pattern')]).toEqual([3, 0]);
 });

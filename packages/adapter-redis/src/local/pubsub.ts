@@ -213,14 +213,15 @@ export class PubSub {
     return [...names];
   }
 
-  /** Counts local and gossiped names. The gossip size limit bounds the cost. */
+  /** The length of `names`. Does not visit the names of the member that has the most. */
   nameCount(kind: SubscriptionKind): number {
-    const local = this.#local[kind];
-    const elsewhere = new Set<ByteString>();
-    for (const { tables } of this.#remote.values()) {
-      for (const name of tables[kind].keys()) if (!local.has(name)) elsewhere.add(name);
+    const tables = [this.#local[kind], ...this.#others().map((counts) => counts[kind])];
+    const largest = tables.sort((a, b) => a.size - b.size).pop()!;
+    const rest = new Set<ByteString>();
+    for (const table of tables) {
+      for (const name of table.keys()) if (!largest.has(name)) rest.add(name);
     }
-    return local.size + elsewhere.size;
+    return largest.size + rest.size;
   }
 
   subscribers(): Set<Subscriber> {
