@@ -1,10 +1,7 @@
-// The client side of one lock: acquiring, renewing and releasing it through any member.
-//
-// The cluster starts a lease no earlier than the request was sent, and never ends one early. So the
-// lock is certainly held until `sentAt + ttl`, where `sentAt` belongs to the last confirmed
-// request. The lock is not a SESSION lock, because a lost connection must not free it under a
-// running command.
+// Acquires, renews and releases one lock through any member's Redis port. The lock is not a SESSION
+// lock, because a lost connection must not free it under a running command.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LeaseDeadline } from '@lockstep/client/lease-deadline';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from './deadline.ts';
 import {
@@ -45,11 +42,11 @@ export class LockLease {
   readonly #owner: string;
   readonly #options: LockOptions;
   readonly #members: readonly RedisMember[];
+  readonly #deadline: LeaseDeadline;
   /** The last error of each member that failed since the last confirmed request. */
   readonly #failures = new Map<RedisMember, string>();
   /** Index of the member to ask first. */
   #current = 0;
-  #sentAt = 0;
   #token = 0;
   #closed = false;
 
@@ -57,6 +54,7 @@ export class LockLease {
     this.#name = name;
     this.#owner = owner;
     this.#options = options;
+    this.#deadline = new LeaseDeadline(options.ttlMs);
     this.#members = options.addresses.map((address) => new RedisMember(address, options));
   }
 
@@ -66,7 +64,7 @@ export class LockLease {
 
   /** The lock is certainly held until this time of `monotonicMs`. */
   get untilMs(): number {
-    return this.#sentAt + this.#options.ttlMs;
+    return this.#deadline.untilMs;
   }
 
   get failures(): string[] {
@@ -92,7 +90,8 @@ export class LockLease {
         // After a slow grant the start of the lease is unknown. Acquiring again restarts it.
         else if (monotonicMs() - sentAt > ttlMs / 3) slowGrants++;
         else {
-          [this.#token, this.#sentAt] = [token, sentAt];
+          this.#token = token;
+          this.#deadline.confirm(sentAt);
           return !this.#closed;
         }
       } catch (error) {
@@ -171,8 +170,8 @@ export class LockLease {
         const held = await member.call([...words, 'TOKEN', String(this.#token)], ANSWER_MS_MAX);
         if (this.#closed) return;
         if (held !== 1) events.lost();
-        else if (sentAt > this.#sentAt) {
-          [this.#sentAt, this.#current, next] = [sentAt, index, index];
+        else if (this.#deadline.confirm(sentAt)) {
+          [this.#current, next] = [index, index];
           this.#failures.clear();
           events.renewed(this.untilMs);
         }
@@ -184,7 +183,7 @@ export class LockLease {
     };
     const tick = (): void => {
       if (this.#closed) return;
-      const dueInMs = this.#sentAt + intervalMs - monotonicMs();
+      const dueInMs = this.#deadline.sentAt + intervalMs - monotonicMs();
       for (let tried = 0; dueInMs <= 0 && tried < this.#members.length; tried++) {
         const index = next;
         next = (next + 1) % this.#members.length;

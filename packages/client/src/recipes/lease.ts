@@ -1,12 +1,10 @@
-// The loss rule. The cluster starts a TTL no earlier than the request was sent, and never ends a
-// lease early. So a lease lives at least until the send time of its last confirmed grant or renewal
-// plus the TTL. Counting from the reply would promise more than that.
 import { randomBytes } from 'node:crypto';
 import { ATTEMPT_MS, type CallOptions } from '../connection/connection.ts';
 import { isRefusal } from '../connection/failure.ts';
 import { GRANT, LEASE_EXISTS, REVOKE } from '../etcd.ts';
 import type { Renewable } from '../streams/renewals.ts';
 import type { Context } from './context.ts';
+import { LeaseDeadline } from './lease-deadline.ts';
 
 /** Renew after this share of (TTL - margin): a quarter of the TTL with the default margin. */
 const RENEWAL_SHARE = 3 / 8;
@@ -21,8 +19,7 @@ export class Lease implements Renewable {
   isGone = false;
   readonly #context: Context;
   readonly #marginMs: number | undefined;
-  #ttlMs: number;
-  #sentAt = -Infinity;
+  readonly #deadline: LeaseDeadline;
   #listener: (() => void) | undefined;
   #renewalTimer: NodeJS.Timeout | undefined;
   #deadlineTimer: NodeJS.Timeout | undefined;
@@ -31,12 +28,12 @@ export class Lease implements Renewable {
 
   constructor(context: Context, ttlMs: number, marginMs: number | undefined) {
     this.#context = context;
-    this.#ttlMs = Math.ceil(ttlMs / 1000) * 1000;
+    this.#deadline = new LeaseDeadline(Math.ceil(ttlMs / 1000) * 1000);
     this.#marginMs = marginMs;
   }
 
   get expiresIn(): number {
-    return this.isGone ? 0 : Math.max(0, this.#sentAt + this.#ttlMs - performance.now());
+    return this.isGone ? 0 : Math.max(0, this.#deadline.untilMs - performance.now());
   }
 
   /** Whether more than the margin is left. */
@@ -49,11 +46,12 @@ export class Lease implements Renewable {
   }
 
   get #windowMs(): number {
-    return this.#ttlMs - (this.#marginMs ?? this.#ttlMs / 3);
+    const { ttlMs } = this.#deadline;
+    return ttlMs - (this.#marginMs ?? ttlMs / 3);
   }
 
   get #safeForMs(): number {
-    return this.#sentAt + this.#windowMs - performance.now();
+    return this.#deadline.sentAt + this.#windowMs - performance.now();
   }
 
   /** Sets the one listener, which is called whenever `isSafe` or `isGone` may have changed. */
@@ -66,7 +64,7 @@ export class Lease implements Renewable {
 
   async grant(options: CallOptions): Promise<void> {
     const sentAt = performance.now();
-    const request = { id: this.id, ttl: this.#ttlMs / 1000 };
+    const request = { id: this.id, ttl: this.#deadline.ttlMs / 1000 };
     this.#wasRequested = true;
     const { ttl } = await this.#context.connection.call(GRANT, request, options).catch((error) => {
       // An earlier attempt succeeded, with at least the requested TTL.
@@ -78,8 +76,8 @@ export class Lease implements Renewable {
 
   renewed(sentAt: number, ttlMs: number): void {
     if (ttlMs > 0) {
-      this.#sentAt = Math.max(this.#sentAt, sentAt);
-      this.#ttlMs = ttlMs;
+      this.#deadline.confirm(sentAt);
+      this.#deadline.ttlMs = ttlMs;
       const dueInMs = Math.ceil(this.#safeForMs - this.#windowMs * (1 - RENEWAL_SHARE));
       const renew = (): void => this.#context.renewals.renew(this);
       this.#renewalTimer = setTimeout(renew, Math.max(1, dueInMs));
