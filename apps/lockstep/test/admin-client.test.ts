@@ -113,6 +113,15 @@ describe('a member of release 0.2.0', () => {
   });
 });
 
+it('status shows the TLS ports beside the plain ones', async () => {
+  const addresses = { redis: 'n1:6379', 'redis-tls': 'n1:6380', 'zookeeper-tls': 'n1:2281' };
+  const n1 = { id: 1, name: 'n1', version: '0.3.0', featureLevel: 3 };
+  const self = { ...n1, role: 'leader', leader: 1, health: 'ok', stateHash: 'aa', addresses };
+  const admin = await member({ '/status': { self, members: [n1] } });
+  const { out } = await lockstep('status', '--admin', admin);
+  expect(out).toMatch(/n1:2281 \(TLS\).* n1:6379, n1:6380 \(TLS\)/);
+});
+
 describe('doctor sees what no member can', () => {
   const healthy = (name: string, self = {}, aheadMs = 0) => {
     const usual = { name, leader: 1, health: 'ok', clusterId: 'c1', appliedIndex: 5 };

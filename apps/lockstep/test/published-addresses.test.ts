@@ -12,3 +12,14 @@ it.each([
   const flags = { ...tls, 'listen-admin': listen, 'advertise-admin': advertise };
   expect(publishedAddresses(resolveSettings(flags, {}, {})).admin).toBe(published);
 });
+
+it.each(['redis', 'zookeeper'])('publishes the TLS port of %s at its advertised host', (name) => {
+  const tls = { 'cert-file': 'n1.pem', 'key-file': 'n1-key.pem' };
+  const published = (flags: Record<string, string>) =>
+    publishedAddresses(resolveSettings({ ...tls, ...flags }, {}, {}))[`${name}-tls`];
+  const listen = `listen-${name}-tls`;
+  expect(published({})).toBeUndefined();
+  expect(published({ [listen]: '10.0.0.1:7000' })).toBe('10.0.0.1:7000');
+  expect(published({ [listen]: '0.0.0.0:7000' })).toBeUndefined();
+  expect(published({ [listen]: '0.0.0.0:7000', [`advertise-${name}`]: 'n1:1' })).toBe('n1:7000');
+});

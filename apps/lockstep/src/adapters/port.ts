@@ -42,6 +42,16 @@ export function publishedPortOf(
   };
 }
 
+/** The TLS-only port of a protocol. It is published with the host that the protocol advertises. */
+export function tlsPortOf(settings: Settings, protocol: 'redis' | 'zookeeper'): Port {
+  const port = portOf(settings, `${protocol}-tls`);
+  const listened = addressesOf(port.listen);
+  const own = parseAddress(listened[0] ?? '');
+  const host = parseAddress(addressesOf(settings[`advertise-${protocol}`])[0] ?? '')?.host;
+  const advertised = own && host ? [formatAddress({ host, port: own.port })] : [];
+  return { ...port, published: publishedAddress(listened, advertised, () => false) };
+}
+
 /** The advertised address, or else a usable one of the listener. */
 function publishedAddress(
   listened: readonly string[],

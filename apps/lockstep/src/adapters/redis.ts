@@ -5,14 +5,14 @@ import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
 import { followPasswordFile } from '../settings/password.ts';
 import { secureAddress } from '../settings/security.ts';
-import { plainAddress, portOf, publishedPortOf } from './port.ts';
+import { plainAddress, portOf, publishedPortOf, tlsPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
 export const redis: Registration = {
   adapter: redisAdapter,
   ports: (settings) => [
     publishedPortOf(settings, 'redis'),
-    portOf(settings, 'redis-tls'),
+    tlsPortOf(settings, 'redis'),
     publishedPortOf(settings, 'redis-sentinel'),
     publishedPortOf(settings, 'redis-cluster'),
     portOf(settings, 'redis-redlock'),

@@ -11,7 +11,7 @@ import { parseDuration } from '../settings/option-value.ts';
 import { followFiles } from '../settings/secret-file.ts';
 import { secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
-import { type Port, plainAddress, portOf, publishedPortOf } from './port.ts';
+import { type Port, plainAddress, publishedPortOf, tlsPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 import { importRoutes } from './zookeeper-import.ts';
@@ -26,7 +26,7 @@ export const zookeeper: Registration = {
 };
 
 function securePort(settings: Settings): Port {
-  const port = portOf(settings, 'zookeeper-tls');
+  const port = tlsPortOf(settings, 'zookeeper');
   const isNeeded = settings['zookeeper-client-auth'] === 'need';
   return isNeeded ? port : { ...port, requiresCertificate: false };
 }

@@ -76,9 +76,14 @@ function statusRow(row: MemberStatus, version: string, part: string): Cell[] {
     `${row.appliedIndex}/${row.commitIndex}`,
     String(row.revision),
     row.stateHash,
-    ...PROTOCOLS.map((protocol) => row.addresses[protocol] ?? '-'),
+    ...PROTOCOLS.map((protocol) => addressCell(row, protocol)),
     health === 'ok' ? health : red(health),
   ];
+}
+
+function addressCell({ addresses }: MemberStatus, protocol: string): string {
+  const tls = addresses[`${protocol}-tls`];
+  return [addresses[protocol], tls && `${tls} (TLS)`].filter(Boolean).join(', ') || '-';
 }
 
 const silentRow = (name: string, version: string): Cell[] => [
