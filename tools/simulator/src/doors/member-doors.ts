@@ -7,7 +7,7 @@ import {
   routes,
   WatchHub,
 } from '@lockstep/adapter-etcd';
-import { RedisDoorCore } from '@lockstep/adapter-redis';
+import { RedisServer } from '@lockstep/adapter-redis';
 import { resolveSettings, ZookeeperServer } from '@lockstep/adapter-zookeeper';
 import type { Clock, Random, Scheduler } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
@@ -36,7 +36,7 @@ export class MemberDoors {
   readonly #life: Life;
   readonly #stream: Stream;
   readonly #meanUs: number;
-  readonly #redis: RedisDoorCore;
+  readonly #redis: RedisServer;
   readonly #zookeeper: ZookeeperServer;
   readonly #etcd: EtcdServer;
   readonly #consul: ConsulApi;
@@ -54,7 +54,7 @@ export class MemberDoors {
       scheduler: schedulerOf(world, node.life),
     };
     const { electionMs } = settings;
-    this.#redis = new RedisDoorCore({
+    this.#redis = new RedisServer({
       replica,
       ...ports,
       password: '',

@@ -1,4 +1,4 @@
-import { REDIS_DOOR, type RedisDoorEvent } from '@lockstep/adapter-redis';
+import { REDIS_PROTOCOL, type RedisEvent } from '@lockstep/adapter-redis';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 
@@ -31,8 +31,8 @@ export class Messages {
     history.listeners.push({
       transaction: ({ events }) => {
         for (const event of events) {
-          if (event.kind !== 'door' || event.door !== REDIS_DOOR) continue;
-          this.#said(event.payload as RedisDoorEvent);
+          if (event.kind !== 'door' || event.door !== REDIS_PROTOCOL) continue;
+          this.#said(event.payload as RedisEvent);
         }
       },
     });
@@ -78,7 +78,7 @@ export class Messages {
     this.#world.fail('WatchReliable', `${what}, has ${places?.join(' or ') ?? 'none'}`);
   }
 
-  #said(event: RedisDoorEvent): void {
+  #said(event: RedisEvent): void {
     if (event.kind === 'message' && !event.sharded) this.#say(event.channel, event.message);
     if (event.kind !== 'notification') return;
     const { db, key, keyspace, keyevent } = event;
