@@ -92,7 +92,7 @@ function requestEnd(bytes: Buffer, at: number): number {
 function runLeader(port: number, followers: readonly number[], directory: string): void {
   const log = new BatchLog(join(directory, 'leader.log'));
   const links = followers.map((each) => new WebSocket(`ws://127.0.0.1:${each}`));
-  let turn: { socket: Socket; count: number }[] = [];
+  let unanswered: { socket: Socket; count: number }[] = [];
   let payload: Buffer[] = [];
   let number = 0;
   const acks = new Map<number, { left: number; answers: { socket: Socket; count: number }[] }>();
@@ -104,8 +104,8 @@ function runLeader(port: number, followers: readonly number[], directory: string
   };
   const flush = (): void => {
     const batch = packr.pack([++number, Buffer.concat(payload)]);
-    const answers = turn;
-    turn = [];
+    const answers = unanswered;
+    unanswered = [];
     payload = [];
     acks.set(number, { left: 2, answers });
     const mine = number;
@@ -121,8 +121,8 @@ function runLeader(port: number, followers: readonly number[], directory: string
     socket.on('data', (chunk) => {
       const requests = countRequests(session, chunk);
       if (requests.length === 0) return;
-      if (turn.length === 0) setImmediate(flush);
-      turn.push({ socket, count: requests.length });
+      if (unanswered.length === 0) setImmediate(flush);
+      unanswered.push({ socket, count: requests.length });
       payload.push(...requests);
     });
   }).listen(port, '127.0.0.1');

@@ -30,7 +30,7 @@ Detailed parts (without a PART, these options run all of them):
   --leases N        leases kept alive by the etcd part (default 100000)
   --one-member      clients talk to one member only; default: spread over all three
   --no-rival        leave out the originals
-  --history FILE    records what clients of our door see, for npm run check-history; one part only
+  --history FILE    records what Lockstep's clients see, for npm run check-history; one part only
 
 Rows:
 ${ROWS.map(({ id, title }) => `  ${id.padEnd(27)}${title}`).join('\n')}

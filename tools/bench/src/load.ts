@@ -9,11 +9,11 @@ export interface LoadClient {
 }
 
 /** Combines clients into one that asks the members round-robin, so that all are measured. */
-export function inTurn(clients: readonly LoadClient[]): LoadClient {
-  let turn = 0;
+export function roundRobin(clients: readonly LoadClient[]): LoadClient {
+  let sent = 0;
   return {
     pipelined: clients[0]?.pipelined ?? 1,
-    next: (done) => clients[turn++ % clients.length]?.next(done),
+    next: (done) => clients[sent++ % clients.length]?.next(done),
     close() {
       for (const client of clients) client.close();
     },

@@ -10,7 +10,7 @@ import { fanOutClient, grantLeases, keepAliveClient } from './etcd-streams.ts';
 import { measureHandOver } from './hand-over.ts';
 import { benchHeadline } from './headline/run.ts';
 import { recordedEtcdClient, recordedRedisLockClient, recordedZooKeeperClient } from './history.ts';
-import { drive, inTurn, type LoadClient, type LoadResult } from './load.ts';
+import { drive, type LoadClient, type LoadResult, roundRobin } from './load.ts';
 import {
   type LockstepServers,
   type Servers,
@@ -59,7 +59,7 @@ const warmUp = async (make: MakeClients): Promise<void> => {
 /** Spreads clients over the members. A single client asks all members round-robin. */
 const many = (count: number, one: (id: number) => LoadClient): LoadClient[] => {
   const clients = Array.from({ length: count === 1 ? MEMBERS : count }, (_, id) => one(id));
-  return count === 1 ? [inTurn(clients)] : clients;
+  return count === 1 ? [roundRobin(clients)] : clients;
 };
 const pick = (ports: readonly number[], id: number): number =>
   ports[values['one-member'] ? 0 : id % ports.length] ?? 0;
@@ -128,15 +128,15 @@ async function versus(
   name: string,
   [servers, others]: readonly [Servers, (Servers | undefined)?],
   ours: MakeClients,
-  rival: MakeClients | undefined,
+  baseline: MakeClients | undefined,
   at: readonly number[] = counts,
 ) {
   if (!isAsked(name)) return;
   await warmUp(ours);
-  if (rival !== undefined) await warmUp(rival);
+  if (baseline !== undefined) await warmUp(baseline);
   for (const count of at) {
     const left = await run(servers, ours, count);
-    const right = others && rival && (await run(others, rival, count));
+    const right = others && baseline && (await run(others, baseline, count));
     printLine(name, left, right);
   }
 }
@@ -178,8 +178,8 @@ async function benchCeilings(): Promise<void> {
 }
 
 async function benchEtcd(ours: LockstepServers): Promise<void> {
-  const rival = values['no-rival'] ? undefined : await startEtcd(24_200);
-  const both = [ours, rival] as const;
+  const baseline = values['no-rival'] ? undefined : await startEtcd(24_200);
+  const both = [ours, baseline] as const;
   const kinds =
     recorder === undefined ? (['put', 'get', 'txn'] as const) : (['put', 'get'] as const);
   for (const kind of kinds) {
@@ -187,31 +187,36 @@ async function benchEtcd(ours: LockstepServers): Promise<void> {
       `etcd ${kind}`,
       both,
       etcd(ours.etcd, kind, recorder),
-      rival && etcd(rival.ports, kind),
+      baseline && etcd(baseline.ports, kind),
     );
   }
   if (recorder === undefined && isAsked('etcd keep-alive')) {
     await grantLeases(ours.etcd, leases);
-    if (rival !== undefined) await grantLeases(rival.ports, leases);
-    await versus('etcd keep-alive', both, keepAlive(ours.etcd), rival && keepAlive(rival.ports));
+    if (baseline !== undefined) await grantLeases(baseline.ports, leases);
+    await versus(
+      'etcd keep-alive',
+      both,
+      keepAlive(ours.etcd),
+      baseline && keepAlive(baseline.ports),
+    );
   }
   if (recorder === undefined) {
     const told = `etcd put told to ${TOLD} watchers`;
-    await versus(told, both, fanOut(ours.etcd), rival && fanOut(rival.ports), [1]);
+    await versus(told, both, fanOut(ours.etcd), baseline && fanOut(baseline.ports), [1]);
   }
-  await rival?.stop();
+  await baseline?.stop();
 }
 
 async function benchZooKeeper(ours: LockstepServers): Promise<void> {
-  const rival = values['no-rival'] ? undefined : await startZooKeeper(24_300);
-  const both = [ours, rival] as const;
+  const baseline = values['no-rival'] ? undefined : await startZooKeeper(24_300);
+  const both = [ours, baseline] as const;
   for (const kind of ['set', 'get'] as const) {
     const left = zookeeper(ours.zookeeper, kind, recorder);
-    await versus(`ZooKeeper ${kind}`, both, left, rival && zookeeper(rival.ports, kind));
+    await versus(`ZooKeeper ${kind}`, both, left, baseline && zookeeper(baseline.ports, kind));
   }
   // These workloads record no history.
-  if (recorder === undefined) await benchZooKeeperSessions(ours, rival);
-  await rival?.stop();
+  if (recorder === undefined) await benchZooKeeperSessions(ours, baseline);
+  await baseline?.stop();
 }
 
 const ZOOKEEPER_LOADS = [
@@ -221,25 +226,25 @@ const ZOOKEEPER_LOADS = [
 ] as const;
 const WATCHERS = 10_000;
 
-async function benchZooKeeperSessions(ours: LockstepServers, rival: Servers | undefined) {
+async function benchZooKeeperSessions(ours: LockstepServers, baseline: Servers | undefined) {
   for (const [kind, name, at] of ZOOKEEPER_LOADS) {
     const left = zookeeper(ours.zookeeper, kind);
-    await versus(name, [ours, rival], left, rival && zookeeper(rival.ports, kind), at);
+    await versus(name, [ours, baseline], left, baseline && zookeeper(baseline.ports, kind), at);
   }
   const name = 'ZooKeeper events of one change';
   if (!isAsked(name)) return;
   const left = await measureFanOut(ours.zookeeper, WATCHERS, 10);
-  const right = rival && (await measureFanOut(rival.ports, WATCHERS, 10));
+  const right = baseline && (await measureFanOut(baseline.ports, WATCHERS, 10));
   printLine(name, left, right);
 }
 
 async function benchRedis(ours: LockstepServers): Promise<void> {
-  const rival = values['no-rival'] ? undefined : await startRedis(24_400);
-  const both = [ours, rival] as const;
+  const baseline = values['no-rival'] ? undefined : await startRedis(24_400);
+  const both = [ours, baseline] as const;
   const sha = await loadReleaseScript(ours.redis[0] ?? 0);
-  if (rival !== undefined) await loadReleaseScript(rival.ports[0] ?? 0);
+  if (baseline !== undefined) await loadReleaseScript(baseline.ports[0] ?? 0);
   const plain = locks(ours.redis, sha, {}, recorder);
-  await versus('Redis lock', both, plain, rival && locks(rival.ports, sha, {}), lockCounts);
+  await versus('Redis lock', both, plain, baseline && locks(baseline.ports, sha, {}), lockCounts);
   // Only the plain lock workload records a history.
   if (recorder === undefined) {
     const fenced = locks(ours.redis, sha, { fenced: true });
@@ -255,23 +260,35 @@ async function benchRedis(ours: LockstepServers): Promise<void> {
       'Redis lock, 16 at a time',
       both,
       rows(ours.redis),
-      rival && rows(rival.ports),
+      baseline && rows(baseline.ports),
       redisCounts,
     );
     const reads = (ports: readonly number[]) => redis(ports, 'get');
-    await versus('Redis get', both, reads(ours.redis), rival && reads(rival.ports), redisCounts);
-    if (rival !== undefined) await benchRedisBenchmark(ours, rival);
+    await versus(
+      'Redis get',
+      both,
+      reads(ours.redis),
+      baseline && reads(baseline.ports),
+      redisCounts,
+    );
+    if (baseline !== undefined) await benchRedisBenchmark(ours, baseline);
   }
-  await rival?.stop();
+  await baseline?.stop();
 }
 
-async function benchRedisBenchmark(ours: LockstepServers, rival: Servers): Promise<void> {
+async function benchRedisBenchmark(ours: LockstepServers, baseline: Servers): Promise<void> {
   for (const test of ['-t set', '-t set -P 16', '-t get']) {
     const name = `redis-benchmark ${test}`;
     const flags = [...test.split(' '), '-d', values.value];
     for (const count of isAsked(name) ? redisCounts : []) {
       const left = await redisBenchmark(ours, pick(ours.redis, 0), count, flags, measureMs);
-      const right = await redisBenchmark(rival, pick(rival.ports, 0), count, flags, measureMs);
+      const right = await redisBenchmark(
+        baseline,
+        pick(baseline.ports, 0),
+        count,
+        flags,
+        measureMs,
+      );
       printLine(name, left, right);
     }
   }
@@ -313,13 +330,13 @@ console.log(`node ${process.version}, ${value.length}-byte values, ${measureMs /
 if (wants('core')) benchCore();
 if (parts.some((part) => part !== 'core' && part !== 'headline')) printHeader();
 if (wants('ceilings')) await benchCeilings();
-const doors = [
+const protocolParts = [
   ['etcd', benchEtcd],
   ['zookeeper', benchZooKeeper],
   ['redis', benchRedis],
   ['hand-over', benchHandOver],
 ] as const;
-for (const [part, bench] of doors) {
+for (const [part, bench] of protocolParts) {
   if (!wants(part)) continue;
   const ours = await startLockstep(24_000, nodeArgs, ['--etcd-grpc', values['etcd-grpc']]);
   await bench(ours);

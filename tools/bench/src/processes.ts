@@ -116,24 +116,26 @@ export async function startLockstep(
   opensConsul = false,
 ): Promise<LockstepServers> {
   const group = new ServerGroup();
-  const port = (member: number, door: number): number => base + member * 10 + door;
+  const port = (member: number, offset: number): number => base + member * 10 + offset;
   const members = [0, 1, 2];
   const cluster = members.map((m) => `n${m + 1}=127.0.0.1:${port(m, 0)}`).join(',');
   for (const m of members) {
-    const doors = ['peer', 'etcd', 'zookeeper', 'redis', 'admin'].flatMap((door, i) => [
-      `--listen-${door}`,
+    const listeners = ['peer', 'etcd', 'zookeeper', 'redis', 'admin'].flatMap((name, i) => [
+      `--listen-${name}`,
       `127.0.0.1:${port(m, i)}`,
     ]);
-    if (opensConsul) doors.push('--listen-consul', `127.0.0.1:${port(m, 5)}`);
+    if (opensConsul) listeners.push('--listen-consul', `127.0.0.1:${port(m, 5)}`);
     const name = `n${m + 1}`;
     const where = ['--name', name, '--data-dir', join(group.directory, name)];
     group.start(process.execPath, [
-      ...[...nodeArgs, main, 'serve', ...where, '--initial-cluster', cluster, ...doors],
+      ...[...nodeArgs, main, 'serve', ...where, '--initial-cluster', cluster, ...listeners],
       ...['--log-level', 'warn', ...flags],
     ]);
   }
-  const portsOf = (door: number): number[] => members.map((m) => port(m, door));
-  await Promise.all([1, 2, 3, 4].flatMap((door) => portsOf(door).map((each) => waitForPort(each))));
+  const portsOf = (offset: number): number[] => members.map((m) => port(m, offset));
+  await Promise.all(
+    [1, 2, 3, 4].flatMap((offset) => portsOf(offset).map((each) => waitForPort(each))),
+  );
   await waitForHealth(portsOf(4));
   return {
     name: 'lockstep',

@@ -7,17 +7,17 @@ export function printHeader(): void {
   console.log(row(head.map(() => '---')));
 }
 
-export function printLine(name: string, ours: LoadResult, rival: LoadResult | undefined): void {
+export function printLine(name: string, ours: LoadResult, baseline: LoadResult | undefined): void {
   const left = [name, String(ours.clients), rate(ours), ms(ours.p50Ms), ms(ours.p99Ms)];
   left.push(cpu(ours));
   const right =
-    rival === undefined
+    baseline === undefined
       ? ['-', '-', '-', '-']
       : [
-          rate(rival),
-          ms(rival.p50Ms),
-          cpu(rival),
-          `${(ours.perSecond / rival.perSecond).toFixed(2)} ×`,
+          rate(baseline),
+          ms(baseline.p50Ms),
+          cpu(baseline),
+          `${(ours.perSecond / baseline.perSecond).toFixed(2)} ×`,
         ];
   console.log(row([...left, ...right]));
 }

@@ -7,7 +7,7 @@ const failure = (error: number): Error | undefined =>
   error === 0 ? undefined : new Error(`ZooKeeper error ${error}`);
 
 /** Makes node names unique within this process. */
-let places = 0;
+let paths = 0;
 
 export function zookeeperClient(
   port: number,
@@ -18,7 +18,7 @@ export function zookeeperClient(
   if (kind === 'connect') return connecting(port);
   const connection = new ZooKeeperConnection(port);
   const isOneNode = kind === 'set' || kind === 'get';
-  const path = isOneNode ? `/bench-${id}` : `/bench-${kind}-${++places}`;
+  const path = isOneNode ? `/bench-${id}` : `/bench-${kind}-${++paths}`;
   let step = -1;
   return {
     next(done) {

@@ -30,7 +30,7 @@ for (let i = 0; i < Number(count); i++) {
     recorder.record({ ...base, op: 'write', outcome: 'ok', value, revision } as Operation);
   } else {
     const seen = own === undefined ? { result: null } : { result: own.value, mod: own.mod };
-    // As the doors tell it: Redis no state, ZooKeeper only what it shows.
+    // What each protocol reports: Redis no state, ZooKeeper only what it shows.
     const state = door === 'etcd' ? { revision } : {};
     recorder.record({ ...base, op: 'read', outcome: 'ok', ...seen, ...state } as Operation);
   }

@@ -42,9 +42,9 @@ export function summarize(operations: readonly Operation[]): string {
     own[outcome]++;
     counts.set(door, own);
   }
-  const doors = [...counts].map(
+  const protocols = [...counts].map(
     ([door, { ok, fail, unknown }]) =>
       `${door} ${(ok + fail + unknown).toLocaleString('en')} (${fail} refused, ${unknown} unknown)`,
   );
-  return `${operations.length.toLocaleString('en')} operations: ${doors.join(', ')}`;
+  return `${operations.length.toLocaleString('en')} operations: ${protocols.join(', ')}`;
 }

@@ -29,7 +29,7 @@ const NAMES: Readonly<Record<OperationName, true>> = {
   event: true,
   progress: true,
 };
-const DOORS = new Set(['etcd', 'zookeeper', 'redis']);
+const PROTOCOLS = new Set(['etcd', 'zookeeper', 'redis']);
 const OUTCOMES = new Set(['ok', 'fail', 'unknown']);
 
 /** A malformed history. The message gives the line and the cause. */
@@ -94,7 +94,7 @@ export class HistoryReader {
     if (typeof client !== 'string' || typeof key !== 'string') {
       throw this.#wrong('lacks client or key');
     }
-    if (door === undefined || !DOORS.has(door)) throw this.#wrong(`has no door ${door}`);
+    if (door === undefined || !PROTOCOLS.has(door)) throw this.#wrong(`has no door ${door}`);
     if (outcome === undefined || !OUTCOMES.has(outcome)) {
       throw this.#wrong(`has no outcome ${outcome}`);
     }

@@ -1,5 +1,5 @@
 /** The protocol of an operation. Each protocol has its own keyspace. */
-export type Door = 'etcd' | 'zookeeper' | 'redis';
+export type Protocol = 'etcd' | 'zookeeper' | 'redis';
 
 /**
  * `ok`: answered, took effect. `fail`: refused for certain, no effect. `unknown`: the answer never
@@ -13,7 +13,7 @@ export type Value = string | number | null;
 interface Base {
   /** The client's name. A client has one operation in flight at a time. */
   readonly client: string;
-  readonly door: Door;
+  readonly door: Protocol;
   /** The name of the key, lock, lease or stream within its protocol. */
   readonly key: string;
   /** When the request was handed to the socket, in ns of a monotonic clock. */

@@ -1,4 +1,4 @@
-import { type Door, type Operation, objectOf } from './operation.ts';
+import { type Operation, objectOf, type Protocol } from './operation.ts';
 import { effectOf, type Timelines, viewOf } from './timeline.ts';
 import type { Violation } from './verdict.ts';
 
@@ -29,7 +29,7 @@ class Floors {
   }
 }
 
-const doorFloor = (door: Door): string => `door ${door}`;
+const protocolFloor = (protocol: Protocol): string => `protocol ${protocol}`;
 const objectFloor = (operation: Operation): string => `object ${objectOf(operation)}`;
 const clientFloor = (operation: Operation): string => `client ${operation.client}`;
 
@@ -76,7 +76,7 @@ function raise(floors: Floors, operation: Operation): void {
   const { revision, door } = operation;
   if (revision !== undefined) {
     floors.all.raise(revision, operation);
-    floors.of(doorFloor(door)).raise(revision, operation);
+    floors.of(protocolFloor(door)).raise(revision, operation);
     floors.of(clientFloor(operation)).raise(revision, operation);
   }
   if (operation.op === 'acquire' && typeof operation.result === 'number') {
@@ -111,7 +111,7 @@ function checkFloors(
     return told(own, 'a client was shown an older state than it had seen');
   }
   // ZooKeeper's zxid counts the revisions that changed something ZooKeeper shows.
-  const floor = door === 'zookeeper' ? floors.of(doorFloor(door)) : floors.all;
+  const floor = door === 'zookeeper' ? floors.of(protocolFloor(door)) : floors.all;
   if (revision !== undefined && revision < floor.revision) {
     return told(floor, 'a linearizable read saw a state older than what had been told before');
   }

@@ -60,7 +60,7 @@ function streamsOf(operations: readonly Operation[], violations: Violation[]): M
 /** The events of all streams, by protocol, key and revision. */
 class Truth {
   readonly #events = new Map<string, WatchEvent>();
-  readonly #ofDoor = new Map<string, WatchEvent[]>();
+  readonly #ofProtocol = new Map<string, WatchEvent[]>();
   readonly #sorted = new Set<string>();
 
   /** Records the event. Returns the earlier event of the same key and revision, if any. */
@@ -69,14 +69,14 @@ class Truth {
     const former = this.#events.get(name);
     if (former !== undefined) return former;
     this.#events.set(name, event);
-    const own = this.#ofDoor.get(event.door);
-    if (own === undefined) this.#ofDoor.set(event.door, [event]);
+    const own = this.#ofProtocol.get(event.door);
+    if (own === undefined) this.#ofProtocol.set(event.door, [event]);
     else own.push(event);
     return undefined;
   }
 
-  ofDoor(door: string): readonly WatchEvent[] {
-    const own = this.#ofDoor.get(door) ?? [];
+  ofProtocol(door: string): readonly WatchEvent[] {
+    const own = this.#ofProtocol.get(door) ?? [];
     if (!this.#sorted.has(door)) {
       own.sort((a, b) => a.revision - b.revision);
       this.#sorted.add(door);
@@ -146,7 +146,7 @@ function checkComplete(stream: Stream, writes: readonly Change[], truth: Truth):
     }
   };
   for (const change of between(writes, watch.from, complete)) must(change);
-  for (const event of between(truth.ofDoor(watch.door), watch.from, complete)) {
+  for (const event of between(truth.ofProtocol(watch.door), watch.from, complete)) {
     const { door, subject, revision } = event;
     must({ door, subject, revision, operation: event });
   }

@@ -7,7 +7,7 @@ type Loose<T> = T extends Operation
       Partial<Pick<T, 'client' | 'door' | 'outcome'>>
   : never;
 
-/** An operation at the etcd door, answered, by a client of its own, from `call` to `end` in ms. */
+/** An operation at the etcd port, answered, by a client of its own, from `call` to `end` in ms. */
 export function op(call: number, end: number, rest: Loose<Operation>): Operation {
   const base = { client: `client-${++clients}`, door: 'etcd', outcome: 'ok' };
   return { ...base, call: call * 1e6, return: end * 1e6, ...rest } as Operation;

@@ -22,7 +22,7 @@ const read = (
   });
 
 describe('the revision witness', () => {
-  it('passes what is in order through all doors', () => {
+  it('passes what is in order through all protocols', () => {
     const good = [
       write(0, 5, 'a', 2),
       op(1, 9, { op: 'write', door: 'zookeeper', key: '/k', value: 'z', revision: 3 }),
@@ -53,9 +53,9 @@ describe('the revision witness', () => {
     expect(whys(good)).toEqual([]);
   });
 
-  it('notices one revision given to two writes, of different doors too', () => {
-    const twin = op(1, 6, { op: 'write', door: 'redis', key: 'r', value: 'x', revision: 2 });
-    expect(whys([write(0, 5, 'a', 2), twin])).toEqual(['two writes were given revision 2']);
+  it('notices one revision given to two writes, of different protocols too', () => {
+    const other = op(1, 6, { op: 'write', door: 'redis', key: 'r', value: 'x', revision: 2 });
+    expect(whys([write(0, 5, 'a', 2), other])).toEqual(['two writes were given revision 2']);
   });
 
   it('notices a later write with a smaller revision', () => {
@@ -74,7 +74,7 @@ describe('the revision witness', () => {
     ]);
   });
 
-  it('notices a stale read where the door tells the write but not the state', () => {
+  it('notices a stale read where the protocol tells the write but not the state', () => {
     const stale = op(9, 12, { op: 'read', door: 'redis', key: 'k', result: 'a', mod: 2 });
     const writes = [write(0, 5, 'a', 2), write(6, 8, 'b', 4)].map((each) => ({
       ...each,

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { createLocalReplica, LocalImage } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { EXTENSIONS } from 'lockstep/dist/adapters/registry.js';
 import { nodeClock, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
@@ -13,13 +13,13 @@ const REFERENCE = new URL('../../../docs/reference/', import.meta.url);
 const { check } = parseArgs({ options: { check: { type: 'boolean' } } }).values;
 
 // A member without log or network has the same options and metrics as a real one.
-const image = new LocalImage();
+const checkpoint = new LocalCheckpoint();
 const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
 const bootstrap = { clusterId: 1n, members, options: {} };
-const stateMachine = createStateMachine({ extensions: EXTENSIONS, image, bootstrap });
+const stateMachine = createStateMachine({ extensions: EXTENSIONS, image: checkpoint, bootstrap });
 const replica = createLocalReplica({
   stateMachine,
-  image,
+  image: checkpoint,
   clock: nodeClock,
   scheduler: nodeScheduler,
 });

@@ -1,4 +1,4 @@
-import { type EtcdDoorHandle, startEtcdDoor } from '@lockstep/adapter-etcd';
+import { type EtcdServerHandle, startEtcdServer } from '@lockstep/adapter-etcd';
 import {
   ClusterMonitor,
   clusterMetrics,
@@ -52,8 +52,8 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
 
 async function scrapeEtcdPort(replica: Replica): Promise<string> {
   const ports = { clock: nodeClock, random: nodeRandom, scheduler: nodeScheduler };
-  const server = await new Promise<EtcdDoorHandle>((resolve, reject) =>
-    startEtcdDoor(
+  const server = await new Promise<EtcdServerHandle>((resolve, reject) =>
+    startEtcdServer(
       {
         replica,
         ports,

@@ -1,8 +1,8 @@
+import { ADAPTERS } from './catalogue/adapters.ts';
 import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
 import { CONSUL } from './catalogue/consul.ts';
 import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
-import { DOORS } from './catalogue/doors.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
 import { LOCKS } from './catalogue/locks.ts';
 import { LOG_MUTANTS } from './catalogue/log.ts';
@@ -27,5 +27,5 @@ export const MUTANTS: readonly Mutant[] = [
   LOCKS,
   BRIDGE,
   CONSUL,
-  DOORS,
+  ADAPTERS,
 ].flat();

@@ -31,16 +31,16 @@ export function applyEdits(mutant: Mutant, file: string, text: string): string {
   let changed = text;
   for (const edit of mutant.edits) {
     if (edit.file !== file) continue;
-    const places = [...changed.matchAll(patternOf(edit.find))];
-    const [place] = places;
-    if (place === undefined || places.length !== 1) {
+    const matches = [...changed.matchAll(patternOf(edit.find))];
+    const [match] = matches;
+    if (match === undefined || matches.length !== 1) {
       throw new Error(
-        `mutant ${mutant.name}: in ${file} this occurs ${places.length} times, not once:\n` +
+        `mutant ${mutant.name}: in ${file} this occurs ${matches.length} times, not once:\n` +
           `${edit.find}\nAdapt the mutant to the present code.`,
       );
     }
-    const end = place.index + place[0].length;
-    changed = changed.slice(0, place.index) + edit.replace + changed.slice(end);
+    const end = match.index + match[0].length;
+    changed = changed.slice(0, match.index) + edit.replace + changed.slice(end);
   }
   return changed;
 }

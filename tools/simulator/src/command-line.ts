@@ -16,7 +16,7 @@ export const USAGE = `npm run simulate -- [options]
   --out FOLDER      where replay files go: of failing seeds, or of the one seed asked for
   --verbose         a trace of what happens (one seed only)
   --digest          one line for each seed with the digest of its trace, to compare two versions
-  --marks           how often each coverage mark was reached, and which were not
+  --marks           how often each coverage probe was reached, and which were not
   --profile NAME    the simulator's own speed: ${Object.keys(PROFILES).join(' or ')}
 `;
 

@@ -12,7 +12,7 @@ export interface Defects {
   readonly machine?: (machine: StateMachine, node: number) => StateMachine;
   readonly replica?: (replica: MemberReplica, node: number) => MemberReplica;
   /** Wraps the replica that a member's adapters use. */
-  readonly door?: (replica: Replica, node: number) => Replica;
+  readonly adapter?: (replica: Replica, node: number) => Replica;
   readonly files?: (files: FileSystem, node: number) => FileSystem;
   readonly network?: (network: Network, node: number) => Network;
 }

@@ -1,5 +1,5 @@
 import type { FileError } from '@lockstep/model';
-import { type FileOperation, MemoryDisk, MemoryImageDisk } from '@lockstep/storage';
+import { type FileOperation, MemoryCheckpointDisk, MemoryDisk } from '@lockstep/storage';
 import type { Stream } from './seed.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
@@ -25,7 +25,7 @@ export interface DiskEvents {
  */
 export class SimDisk {
   readonly files: MemoryDisk;
-  readonly images: MemoryImageDisk;
+  readonly checkpoints: MemoryCheckpointDisk;
   readonly speed: DiskSpeed;
   readonly #world: World;
   readonly #stream: Stream;
@@ -60,7 +60,7 @@ export class SimDisk {
       },
     };
     this.files = new MemoryDisk({ random, scheduler, clock });
-    this.images = new MemoryImageDisk({
+    this.checkpoints = new MemoryCheckpointDisk({
       random,
       scheduler: {
         post: (callback) => {
@@ -77,7 +77,7 @@ export class SimDisk {
     };
     this.files.before = (_operation: FileOperation) => count();
     this.files.reading = (path, offset, bytes) => this.#reading(path, offset, bytes);
-    this.images.before = count;
+    this.checkpoints.before = count;
   }
 
   serve(life: Life): void {
@@ -101,21 +101,21 @@ export class SimDisk {
   powerLoss(): void {
     this.#misreadUntilUs = 0;
     this.files.crash();
-    this.images.crash();
+    this.checkpoints.crash();
   }
 
   /** The process dies, but the machine keeps unsynced writes. */
   kill(): void {
     this.#misreadUntilUs = 0;
     this.files.kill();
-    this.images.kill();
+    this.checkpoints.kill();
   }
 
   /** The next call of that kind fails. A failed sync loses the dirty pages. */
   failNext(kind: 'sync' | 'write' | 'read'): void {
     const error: FileError = { code: 'EIO', message: 'simulated input/output error' };
     this.files.failNext(kind, error);
-    if (kind === 'write' && this.#stream.chance(0.3)) this.images.failNextWrite = error;
+    if (kind === 'write' && this.#stream.chance(0.3)) this.checkpoints.failNextWrite = error;
   }
 
   /**
@@ -159,9 +159,9 @@ export class SimDisk {
   }
 
   /** Flips one bit in the log or in a checkpoint. Returns false if there is nothing to damage. */
-  rot(medium: 'log' | 'image'): boolean {
+  rot(medium: 'log' | 'checkpoint'): boolean {
     // Half of the damage hits the newest bytes, which a quorum may depend on.
-    return medium === 'log' ? this.#rotLog(this.#stream.chance(0.5)) : this.#rotImage();
+    return medium === 'log' ? this.#rotLog(this.#stream.chance(0.5)) : this.#rotCheckpoint();
   }
 
   /** Flips one bit near the end of the log. */
@@ -186,10 +186,12 @@ export class SimDisk {
     return true;
   }
 
-  #rotImage(): boolean {
-    const images = [...this.images.images.values()].filter(({ durable }) => durable.size > 0);
-    if (images.length === 0) return false;
-    const { durable, records } = this.#stream.pick(images);
+  #rotCheckpoint(): boolean {
+    const checkpoints = [...this.checkpoints.images.values()].filter(
+      ({ durable }) => durable.size > 0,
+    );
+    if (checkpoints.length === 0) return false;
+    const { durable, records } = this.#stream.pick(checkpoints);
     const key = this.#stream.pick([...durable.keys()].sort());
     const value = Uint8Array.from(durable.get(key)!);
     if (value.length === 0) return false;

@@ -178,7 +178,7 @@ export class Liveness {
       };
       oracle.commands.submit(node, replica, writer.take(), (outcome) => {
         if (outcome?.kind !== 'done') failed();
-        else oracle.commands.barrier(node, replica, done, failed);
+        else oracle.commands.readIndex(node, replica, done, failed);
       });
     });
   }

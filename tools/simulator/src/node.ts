@@ -48,12 +48,12 @@ export interface Admission {
 }
 
 /** A state machine with the same extensions as in production. */
-export function makeStateMachine(image: CheckpointSink, settings: Settings): StateMachine {
+export function makeStateMachine(checkpoint: CheckpointSink, settings: Settings): StateMachine {
   const { members, preferredLeaders = '' } = settings;
   const ids = Array.from({ length: members }, (_, at) => at + 1);
   return createStateMachine({
     extensions: EXTENSIONS,
-    image,
+    image: checkpoint,
     bootstrap: {
       clusterId: 0xccn,
       members: [...ids, ...observersOf(settings)].map((id) => ({
@@ -117,7 +117,7 @@ export class SimNode {
     const { world, settings } = this.#cluster;
     const speed = { meanUs: settings.diskMeanUs, slowUntilUs: 0, stuckUntilUs: 0 };
     const disk = new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
-    disk.images.logBytesMax = settings.imageLogBytes ?? disk.images.logBytesMax;
+    disk.checkpoints.logBytesMax = settings.imageLogBytes ?? disk.checkpoints.logBytesMax;
     return disk;
   }
 
@@ -127,7 +127,7 @@ export class SimNode {
     const copy = new SimNode(this.id, cluster, this.clock, this.#admission);
     copy.#isCopy = true;
     this.disk.files.copyTo(copy.disk.files);
-    this.disk.images.copyTo(copy.disk.images);
+    this.disk.checkpoints.copyTo(copy.disk.checkpoints);
     return copy;
   }
 
@@ -320,7 +320,7 @@ export class SimNode {
       random: randomOf(world, `${this.id}:${this.starts}`, this.#isCopy),
       network: defects.network?.(network, this.id) ?? network,
       openLog: observer.log(this, life, defects.log?.(wal, this.id) ?? wal),
-      images: this.disk.images.mount(),
+      images: this.disk.checkpoints.mount(),
       directory: {
         get image() {
           return directory.image;
@@ -328,12 +328,12 @@ export class SimNode {
         nextIncarnation: (done) => directory.nextIncarnation(done),
         switchImage: (name, done) => directory.setImage(name, done),
       },
-      createStateMachine: (image) => {
+      createStateMachine: (checkpoint) => {
         const make = (sink: CheckpointSink) => {
           const machine = makeStateMachine(sink, settings);
           return defects.machine?.(machine, this.id) ?? machine;
         };
-        return observer.machine(this, life, image, make);
+        return observer.machine(this, life, checkpoint, make);
       },
       hello: (number) =>
         encodeHello({

@@ -12,8 +12,8 @@ export interface Observer {
   machine(
     node: SimNode,
     life: Life,
-    image: CheckpointSink,
-    make: (image: CheckpointSink) => StateMachine,
+    checkpoint: CheckpointSink,
+    make: (checkpoint: CheckpointSink) => StateMachine,
   ): StateMachine;
   opened(node: SimNode, replica: MemberReplica): void;
   /** The node's disk was replaced by an empty one. */

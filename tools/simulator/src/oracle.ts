@@ -41,7 +41,7 @@ export class Oracle implements Observer {
   /** Undefined in a run without Consul clients. */
   readonly consul: { readonly keys: ConsulKeys; readonly locks: ConsulLocks } | undefined;
   /** How often each coverage probe was reached. */
-  readonly marks = new Map<string, number>();
+  readonly probes = new Map<string, number>();
   readonly counts = new Map<string, number>();
   /** Called when a node's member has opened. */
   readonly openings: ((node: SimNode, replica: MemberReplica) => void)[] = [];
@@ -57,8 +57,8 @@ export class Oracle implements Observer {
     this.#settings = settings;
     this.#stream = world.stream('twins');
     this.history = new History(world);
-    const founders = Array.from({ length: settings.members }, (_, at) => at + 1);
-    this.configurations = new Configurations(this.history, founders, observersOf(settings));
+    const initialMembers = Array.from({ length: settings.members }, (_, at) => at + 1);
+    this.configurations = new Configurations(this.history, initialMembers, observersOf(settings));
     watchObservers(world, this.history, observersOf(settings));
     this.logs = new Logs(world, this.history, this.configurations, CLOCK_RATE_MAX);
     this.contacts = new Contacts(world, settings);
@@ -93,8 +93,8 @@ export class Oracle implements Observer {
   machine(
     node: SimNode,
     life: Life,
-    image: CheckpointSink,
-    make: (image: CheckpointSink) => StateMachine,
+    checkpoint: CheckpointSink,
+    make: (checkpoint: CheckpointSink) => StateMachine,
   ): StateMachine {
     const options = {
       world: this.#world,
@@ -105,7 +105,7 @@ export class Oracle implements Observer {
       stream: this.#stream,
     };
     const watch = new MachineWatch(options, node, life);
-    return watch.attach(make(watch.sink(image)));
+    return watch.attach(make(watch.sink(checkpoint)));
   }
 
   opened(node: SimNode, replica: MemberReplica): void {
@@ -125,13 +125,16 @@ export class Oracle implements Observer {
   }
 
   /** Records a coverage probe. `node` is undefined if a client reached it. */
-  mark(node: SimNode | undefined, name: string): void {
-    this.marks.set(name, (this.marks.get(name) ?? 0) + 1);
+  probe(node: SimNode | undefined, name: string): void {
+    this.probes.set(name, (this.probes.get(name) ?? 0) + 1);
     if (node === undefined) return;
-    this.#world.trace(() => `n${node.id} mark: ${name}`);
+    this.#world.trace(() => `n${node.id} probe: ${name}`);
     // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
     if (name !== 'image set aside' || node.damaged || node.isWiped) return;
-    this.#world.fail('ImageWhole', `member ${node.id} sets its image aside, which nothing damaged`);
+    this.#world.fail(
+      'ImageWhole',
+      `member ${node.id} sets its checkpoint aside, which nothing damaged`,
+    );
   }
 
   count(name: string): void {

@@ -50,7 +50,7 @@ export interface RunResult {
 /** Runs one seed: starts a cluster, injects faults, heals it and checks liveness. */
 export function runSeed(options: RunOptions): RunResult {
   const run = new Run(options);
-  const before = listenToProbes((name) => run.mark(name));
+  const before = listenToProbes((name) => run.probe(name));
   try {
     run.faults();
     run.liveness();
@@ -119,9 +119,9 @@ class Run {
     };
   }
 
-  mark(name: string): void {
+  probe(name: string): void {
     const node = this.#nodeOf(this.#world.running);
-    this.#oracle.mark(node, name);
+    this.#oracle.probe(node, name);
     if (node !== undefined) this.#nemesis.reached(node, name);
   }
 
@@ -161,7 +161,7 @@ class Run {
       events,
       virtualMs: nowMs,
       counts: this.#counts(),
-      marks: this.#oracle.marks,
+      marks: this.#oracle.probes,
       struck: this.#nemesis.struck,
       settings: this.#settings,
       faults: this.#script,
@@ -175,7 +175,7 @@ class Run {
     counts.set('acknowledged', commands.acknowledged);
     counts.set('failed', commands.refused);
     counts.set('unknown outcome', commands.unknown);
-    counts.set('barriers', commands.barriers);
+    counts.set('barriers', commands.readIndexes);
     counts.set('terms', logs.elections);
     counts.set('configuration changes', configurations.changes);
     counts.set('entries', history.lastIndex);

@@ -40,7 +40,7 @@ export interface Settings {
   readonly preferredLeaders?: string;
   /** Clients that abandon lock requests and repeat them at another member. Default: none. */
   readonly repeatingClients?: number;
-  /** Size of the checkpoint store's log file, see `MemoryImageDisk`. Default: LevelDB's. */
+  /** Size of the checkpoint store's log file, see `MemoryCheckpointDisk`. Default: LevelDB's. */
   readonly imageLogBytes?: number;
   /**
    * If set, the cluster is a ZooKeeper ensemble with this many observers besides `members`. It

@@ -7,7 +7,7 @@ export class Tally {
   #virtualMs = 0;
   #events = 0;
   readonly #counts = new Map<string, number>();
-  readonly #marks = new Map<string, number>();
+  readonly #probes = new Map<string, number>();
   readonly #struck = new Map<string, number>();
 
   add(result: RunResult): void {
@@ -19,7 +19,7 @@ export class Tally {
       const before = this.#counts.get(name) ?? 0;
       this.#counts.set(name, name.startsWith('ms ') ? Math.max(before, count) : before + count);
     }
-    for (const [name, count] of result.marks) raise(this.#marks, name, count);
+    for (const [name, count] of result.marks) raise(this.#probes, name, count);
     for (const [name, count] of result.struck) raise(this.#struck, name, count);
   }
 
@@ -39,7 +39,7 @@ export class Tally {
     const strikes = [...this.#struck.values()].reduce((sum, count) => sum + count, 0);
     const cuts = ['isolate', 'one way', 'deaf', 'mute', 'halves', 'bridge', 'ring', 'flap'];
     const partitions = [...cuts, 'swizzle'].reduce((sum, kind) => sum + this.#struckOf(kind), 0);
-    const reached = catalogue.filter((name) => this.#marks.has(name)).length;
+    const reached = catalogue.filter((name) => this.#probes.has(name)).length;
     const failed = this.failures.length;
     return [
       `${this.seeds} seeds, ${failed} failed${failed > 0 ? `: ${this.failures.join(' ')}` : ''}`,
@@ -62,8 +62,8 @@ export class Tally {
     };
     list('counts', this.#counts);
     list('faults', this.#struck);
-    list('marks', this.#marks);
-    const never = catalogue.filter((name) => !this.#marks.has(name));
+    list('marks', this.#probes);
+    const never = catalogue.filter((name) => !this.#probes.has(name));
     lines.push(`never reached: ${never.length}`);
     for (const name of never) lines.push(`  ${name}`);
     return lines;

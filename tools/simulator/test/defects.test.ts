@@ -97,21 +97,21 @@ const mutants: Record<string, Mutant> = {
       },
     },
   },
-  'a door whose reads do not ask the leader': {
+  'an adapter whose reads do not ask the leader': {
     seeds: 20,
     caught: /LinearizableRead/,
     defects: {
-      door: (replica) => {
+      adapter: (replica) => {
         replica.barrier = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
         return replica;
       },
     },
   },
-  'a door that misses an event now and then': {
+  'an adapter that misses an event now and then': {
     seeds: 10,
     caught: /^Watch|Progress/,
     defects: {
-      door: (replica) => {
+      adapter: (replica) => {
         const subscribe = replica.subscribe.bind(replica);
         replica.subscribe = (sink) => {
           let count = 0;
@@ -126,11 +126,11 @@ const mutants: Record<string, Mutant> = {
       },
     },
   },
-  'a door that is not told of a snapshot install': {
+  'an adapter that is not told of a snapshot install': {
     seeds: 40,
     caught: /Watch|Progress|AnsweredOnce|Session/,
     defects: {
-      door: (replica) => {
+      adapter: (replica) => {
         const subscribe = replica.subscribe.bind(replica);
         replica.subscribe = (sink) => subscribe({ ...forwarded(sink), skipped: () => {} });
         return replica;
@@ -159,7 +159,7 @@ function forwarded(sink: EventSink): EventSink {
   return {
     transaction: (transaction) => sink.transaction(transaction),
     skipped: (from, to) => sink.skipped(from, to),
-    gossip: (from, door, payload) => sink.gossip?.(from, door, payload),
+    gossip: (from, topic, payload) => sink.gossip?.(from, topic, payload),
     changed: () => sink.changed?.(),
   };
 }

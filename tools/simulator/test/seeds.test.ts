@@ -91,8 +91,8 @@ describe('a simulated cluster', () => {
     const varied = { consulClients: 0, hasVariedBridges: true, thinkMs: 40, faultsMs: 8000 };
     const adjust = (settings) => ({ ...withBridge(settings), ...alone, ...varied });
     const wanted = [
-      'stranger refused: etcd',
-      'stranger refused: ZooKeeper',
+      'queue jumper refused: etcd',
+      'queue jumper refused: ZooKeeper',
       'bridge unbind: busy',
       'bridge unbind: done',
       'bridged turn opened',

@@ -27,7 +27,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     name: 'image-keeps-configuration',
-    title: 'the image is written with the configuration that the member started from',
+    title: 'the checkpoint is written with the configuration that the member started from',
     edits: [
       {
         file: 'packages/replica/src/requests/applier.ts',

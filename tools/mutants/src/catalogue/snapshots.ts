@@ -71,7 +71,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     name: 'unsynced-image-counts',
-    title: 'log entries go after an image batch that was not synced',
+    title: 'log entries go after a checkpoint batch that was not synced',
     edits: [
       {
         file: WRITER,

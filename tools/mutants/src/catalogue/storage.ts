@@ -91,7 +91,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     name: 'log-dropped-early',
-    title: 'log entries go when they are applied, though the image does not hold them yet',
+    title: 'log entries go when they are applied, though the checkpoint does not hold them yet',
     edits: [
       {
         file: 'packages/replica/src/log/log-compaction.ts',

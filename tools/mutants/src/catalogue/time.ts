@@ -69,7 +69,7 @@ export const TIME: readonly Mutant[] = [
   },
   {
     name: 'time-runs-fast',
-    title: 'cluster time counts each turn twice',
+    title: 'cluster time counts each iteration twice',
     edits: [
       {
         file: 'packages/replica/src/leader/cluster-clock.ts',

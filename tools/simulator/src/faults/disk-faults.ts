@@ -59,7 +59,7 @@ function failing(field: Battlefield, { fault, node }: Strike): void {
 
 /** Flips a bit, but only on a member that the atlas allows to be damaged. */
 function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolean): void {
-  const medium: Medium = stream.chance(0.5) ? 'log' : 'image';
+  const medium: Medium = stream.chance(0.5) ? 'log' : 'checkpoint';
   const victim = field.atlas.mayDamage(node, medium)
     ? node
     : field.nodes.find((each) => field.atlas.mayDamage(each, medium));

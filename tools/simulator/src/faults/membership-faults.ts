@@ -23,7 +23,7 @@ export function strikeMembership(field: Battlefield, { fault, node, stream }: St
       return true;
     case 'unheard candidate':
       // The target enters a later term than the leader's, and no other member hears of it.
-      field.atMark('election at the wish of the leader', ({ id }) => silence(field, id, forMs));
+      field.atProbe('election at the wish of the leader', ({ id }) => silence(field, id, forMs));
       leaderOf(field.nodes)?.replica?.transferLeadership(undefined, () => {});
       return true;
     case 'transfers in a row':
@@ -67,7 +67,7 @@ function replace(field: Battlefield, node: SimNode, forMs: number, isGone: boole
  * configuration. They must not elect a leader with a majority of only one half.
  */
 function exchange(field: Battlefield, node: SimNode, forMs: number): void {
-  field.atMark('joint configuration in force', (first) => {
+  field.atProbe('joint configuration in force', (first) => {
     const leader = leaderOf(field.nodes) ?? first;
     isolate(field, node, AWAY_MS);
     deafen(field, leader, AWAY_MS);

@@ -23,7 +23,7 @@ export interface Battlefield {
   /** Calls `run` after `ms`, unless the fault phase has ended. */
   later(ms: number, run: () => void): void;
   /** Calls `run` when a member next reaches that coverage probe during the fault phase. */
-  atMark(mark: string, run: (node: SimNode) => void): void;
+  atProbe(probe: string, run: (node: SimNode) => void): void;
   /** Crashes the node now and restarts it after `forMs`. */
   down(node: SimNode, power: boolean, forMs: number): void;
   /** Starts the node if it is down. A member that stopped itself is killed first. */
@@ -52,10 +52,10 @@ export class Nemesis implements Battlefield {
   readonly nodes: readonly SimNode[];
   readonly membership: Membership;
   readonly atlas: Atlas;
-  readonly #founders: number;
+  readonly #initialMembers: number;
   /** Faults that wait for a coverage probe. */
   #waiting: Fault[] = [];
-  readonly #atMark = new Map<string, (node: SimNode) => void>();
+  readonly #atProbe = new Map<string, (node: SimNode) => void>();
   #over = false;
   /** How many faults struck, by kind. */
   readonly struck = new Map<string, number>();
@@ -66,7 +66,7 @@ export class Nemesis implements Battlefield {
     this.nodes = nodes;
     this.membership = membership;
     this.atlas = new Atlas(world, settings.members, settings.damage);
-    this.#founders = nodes.length;
+    this.#initialMembers = nodes.length;
   }
 
   plan(faults: readonly Fault[]): void {
@@ -79,12 +79,12 @@ export class Nemesis implements Battlefield {
   }
 
   /** A node reached a coverage probe. Triggers the faults that wait for it. */
-  reached(node: SimNode, mark: string): void {
+  reached(node: SimNode, probe: string): void {
     if (this.#over) return;
-    const run = this.#atMark.get(mark);
-    this.#atMark.delete(mark);
+    const run = this.#atProbe.get(probe);
+    this.#atProbe.delete(probe);
     run?.(node);
-    const at = this.#waiting.findIndex((fault) => fault.mark === mark);
+    const at = this.#waiting.findIndex((fault) => fault.mark === probe);
     if (at < 0) return;
     const [fault] = this.#waiting.splice(at, 1);
     // Delay half of the faults, so that some other members have learned of the event.
@@ -118,8 +118,8 @@ export class Nemesis implements Battlefield {
     this.#at(this.world.nowUs + ms * 1000, run);
   }
 
-  atMark(mark: string, run: (node: SimNode) => void): void {
-    this.#atMark.set(mark, run);
+  atProbe(probe: string, run: (node: SimNode) => void): void {
+    this.#atProbe.set(probe, run);
   }
 
   down(node: SimNode, power: boolean, forMs: number): void {
@@ -141,14 +141,14 @@ export class Nemesis implements Battlefield {
   #victim({ aim, node }: Fault): SimNode {
     const leader = aim === 'leader' ? leaderOf(this.nodes) : undefined;
     // Members that joined since the script was drawn get their share of the faults.
-    const extra = this.nodes.length - this.#founders;
-    const turn = Math.floor(this.world.nowUs / 1000) % (extra + 1);
-    return leader ?? this.nodes[(node - 1 + turn) % this.nodes.length]!;
+    const extra = this.nodes.length - this.#initialMembers;
+    const offset = Math.floor(this.world.nowUs / 1000) % (extra + 1);
+    return leader ?? this.nodes[(node - 1 + offset) % this.nodes.length]!;
   }
 
   #strike(fault: Fault, node: SimNode): void {
-    const { kind, forMs, mark } = fault;
-    const at = mark === undefined ? '' : ` at '${mark}'`;
+    const { kind, forMs, mark: probe } = fault;
+    const at = probe === undefined ? '' : ` at '${probe}'`;
     this.world.trace(() => `nemesis: ${kind} n${node.id} for ${forMs} ms${at}`);
     this.struck.set(kind, (this.struck.get(kind) ?? 0) + 1);
     const strike = { fault, node, stream: this.world.stream(`fault:${fault.id}`) };

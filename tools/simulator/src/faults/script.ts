@@ -22,7 +22,7 @@ export const TRIGGERS = [
 ] as const;
 
 /** Kinds that may wait for a coverage probe, because their effect depends on exact timing. */
-const AT_MARKS: readonly FaultKind[] = [
+const AT_PROBES: readonly FaultKind[] = [
   'power loss',
   'power loss at a disk call',
   'kill',
@@ -52,7 +52,7 @@ export function drawFaults(
   const drawn = FAULT_KINDS.filter((kind) => !SCENARIOS.includes(kind) && stream.chance(0.5));
   const kinds = given ?? drawn;
   const weighted = kinds.flatMap((kind) => Array<FaultKind>(weightOf(kind)).fill(kind));
-  const markShare = stream.pick([0, 0, 0.2, 0.5]);
+  const probeShare = stream.pick([0, 0, 0.2, 0.5]);
   const leaderShare = stream.pick([0, 0.3, 0.6]);
   const meanMs = stream.pick([300, 1000, 3000]);
   const faults: Fault[] = [];
@@ -67,8 +67,8 @@ export function drawFaults(
     const forMs = Math.round(durationMs(stream, kind));
     const amount = stream.fraction();
     const aim = stream.chance(leaderShare) ? 'leader' : 'member';
-    const marked = stream.chance(markShare) && AT_MARKS.includes(kind);
-    const trigger = marked ? { mark: stream.pick(TRIGGERS) } : {};
+    const isAtProbe = stream.chance(probeShare) && AT_PROBES.includes(kind);
+    const trigger = isAtProbe ? { mark: stream.pick(TRIGGERS) } : {};
     const id = faults.length + 1;
     faults.push({ id, atMs: Math.round(atMs), kind, aim, node, other, forMs, amount, ...trigger });
   }

@@ -41,7 +41,7 @@ export class BridgedBeliefs {
       this.#believers.delete(id);
       this.#former.delete(id);
     }
-    for (const id of [...places.holders().map((one) => one.id), ...places.strangers()]) {
+    for (const id of [...places.holders().map((one) => one.id), ...places.queueJumpers()]) {
       this.#believers.add(id);
       this.#refusedAt.delete(id);
     }

@@ -18,7 +18,7 @@ export const secondKey = (name: string): string =>
   name.replace(BRIDGED_PREFIX, `${BRIDGED_PREFIX}second-`);
 
 /** Appears in the record names of clients that ignore the queue. */
-export const STRANGER = 'stranger';
+export const QUEUE_JUMPER = 'stranger';
 
 /** The value of a turn's mirrors. */
 export const TURN = 'redis turn';
@@ -77,7 +77,7 @@ export class BridgedPlaces {
   readonly #children = new Map<string, LiveRecord>();
   readonly #redisKeys: readonly string[];
   readonly #redis = new Map<string, LiveRecord>();
-  readonly #strangers = new Map<string, LiveRecord>();
+  readonly #queueJumpers = new Map<string, LiveRecord>();
 
   constructor(name: string, redisKeys: readonly string[]) {
     this.#name = name;
@@ -91,9 +91,11 @@ export class BridgedPlaces {
       if (record === undefined) records.delete(id);
       else records.set(id, record);
     };
-    const isStranger = key.includes(STRANGER) && [prefix, parent].some((at) => key.startsWith(at));
+    const isQueueJumper =
+      key.includes(QUEUE_JUMPER) && [prefix, parent].some((at) => key.startsWith(at));
     if (keyspace === REDIS && this.#redisKeys.includes(key)) store(this.#redis, key);
-    else if (isStranger || (keyspace === ETCD && key === this.#name)) store(this.#strangers, key);
+    else if (isQueueJumper || (keyspace === ETCD && key === this.#name))
+      store(this.#queueJumpers, key);
     else if (keyspace === ETCD && key.startsWith(prefix)) store(this.#keys, key);
     else if (keyspace === ZOOKEEPER_KEYSPACE && key.startsWith(parent)) {
       store(this.#children, key.slice(parent.length));
@@ -118,8 +120,8 @@ export class BridgedPlaces {
   }
 
   /** The clients that ignore the queue: they hold the lock as soon as they have a record. */
-  strangers(): string[] {
-    return [...this.#strangers.keys()];
+  queueJumpers(): string[] {
+    return [...this.#queueJumpers.keys()];
   }
 
   claimants(): string[] {
@@ -127,7 +129,7 @@ export class BridgedPlaces {
       ...[...this.#keys.keys()].filter((key) => !isEtcdMirror(key)),
       ...[...this.#children.keys()].filter((child) => !isZooKeeperMirror(child)),
       ...this.#redisHolders().map(({ id }) => id),
-      ...this.strangers(),
+      ...this.queueJumpers(),
     ];
   }
 

@@ -1,5 +1,5 @@
 import type { Incarnation, Index, LockstepError, MemberId, Sequence } from '@lockstep/model';
-import type { BarrierWaiter, CommandWaiter, MemberReplica, Replica } from '@lockstep/replica';
+import type { CommandWaiter, MemberReplica, ReadIndexWaiter, Replica } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
@@ -40,14 +40,14 @@ export class Commands {
   /** Commands that were reported as definitely not applied. */
   readonly #refused = new Set<string>();
   readonly #open = new Set<Submission>();
-  readonly #openBarriers = new Map<() => boolean, SimNode>();
+  readonly #openReads = new Map<() => boolean, SimNode>();
   #ackedOrdinal = -1;
   #ackedIndex: Index = 0;
   readonly removed = new Set<MemberId>();
   acknowledged = 0;
   refused = 0;
   unknown = 0;
-  barriers = 0;
+  readIndexes = 0;
 
   constructor(world: World, history: History, settings: Haste = {}) {
     this.#settings = settings;
@@ -59,7 +59,7 @@ export class Commands {
 
   /** Waiters of running processes that have not been called yet. */
   get waiting(): number {
-    return this.#open.size + this.#openBarriers.size;
+    return this.#open.size + this.#openReads.size;
   }
 
   submit(
@@ -74,8 +74,8 @@ export class Commands {
     });
   }
 
-  barrier(node: SimNode, replica: MemberReplica, reached: () => void, failed: () => void): void {
-    this.#barrier(node, replica, { reached, failed });
+  readIndex(node: SimNode, replica: MemberReplica, reached: () => void, failed: () => void): void {
+    this.#readIndex(node, replica, { reached, failed });
   }
 
   /** Wraps the replica for a member's adapters, so that their commands and reads are checked. */
@@ -84,7 +84,7 @@ export class Commands {
       reportsJoining: this.#settings.setsFirstLevel === true,
       isAlwaysIdle: this.#settings.isAlwaysIdle === true,
       submit: (...submission) => this.#submit(node, replica, ...submission),
-      barrier: (waiter) => this.#barrier(node, replica, waiter),
+      readIndex: (waiter) => this.#readIndex(node, replica, waiter),
     });
   }
 
@@ -123,26 +123,29 @@ export class Commands {
     return sequence;
   }
 
-  #barrier(node: SimNode, replica: MemberReplica, waiter: BarrierWaiter): void {
+  #readIndex(node: SimNode, replica: MemberReplica, waiter: ReadIndexWaiter): void {
     const { life } = node;
     const floor = this.#ackedIndex;
     let settled = false;
     const settle = (): boolean => {
       if (!life.alive) return false;
-      if (settled) this.#world.fail('WaiterOnce', `a barrier of member ${node.id} ends twice`);
+      if (settled) this.#world.fail('WaiterOnce', `a read index of member ${node.id} ends twice`);
       settled = true;
-      this.#openBarriers.delete(settle);
+      this.#openReads.delete(settle);
       return true;
     };
-    this.#openBarriers.set(settle, node);
+    this.#openReads.set(settle, node);
     replica.barrier({
       reached: (times) => {
         if (!settle()) return;
-        this.barriers += 1;
+        this.readIndexes += 1;
         const { appliedIndex } = replica.state;
         if (appliedIndex < floor) {
           const what = `at index ${appliedIndex}, acknowledged was ${floor}`;
-          this.#world.fail('LinearizableRead', `a barrier of member ${node.id} is reached ${what}`);
+          this.#world.fail(
+            'LinearizableRead',
+            `a read index of member ${node.id} is reached ${what}`,
+          );
         }
         waiter.reached(times);
       },
@@ -157,8 +160,8 @@ export class Commands {
     for (const submission of this.#open) {
       if (submission.node === node) this.#open.delete(submission);
     }
-    for (const [barrier, at] of this.#openBarriers) {
-      if (at === node) this.#openBarriers.delete(barrier);
+    for (const [read, at] of this.#openReads) {
+      if (at === node) this.#openReads.delete(read);
     }
   }
 

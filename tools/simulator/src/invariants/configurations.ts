@@ -14,11 +14,11 @@ export class Configurations {
 
   constructor(
     history: History,
-    founders: readonly MemberId[],
+    initialMembers: readonly MemberId[],
     observers: readonly MemberId[] = [],
   ) {
     this.current = {
-      voters: founders,
+      voters: initialMembers,
       votersOutgoing: [],
       learners: observers,
       learnersNext: [],

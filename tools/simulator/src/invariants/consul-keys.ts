@@ -1,7 +1,7 @@
 import { CONSUL_ENTRIES, type ConsulEntry } from '@lockstep/adapter-consul';
 import { type Revision, toByteString } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
-import type { ConsulAnswer } from '../doors/consul-request.ts';
+import type { ConsulAnswer } from '../adapters/consul-request.ts';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 

@@ -15,7 +15,7 @@ const CACHE_BYTES_MIN = 1024 * 1024;
  * A decision at the end of an iteration, or by a timer after a pause, may take this many iterations
  * to become visible.
  */
-const TURNS_MAX = 3;
+const ITERATIONS_MAX = 3;
 /** After so many deferrals in a row, a follower that answers none is known to be stalled. */
 const STALLED_DEFERRALS = 5;
 
@@ -24,9 +24,9 @@ class Follower {
   /** Newest commit index sent to it, and newest index that one of its clients waits for. */
   told: Index = 0;
   awaited: Index = 0;
-  awaitedTurns = 0;
+  awaitedIterations = 0;
   /** Set while the leader holds back something that is due to this follower. */
-  held: { readonly sinceMs: number; lateTurns: number } | undefined;
+  held: { readonly sinceMs: number; lateIterations: number } | undefined;
   stall = { match: -1, deferrals: 0, countedMs: 0 };
 }
 
@@ -36,7 +36,7 @@ interface Reign {
   /** The leader's last index when the term was first seen. */
   readonly beganAt: Index;
   readonly followers: Map<MemberId, Follower>;
-  quorumTurns: number;
+  quorumIterations: number;
 }
 
 /**
@@ -72,15 +72,15 @@ export class Deferrals {
   opened(node: SimNode, replica: MemberReplica): void {
     if (!this.#isOn) return;
     const { life } = node;
-    const turnEnded = (): void => {
-      if (life.alive) this.#turnEnded(node, replica);
+    const iterationEnded = (): void => {
+      if (life.alive) this.#iterationEnded(node, replica);
     };
     replica.subscribe({
       transaction: () => {},
       skipped: () => {},
       // The member reads its first sink's `idle` at the end of every iteration.
       get idle() {
-        turnEnded();
+        iterationEnded();
         return true;
       },
     });
@@ -100,12 +100,18 @@ export class Deferrals {
     }
   }
 
-  #turnEnded(node: SimNode, replica: MemberReplica): void {
+  #iterationEnded(node: SimNode, replica: MemberReplica): void {
     const { role, term, lastIndex: beganAt } = replica.raft;
     const reign = this.#reigns.get(node.id);
     if (role !== 'leader') this.#reigns.delete(node.id);
     else if (reign?.replica !== replica || reign.term !== term) {
-      this.#reigns.set(node.id, { replica, term, beganAt, followers: new Map(), quorumTurns: 0 });
+      this.#reigns.set(node.id, {
+        replica,
+        term,
+        beganAt,
+        followers: new Map(),
+        quorumIterations: 0,
+      });
     } else {
       const status = replica.raft.status();
       const nowMs = node.clock.monotonicMs();
@@ -126,8 +132,8 @@ export class Deferrals {
     nowMs: number,
   ): void {
     const isAwaited = ready && follower.told < Math.min(follower.awaited, commit);
-    follower.awaitedTurns = isAwaited ? follower.awaitedTurns + 1 : 0;
-    if (follower.awaitedTurns >= TURNS_MAX) {
+    follower.awaitedIterations = isAwaited ? follower.awaitedIterations + 1 : 0;
+    if (follower.awaitedIterations >= ITERATIONS_MAX) {
       const what = `commit ${commit} from member ${peer.id}, which awaits ${follower.awaited}`;
       this.#world.fail('AwaitedAtOnce', `member ${id} holds back ${what}`);
     }
@@ -135,9 +141,9 @@ export class Deferrals {
       follower.held = undefined;
       return;
     }
-    follower.held ??= { sinceMs: nowMs, lateTurns: 0 };
+    follower.held ??= { sinceMs: nowMs, lateIterations: 0 };
     const heldMs = nowMs - follower.held.sinceMs;
-    if (heldMs <= this.#boundMs || ++follower.held.lateTurns < TURNS_MAX) return;
+    if (heldMs <= this.#boundMs || ++follower.held.lateIterations < ITERATIONS_MAX) return;
     const what = `for ${heldMs.toFixed(1)} ms`;
     this.#world.fail('DeferralEnds', `member ${id} has sent member ${peer.id} nothing ${what}`);
   }
@@ -153,8 +159,9 @@ export class Deferrals {
       (peer) => !isDeferring || !this.#isStalled(followerOf(reign, peer.id), peer, commit, nowMs),
     );
     const ids = new Set([id, ...served.map((peer) => peer.id)]);
-    reign.quorumTurns = isDeferring && !isQuorumOf(configuration, ids) ? reign.quorumTurns + 1 : 0;
-    if (reign.quorumTurns < TURNS_MAX) return;
+    reign.quorumIterations =
+      isDeferring && !isQuorumOf(configuration, ids) ? reign.quorumIterations + 1 : 0;
+    if (reign.quorumIterations < ITERATIONS_MAX) return;
     const what = `entry ${lastIndex} from member ${left[0]!.id}`;
     this.#world.fail('QuorumAtOnce', `member ${id} holds back ${what}, which a quorum needs`);
   }

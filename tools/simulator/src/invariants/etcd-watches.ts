@@ -72,7 +72,7 @@ export class EtcdWatches {
     wantsPrevious: boolean,
     start: Revision,
   ): WatchCursor {
-    return { who, ...range, wantsPrevious, at: this.#placeOf(start), next: start };
+    return { who, ...range, wantsPrevious, at: this.#positionOf(start), next: start };
   }
 
   /** The watch was cancelled by compaction. The client resumes at `revision`. */
@@ -80,7 +80,7 @@ export class EtcdWatches {
     if (revision <= cursor.next) {
       this.#fail('WatchResumable', cursor, `is cancelled as compacted at ${revision}`);
     }
-    cursor.at = this.#placeOf(revision);
+    cursor.at = this.#positionOf(revision);
     cursor.next = revision;
   }
 
@@ -147,7 +147,7 @@ export class EtcdWatches {
     return undefined;
   }
 
-  #placeOf(revision: Revision): number {
+  #positionOf(revision: Revision): number {
     let [low, high] = [0, this.#events.length];
     while (low < high) {
       const middle = (low + high) >> 1;

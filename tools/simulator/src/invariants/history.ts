@@ -158,9 +158,9 @@ export class History {
     }
     entry.results += 1;
     this.#results.push(line);
-    const place = { index: cursor.index, ordinal };
-    if (outcome.kind === 'done' || UNDONE.includes(outcome.reason)) this.#byKey.set(key, place);
-    for (const listener of this.listeners) listener.result?.(key, outcome, place);
+    const position = { index: cursor.index, ordinal };
+    if (outcome.kind === 'done' || UNDONE.includes(outcome.reason)) this.#byKey.set(key, position);
+    for (const listener of this.listeners) listener.result?.(key, outcome, position);
   }
 
   finish(who: string, cursor: HistoryCursor, hash: string): void {

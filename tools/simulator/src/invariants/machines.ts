@@ -11,12 +11,12 @@ import type { History, HistoryCursor } from './history.ts';
 import { LeaseLifts } from './lifts.ts';
 import { checkLockQueues } from './lock-queues.ts';
 import type { Logs } from './logs.ts';
-import { ReloadedTwin, recorder } from './reload.ts';
+import { ReloadedMachine, recorder } from './reload.ts';
 import type { Streams } from './streams.ts';
 
-const TWIN_SHARE = 0.01;
+const RELOAD_SHARE = 0.01;
 /** Limits the cost of reload checks to this many loaded records per entry, on average. */
-const TWIN_RECORDS = 5;
+const RELOAD_RECORDS = 5;
 
 export interface MachineWatchOptions {
   readonly world: World;
@@ -29,11 +29,11 @@ export interface MachineWatchOptions {
 
 /** Feeds what a state machine applies to the history, and sometimes checks a reloaded copy. */
 export class MachineWatch {
-  readonly image = new Map<ByteString, Uint8Array>();
+  readonly checkpoint = new Map<ByteString, Uint8Array>();
   readonly #options: MachineWatchOptions;
   readonly #node: SimNode;
   readonly #life: Life;
-  #twin: ReloadedTwin | undefined;
+  #reloaded: ReloadedMachine | undefined;
 
   constructor(options: MachineWatchOptions, node: SimNode, life: Life) {
     this.#options = options;
@@ -42,12 +42,12 @@ export class MachineWatch {
   }
 
   /** Keeps a copy of the checkpoint as the machine writes it. */
-  sink(image: CheckpointSink): CheckpointSink {
+  sink(checkpoint: CheckpointSink): CheckpointSink {
     return {
       set: (prefix, key, value) => {
-        if (value === undefined) this.image.delete(prefix + key);
-        else this.image.set(prefix + key, value);
-        image.set(prefix, key, value);
+        if (value === undefined) this.checkpoint.delete(prefix + key);
+        else this.checkpoint.set(prefix + key, value);
+        checkpoint.set(prefix, key, value);
       },
     };
   }
@@ -66,9 +66,9 @@ export class MachineWatch {
     // Loading replaces the records that a fresh machine wrote to its checkpoint.
     let loading = false;
     machine.load = (key, value) => {
-      if (!loading) this.image.clear();
+      if (!loading) this.checkpoint.clear();
       loading = true;
-      this.image.set(toByteString(key), value);
+      this.checkpoint.set(toByteString(key), value);
       load(key, value);
     };
     machine.loaded = () => {
@@ -76,7 +76,7 @@ export class MachineWatch {
       cursor.index = machine.appliedIndex;
       const expected = history.hashAt(cursor.index);
       if (this.#life.alive && expected !== undefined && expected !== machine.stateHash()) {
-        this.#options.world.fail('ReloadEquality', `${who}: image at ${cursor.index} differs`);
+        this.#options.world.fail('ReloadEquality', `${who}: checkpoint at ${cursor.index} differs`);
       }
     };
     machine.begin = (index, term, entry, sink) => {
@@ -89,7 +89,7 @@ export class MachineWatch {
       this.#options.logs.applies(this.#node, index, term);
       history.begin(who, cursor, index, term, entry);
       const watched = this.#watched(who, cursor, sink);
-      const told = this.#twin === undefined ? watched : recorder(said, watched);
+      const told = this.#reloaded === undefined ? watched : recorder(said, watched);
       lifts.watch(who, machine, entry, () => begin(index, term, entry, told));
     };
     machine.next = () => {
@@ -133,12 +133,12 @@ export class MachineWatch {
 
   #compare(who: string, machine: StateMachine, entry: LogEntry, said: readonly string[]): void {
     const { world, settings, stream } = this.#options;
-    if (this.#twin !== undefined) {
-      this.#twin.follow(machine, entry, said);
-      if (!this.#twin.active) this.#twin = undefined;
-    } else if (stream.chance(Math.min(TWIN_SHARE, TWIN_RECORDS / this.image.size))) {
-      this.#twin = new ReloadedTwin(world, settings, who, machine, this.image);
-      if (!this.#twin.active) this.#twin = undefined;
+    if (this.#reloaded !== undefined) {
+      this.#reloaded.follow(machine, entry, said);
+      if (!this.#reloaded.active) this.#reloaded = undefined;
+    } else if (stream.chance(Math.min(RELOAD_SHARE, RELOAD_RECORDS / this.checkpoint.size))) {
+      this.#reloaded = new ReloadedMachine(world, settings, who, machine, this.checkpoint);
+      if (!this.#reloaded.active) this.#reloaded = undefined;
     }
   }
 }

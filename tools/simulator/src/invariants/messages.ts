@@ -11,7 +11,7 @@ export interface Subscription {
   /** The channel's message count when the subscription was confirmed. */
   confirmedAt: number | undefined;
   /** Possible positions of the last received message. Equal texts make it ambiguous. */
-  places: readonly number[] | undefined;
+  positions: readonly number[] | undefined;
 }
 
 /**
@@ -39,7 +39,7 @@ export class Messages {
   }
 
   subscribe(who: string, channel: string): Subscription {
-    return { who, channel, confirmedAt: undefined, places: undefined };
+    return { who, channel, confirmedAt: undefined, positions: undefined };
   }
 
   confirmed(subscription: Subscription): void {
@@ -48,34 +48,34 @@ export class Messages {
 
   message(subscription: Subscription, text: string): void {
     this.received += 1;
-    const { channel, places, confirmedAt } = subscription;
+    const { channel, positions, confirmedAt } = subscription;
     const said = this.#on(channel);
     if (confirmedAt === undefined) {
       this.#fail(subscription, `gets ${text} before its subscription is confirmed`);
       return;
     }
-    if (places === undefined) {
+    if (positions === undefined) {
       const first: number[] = [];
       for (let at = 0; at < said.length && at <= confirmedAt; at++) {
         if (said[at] === text) first.push(at);
       }
-      subscription.places = first;
+      subscription.positions = first;
     } else {
-      subscription.places = places.map((at) => at + 1).filter((at) => said[at] === text);
+      subscription.positions = positions.map((at) => at + 1).filter((at) => said[at] === text);
     }
-    if (subscription.places.length > 0) return;
-    const expected = places?.map((at) => said[at + 1]).join(' or ') ?? said[confirmedAt];
+    if (subscription.positions.length > 0) return;
+    const expected = positions?.map((at) => said[at + 1]).join(' or ') ?? said[confirmedAt];
     this.#fail(subscription, `gets ${text}, due was ${expected ?? 'nothing'}`);
   }
 
   /** Call when the cluster is at rest: a connected subscriber must have received everything. */
-  settled({ who, channel, confirmedAt, places }: Subscription): void {
+  settled({ who, channel, confirmedAt, positions }: Subscription): void {
     const said = this.#on(channel).length;
     if (confirmedAt === undefined || confirmedAt === said) return;
     if (this.#world.nowUs - (this.#saidUs.get(channel) ?? 0) < GRACE_US) return;
-    if (places?.includes(said - 1) === true) return;
+    if (positions?.includes(said - 1) === true) return;
     const what = `${who} misses the last of ${said} messages of ${channel}`;
-    this.#world.fail('WatchReliable', `${what}, has ${places?.join(' or ') ?? 'none'}`);
+    this.#world.fail('WatchReliable', `${what}, has ${positions?.join(' or ') ?? 'none'}`);
   }
 
   #said(event: RedisEvent): void {

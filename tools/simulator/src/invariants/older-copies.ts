@@ -64,10 +64,10 @@ export class CopyWatch implements Observer {
   machine(
     _node: SimNode,
     _life: Life,
-    image: CheckpointSink,
-    make: (image: CheckpointSink) => StateMachine,
+    checkpoint: CheckpointSink,
+    make: (checkpoint: CheckpointSink) => StateMachine,
   ): StateMachine {
-    return make(image);
+    return make(checkpoint);
   }
 
   opened(copy: SimNode, { incarnation, raft }: MemberReplica): void {

@@ -36,8 +36,8 @@ export class Promises {
 
   counts(): [name: string, count: number][] {
     return [
-      ['writes through doors', this.realTime.writes],
-      ['reads through doors', this.realTime.reads],
+      ['writes through adapters', this.realTime.writes],
+      ['reads through adapters', this.realTime.reads],
       ['messages heard', this.messages.received],
       ['guarded writes applied', this.guards.writes],
       ['etcd events', this.etcdWatches.told],

@@ -11,10 +11,10 @@ const ENTRIES_COMPARED = 15;
  * ReloadEquality: a machine loaded from the original's checkpoint has the same state hash, and
  * produces the same transactions, outcomes and hashes for the following entries.
  */
-export class ReloadedTwin {
+export class ReloadedMachine {
   readonly #world: World;
   readonly #who: string;
-  readonly #twin: StateMachine;
+  readonly #reloaded: StateMachine;
   #said: string[] = [];
   #left = ENTRIES_COMPARED;
 
@@ -23,17 +23,17 @@ export class ReloadedTwin {
     settings: Settings,
     who: string,
     original: StateMachine,
-    image: ReadonlyMap<ByteString, Uint8Array>,
+    checkpoint: ReadonlyMap<ByteString, Uint8Array>,
   ) {
     this.#world = world;
     this.#who = who;
-    this.#twin = makeStateMachine({ set: () => {} }, settings);
-    const keys = [...image.keys()].sort((a, b) => (a < b ? -1 : 1));
+    this.#reloaded = makeStateMachine({ set: () => {} }, settings);
+    const keys = [...checkpoint.keys()].sort((a, b) => (a < b ? -1 : 1));
     try {
-      for (const key of keys) this.#twin.load(fromByteString(key), image.get(key)!);
-      this.#twin.loaded();
+      for (const key of keys) this.#reloaded.load(fromByteString(key), checkpoint.get(key)!);
+      this.#reloaded.loaded();
     } catch (error) {
-      this.#fail(`its image cannot be loaded: ${(error as Error).message}`);
+      this.#fail(`its checkpoint cannot be loaded: ${(error as Error).message}`);
       this.#left = 0;
       return;
     }
@@ -48,9 +48,9 @@ export class ReloadedTwin {
   follow(original: StateMachine, entry: LogEntry, said: readonly string[]): void {
     this.#left -= 1;
     this.#said = [];
-    const twin = this.#twin;
-    twin.begin(original.appliedIndex, original.appliedTerm, entry, recorder(this.#said));
-    while (twin.next()) {
+    const reloaded = this.#reloaded;
+    reloaded.begin(original.appliedIndex, original.appliedTerm, entry, recorder(this.#said));
+    while (reloaded.next()) {
       // Each call applies one transaction.
     }
     if (this.#said.join('\n') !== said.join('\n')) {
@@ -61,7 +61,7 @@ export class ReloadedTwin {
   }
 
   #compareHash(original: StateMachine): void {
-    const [mine, theirs] = [this.#twin.stateHash(), original.stateHash()];
+    const [mine, theirs] = [this.#reloaded.stateHash(), original.stateHash()];
     if (mine !== theirs) {
       this.#fail(`hash ${mine} at index ${original.appliedIndex}, the original has ${theirs}`);
     }
@@ -69,7 +69,7 @@ export class ReloadedTwin {
 
   #fail(what: string): void {
     this.#left = 0;
-    this.#world.fail('ReloadEquality', `a twin of ${this.#who}: ${what}`);
+    this.#world.fail('ReloadEquality', `a reloaded copy of ${this.#who}: ${what}`);
   }
 }
 

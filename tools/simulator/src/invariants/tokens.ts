@@ -78,8 +78,8 @@ export class Tokens {
   }
 
   /** A request that takes over its owner's queue position also takes over the waiter's id. */
-  #waiter({ id: place, origin, incarnation, request }: Waiter): void {
-    const id = `${place} of ${origin}/${incarnation}/${request}`;
+  #waiter({ id: waiter, origin, incarnation, request }: Waiter): void {
+    const id = `${waiter} of ${origin}/${incarnation}/${request}`;
     if (this.#waitersDone.has(id)) this.#world.fail('WaiterOnce', `waiter ${id} ends twice`);
     this.#waitersDone.add(id);
   }

@@ -1,9 +1,9 @@
 import type { Incarnation, LeaseHandle, MemberId, Sequence } from '@lockstep/model';
 import type {
-  BarrierWaiter,
   CommandWaiter,
   EventSink,
   MemberReplica,
+  ReadIndexWaiter,
   RenewalWaiter,
   Replica,
   ReplicaStatus,
@@ -16,7 +16,7 @@ export interface Watch {
   readonly isAlwaysIdle: boolean;
   readonly reportsJoining: boolean;
   submit(command: Uint8Array, waiter: CommandWaiter, unhurried: boolean): Sequence;
-  barrier(waiter: BarrierWaiter): void;
+  readIndex(waiter: ReadIndexWaiter): void;
 }
 
 /** The replica that a member's adapters use in the simulator. */
@@ -57,8 +57,8 @@ export class WatchedReplica implements Replica {
   attend(): void {
     if (!this.#watch.isAlwaysIdle) this.#replica.attend?.();
   }
-  barrier(waiter: BarrierWaiter): void {
-    this.#watch.barrier(waiter);
+  barrier(waiter: ReadIndexWaiter): void {
+    this.#watch.readIndex(waiter);
   }
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void {
     this.#replica.renew(lease, waiter);
@@ -75,12 +75,12 @@ export class WatchedReplica implements Replica {
       idle: true,
       transaction: (transaction) => sink.transaction(transaction),
       skipped: (from, to) => sink.skipped(from, to),
-      gossip: (from, door, payload) => sink.gossip?.(from, door, payload),
+      gossip: (from, topic, payload) => sink.gossip?.(from, topic, payload),
       changed: () => sink.changed?.(),
     });
   }
-  gossip(door: string, payload: Uint8Array): void {
-    this.#replica.gossip(door, payload);
+  gossip(topic: string, payload: Uint8Array): void {
+    this.#replica.gossip(topic, payload);
   }
   status(): ReplicaStatus {
     return this.#replica.status();

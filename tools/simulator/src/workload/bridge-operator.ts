@@ -12,7 +12,7 @@ import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { secondKey } from '../invariants/bridged-places.ts';
 import { TURN_MS_MIN } from '../invariants/bridged-turns.ts';
 import { REDIS } from '../invariants/registers.ts';
-import { DoorClient, type DoorContext } from './door-client.ts';
+import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 
 /** The mix of clients at a lock changes at this interval. */
 const SEASON_US = 2_500_000;
@@ -32,7 +32,7 @@ type Visitor = 'zookeeper' | 'redis' | 'slow' | 'other';
 
 /** Clients mostly avoid a lock without a bridge, or it could never be bridged. */
 export function pickBridgedLock(
-  { oracle, stream, settings, world }: DoorContext,
+  { oracle, stream, settings, world }: ProtocolContext,
   visitor: Visitor = 'other',
 ): BridgedLock | undefined {
   const lock = stream.pick(oracle.bridgedLocks);
@@ -43,12 +43,12 @@ export function pickBridgedLock(
 }
 
 /** Creates the bridges, and occasionally tries to remove one even while it is in use. */
-export class BridgeOperator extends DoorClient {
+export class BridgeOperator extends ProtocolClient {
   #hasSetTurn = false;
 
   protected act(): void {
-    const { doorways, oracle, settings, stream } = this.context;
-    const node = doorways.pick(stream, false)?.node;
+    const { members, oracle, settings, stream } = this.context;
+    const node = members.pick(stream, false)?.node;
     const replica = node?.replica;
     this.done(150);
     if (!node || !replica || replica.state.featureLevel < BRIDGE_LEVEL) return;

@@ -1,11 +1,11 @@
 import { etcdApi } from '@lockstep/adapter-etcd';
-import type { EtcdConnection } from '../doors/etcd-connection.ts';
+import type { EtcdConnection } from '../adapters/etcd-connection.ts';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { isEtcdMirror } from '../invariants/bridged-places.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
-import { bytes, EtcdDoorClient, textOf } from './etcd-door-client.ts';
+import { bytes, EtcdProtocolClient, textOf } from './etcd-protocol-client.ts';
 
-interface Contender {
+interface EtcdAttempt {
   readonly lock: BridgedLock;
   readonly lease: bigint;
   readonly key: string;
@@ -20,16 +20,16 @@ const PLAIN = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false
  * Contends for a bridged lock like etcd's Mutex, or through the Lock service: the oldest key under
  * the prefix holds the lock. The client never renews its lease, so a long wait ends by expiry.
  */
-export class BridgedEtcdClient extends EtcdDoorClient {
-  #contender: Contender | undefined;
+export class BridgedEtcdClient extends EtcdProtocolClient {
+  #attempt: EtcdAttempt | undefined;
 
   protected use(connection: EtcdConnection): void {
-    const contender = this.#contender;
-    const lock = contender?.lock ?? pickBridgedLock(this.context);
+    const attempt = this.#attempt;
+    const lock = attempt?.lock ?? pickBridgedLock(this.context);
     if (lock === undefined) this.done();
-    else if (contender === undefined) this.#grant(connection, lock);
-    else if (contender.holds || this.context.stream.chance(0.03)) this.#end(connection, contender);
-    else this.#look(connection, contender);
+    else if (attempt === undefined) this.#grant(connection, lock);
+    else if (attempt.holds || this.context.stream.chance(0.03)) this.#end(connection, attempt);
+    else this.#look(connection, attempt);
   }
 
   #grant(connection: EtcdConnection, lock: BridgedLock): void {
@@ -47,8 +47,8 @@ export class BridgedEtcdClient extends EtcdDoorClient {
     connection.unary(etcdApi.LOCK.lock, { name: bytes(lock.name), lease }, (error, response) => {
       this.expect('lock', error, 'session is expired', 'lease');
       if (response !== undefined) {
-        this.#contender = { lock, lease, key: textOf(response.key), holds: true };
-        lock.told(this.#contender.key);
+        this.#attempt = { lock, lease, key: textOf(response.key), holds: true };
+        lock.told(this.#attempt.key);
         this.count('bridged lock taken: etcd Lock');
       }
       this.done();
@@ -63,24 +63,24 @@ export class BridgedEtcdClient extends EtcdDoorClient {
       success: [{ requestPut: { ...PLAIN, key: bytes(key), value: bytes(owner), lease } }],
       failure: [],
     };
-    this.#contender = { lock, lease, key, holds: false };
+    this.#attempt = { lock, lease, key, holds: false };
     connection.unary(etcdApi.KV.txn, request as never, (error) => {
       this.expect('txn', error, GONE);
       this.done(0);
     });
   }
 
-  #look(connection: EtcdConnection, contender: Contender): void {
-    const { lock, key } = contender;
+  #look(connection: EtcdConnection, attempt: EtcdAttempt): void {
+    const { lock, key } = attempt;
     const request = { key: bytes(`${lock.name}/`), rangeEnd: bytes(`${lock.name}0`) };
     connection.unary(etcdApi.KV.range, request, (error, response) => {
       this.expect('range', error);
       const kvs = response?.kvs ?? [];
       const token = kvs.find((kv) => textOf(kv.key) === key)?.createRevision;
       if (token === undefined) {
-        if (response !== undefined) this.#contender = undefined;
+        if (response !== undefined) this.#attempt = undefined;
       } else if (kvs.every((kv) => kv.createRevision >= token)) {
-        contender.holds = true;
+        attempt.holds = true;
         lock.told(key, token);
         this.count('bridged lock taken: etcd Mutex');
       }
@@ -109,8 +109,8 @@ export class BridgedEtcdClient extends EtcdDoorClient {
   }
 
   /** Unlocks, revokes its lease, or vanishes. */
-  #end(connection: EtcdConnection, { key, lease }: Contender): void {
-    this.#contender = undefined;
+  #end(connection: EtcdConnection, { key, lease }: EtcdAttempt): void {
+    this.#attempt = undefined;
     const draw = this.context.stream.below(100);
     if (draw < 5) this.done();
     else if (draw < 30) {

@@ -1,9 +1,9 @@
 import { BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
-import type { DoorContext } from './door-client.ts';
+import type { ProtocolContext } from './protocol-client.ts';
 import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
-import { isOperating, RedisDoorClient } from './redis-door-client.ts';
+import { isOperating, RedisProtocolClient } from './redis-protocol-client.ts';
 
 const STRING_RELEASE =
   "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) end return 0";
@@ -19,7 +19,7 @@ const HASH_RELEASE =
 const POLLING = ['SET NX', 'hash script', 'LOCK ACQUIRE'] as const;
 const RECIPES = [...POLLING, 'LOCK ACQUIRE BLOCK'] as const;
 
-interface Contender {
+interface RedisAttempt {
   readonly lock: BridgedLock;
   readonly key: string;
   readonly recipe: (typeof RECIPES)[number];
@@ -30,13 +30,13 @@ interface Contender {
 }
 
 /** Polls or queues for a bridged lock in each way that Redis clients do, and disturbs others. */
-export class BridgedRedisClient extends RedisDoorClient {
-  #contender: Contender | undefined;
+export class BridgedRedisClient extends RedisProtocolClient {
+  #attempt: RedisAttempt | undefined;
   readonly #pollMs: number;
   readonly #isSlow: boolean;
 
   /** A slow client only polls, and often misses its turn. */
-  constructor(context: DoorContext, isSlow = false) {
+  constructor(context: ProtocolContext, isSlow = false) {
     super(context);
     this.#isSlow = isSlow;
     this.#pollMs = context.stream.pick(isSlow ? [150, 400] : [20, 40, 80]);
@@ -45,41 +45,41 @@ export class BridgedRedisClient extends RedisDoorClient {
   protected use(connection: RedisConnection): void {
     const { stream } = this.context;
     const visitor = this.#isSlow ? 'slow' : 'redis';
-    const lock = this.#contender?.lock ?? pickBridgedLock(this.context, visitor);
+    const lock = this.#attempt?.lock ?? pickBridgedLock(this.context, visitor);
     // A new cluster may not have reached the feature level for these commands.
-    const level = connection.doors.node.replica?.state.featureLevel ?? 0;
+    const level = connection.adapters.node.replica?.state.featureLevel ?? 0;
     if (lock === undefined || level < BRIDGE_LEVEL) {
       this.done();
       return;
     }
-    this.#contender ??= {
+    this.#attempt ??= {
       lock,
       key: lock.redisKeys.length > 1 ? stream.pick(lock.redisKeys) : lock.name,
       recipe: stream.pick(this.#isSlow ? POLLING : RECIPES),
       owner: stream.chance(0.8) ? this.unique() : undefined,
       release: undefined,
     };
-    const contender = this.#contender;
+    const attempt = this.#attempt;
     if (stream.chance(0.04)) this.#vanish();
-    else if (!this.#isSlow && stream.chance(0.06)) this.#disturb(connection, contender);
-    else if (contender.release === undefined) this.#acquire(connection, contender);
+    else if (!this.#isSlow && stream.chance(0.06)) this.#disturb(connection, attempt);
+    else if (attempt.release === undefined) this.#acquire(connection, attempt);
     else {
-      this.#contender = undefined;
-      this.#ask(connection, lock, contender.release, () => {});
+      this.#attempt = undefined;
+      this.#ask(connection, lock, attempt.release, () => {});
     }
   }
 
   #vanish(): void {
-    this.#contender = undefined;
+    this.#attempt = undefined;
     this.leave();
     this.done();
   }
 
-  #acquire(connection: RedisConnection, contender: Contender): void {
+  #acquire(connection: RedisConnection, attempt: RedisAttempt): void {
     const { stream, world } = this.context;
-    const { lock, key, recipe } = contender;
+    const { lock, key, recipe } = attempt;
     const blocks = recipe === 'LOCK ACQUIRE BLOCK';
-    const owner = (blocks ? undefined : contender.owner) ?? this.unique();
+    const owner = (blocks ? undefined : attempt.owner) ?? this.unique();
     const ttl = String(stream.between(200, 1500));
     let words = ['LOCK', 'ACQUIRE', key, owner, 'PX', ttl];
     let release = ['LOCK', 'RELEASE', key, owner];
@@ -97,7 +97,7 @@ export class BridgedRedisClient extends RedisDoorClient {
       waits = false;
       if (value === undefined || value instanceof RespError) {
         // The request may still take the lock, so its owner must not be used again.
-        if (this.#contender === contender) this.#contender = undefined;
+        if (this.#attempt === attempt) this.#attempt = undefined;
         return;
       }
       if (value === null || value === 0) {
@@ -105,7 +105,7 @@ export class BridgedRedisClient extends RedisDoorClient {
         return;
       }
       lock.told(owner, typeof value === 'number' && recipe !== 'hash script' ? value : undefined);
-      contender.release = release;
+      attempt.release = release;
       this.count(`bridged lock taken: ${recipe}`);
     });
     if (!blocks || !stream.chance(0.15)) return;
@@ -115,7 +115,7 @@ export class BridgedRedisClient extends RedisDoorClient {
   }
 
   /** Each of these may hit a mirror, a Redis holder or a free key. */
-  #disturb(connection: RedisConnection, { lock, key }: Contender): void {
+  #disturb(connection: RedisConnection, { lock, key }: RedisAttempt): void {
     const words = this.context.stream.pick([
       ['DEL', key],
       ['PEXPIRE', key, '300'],
@@ -143,7 +143,7 @@ export class BridgedRedisClient extends RedisDoorClient {
         if (!isUnbridged && !isDenied) world.fail('ExpectedReply', `${words}: ${value.text}`);
       }
       then(value);
-      this.done(this.#contender?.release === undefined ? this.#pollMs : 80);
+      this.done(this.#attempt?.release === undefined ? this.#pollMs : 80);
     });
   }
 }

@@ -7,7 +7,7 @@ import type { ZooKeeperReply } from './zookeeper-connection.ts';
 import { bodies, Flags } from './zookeeper-requests.ts';
 import { ZooKeeperSession } from './zookeeper-session.ts';
 
-interface Contender {
+interface ZooKeeperAttempt {
   readonly lock: BridgedLock;
   /** The node's name without its number. The client finds its node by it after a lost reply. */
   readonly prefix: string;
@@ -19,23 +19,23 @@ interface Contender {
 
 /** Contends for a bridged lock with the node names and the sort rule of Curator or of kazoo. */
 export class BridgedZooKeeperClient extends ZooKeeperSession {
-  #contender: Contender | undefined;
+  #attempt: ZooKeeperAttempt | undefined;
   readonly #done = (): void => this.done();
 
   protected use(): void {
-    const contender = this.#contender;
-    if (contender === undefined) this.#enter();
-    else if (contender.leaving !== undefined) this.#leave(contender.leaving);
-    else if (!contender.watched || this.context.stream.chance(0.1)) this.#look(contender);
+    const attempt = this.#attempt;
+    if (attempt === undefined) this.#enter();
+    else if (attempt.leaving !== undefined) this.#leave(attempt.leaving);
+    else if (!attempt.watched || this.context.stream.chance(0.1)) this.#look(attempt);
     else this.done(30);
   }
 
   protected override told(_type: number, path: string): void {
-    if (this.#contender?.watched === path) this.#contender.watched = undefined;
+    if (this.#attempt?.watched === path) this.#attempt.watched = undefined;
   }
 
   protected override expired(): void {
-    this.#contender = undefined;
+    this.#attempt = undefined;
   }
 
   #enter(): void {
@@ -51,12 +51,12 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
     const inHex = Buffer.from(owner).toString('hex').padStart(32, '0');
     if (this.context.settings.hasVariedBridges) prefixes.push(`_c_${inHex}-lock-`);
     const prefix = stream.pick(prefixes);
-    this.#contender = { lock, prefix, leaving: undefined, watched: undefined };
+    this.#attempt = { lock, prefix, leaving: undefined, watched: undefined };
     const created = ({ error }: ZooKeeperReply): void => {
       if (error === ErrorCode.NoAuth) world.fail('ExpectedReply', `${name} may not contend`);
       if (error !== ErrorCode.NoNode) this.done(0);
       else {
-        this.#contender = undefined;
+        this.#attempt = undefined;
         const parent = bodies.create(`/${lock.name}`, '', Flags.Persistent);
         this.ask(OpCode.Create, parent, this.#done, this.#done);
       }
@@ -65,23 +65,23 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
     this.ask(OpCode.Create, body, created, this.#done);
   }
 
-  #look(contender: Contender): void {
+  #look(attempt: ZooKeeperAttempt): void {
     const { stream } = this.context;
-    const parent = `/${contender.lock.name}`;
+    const parent = `/${attempt.lock.name}`;
     const listed = (reply: ZooKeeperReply, view: TreeView): void => {
       const children = reply.error === ErrorCode.Ok ? reply.body.strings().sort() : [];
       if (reply.error === ErrorCode.Ok) view.children(parent, children);
-      const own = children.find((child) => child.startsWith(contender.prefix));
+      const own = children.find((child) => child.startsWith(attempt.prefix));
       const before = own && predecessorOf(own, children);
-      if (own === undefined) this.#contender = undefined;
+      if (own === undefined) this.#attempt = undefined;
       else if (before === undefined) {
-        contender.leaving = `${parent}/${own}`;
-        contender.lock.told(own);
+        attempt.leaving = `${parent}/${own}`;
+        attempt.lock.told(own);
         this.count(`bridged lock taken: ${own.startsWith('_c_') ? 'Curator' : 'kazoo'}`);
-      } else if (stream.chance(0.05)) contender.leaving = `${parent}/${own}`;
+      } else if (stream.chance(0.05)) attempt.leaving = `${parent}/${own}`;
       else {
         if (isZooKeeperMirror(before) && stream.chance(0.1)) this.#tamper(`${parent}/${before}`);
-        else this.#watch(contender, `${parent}/${before}`);
+        else this.#watch(attempt, `${parent}/${before}`);
         return;
       }
       this.done();
@@ -89,11 +89,11 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
     this.ask(OpCode.GetChildren, bodies.read(parent, false), listed, this.#done);
   }
 
-  #watch(contender: Contender, path: string): void {
+  #watch(attempt: ZooKeeperAttempt, path: string): void {
     const then = (reply: ZooKeeperReply, view: TreeView): void => {
       if (reply.error === ErrorCode.Ok) {
         view.watch('data', path);
-        contender.watched = path;
+        attempt.watched = path;
       }
       this.done(30);
     };
@@ -118,7 +118,7 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
       return;
     }
     const deleted = (): void => {
-      this.#contender = undefined;
+      this.#attempt = undefined;
       this.done();
     };
     this.ask(OpCode.Delete, bodies.delete(path, -1), deleted, this.#done);

@@ -3,7 +3,7 @@ import { BRIDGE_LEVEL, encodeBind } from '@lockstep/state-machine';
 import { BRIDGED_KEYS, CONSUL_BRIDGED } from '../invariants/consul-locks.ts';
 import { REDIS } from '../invariants/registers.ts';
 import type { RedisConnection } from './redis-connection.ts';
-import { RedisDoorClient } from './redis-door-client.ts';
+import { RedisProtocolClient } from './redis-protocol-client.ts';
 
 const PLACES = [
   { keyspace: CONSUL_NAMED_HOLDS.id, location: CONSUL_BRIDGED },
@@ -12,11 +12,11 @@ const PLACES = [
 ];
 
 /** Bridges a lock that Consul clients may hold already, then contends for it as a Redis client. */
-export class ConsulBridgeClient extends RedisDoorClient {
+export class ConsulBridgeClient extends RedisProtocolClient {
   protected use(connection: RedisConnection): void {
     const { oracle, stream } = this.context;
     const { locks } = oracle.consul!;
-    const { node } = connection.doors;
+    const { node } = connection.adapters;
     if (locks.isBound) {
       const owner = this.unique();
       const ttl = String(stream.between(20, 200));

@@ -1,22 +1,22 @@
-import type { ConsulAnswer } from '../doors/consul-request.ts';
+import type { ConsulAnswer } from '../adapters/consul-request.ts';
 import type { ShownEntry } from '../invariants/consul-keys.ts';
-import { DoorClient } from './door-client.ts';
+import { ProtocolClient } from './protocol-client.ts';
 
 const PATIENCE_MS = 3000;
 /** Errors that any request may get during faults. */
 const TROUBLE = /leader|timed out|starting|stopping|too many requests|feature level|not applied/;
 
 /** A client of the Consul port. It sends each request to any member. */
-export abstract class ConsulClient extends DoorClient {
+export abstract class ConsulClient extends ProtocolClient {
   /** `answered` is called once: with undefined if the outcome is unknown. */
   protected ask(
     line: string,
     body: string,
     answered: (answer: ConsulAnswer | undefined) => void,
   ): void {
-    const { doorways, stream, world } = this.context;
+    const { members, stream, world } = this.context;
     let isOpen = true;
-    const request = doorways.pick(stream, false)?.askConsul(line, body, (answer) => {
+    const request = members.pick(stream, false)?.askConsul(line, body, (answer) => {
       isOpen = false;
       const isTrouble = answer.status === 500 && TROUBLE.test(answer.text);
       const isExpected = [200, 404, 409].includes(answer.status) || isTrouble;

@@ -101,12 +101,12 @@ export class ConsulLockClient extends ConsulClient {
 
   /** Sometimes sends a release to several members, and reacquires while the copies are delayed. */
   #release(session: Session): void {
-    const { doorways, oracle, stream, world } = this.context;
+    const { members, oracle, stream, world } = this.context;
     const line = `PUT kv/${session.key}?release=${session.id}`;
     session.holds = false;
     oracle.consul!.locks.givesUp(session.key, session.id);
     const copies = Array.from({ length: stream.pick([0, 4]) }, () =>
-      doorways.pick(stream, false)?.askConsul(line, '', () => {}),
+      members.pick(stream, false)?.askConsul(line, '', () => {}),
     );
     this.ask(line, '', (answer) => {
       for (const copy of copies) copy?.abandon();

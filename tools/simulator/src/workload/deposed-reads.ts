@@ -45,7 +45,7 @@ export class DeposedReads {
       const role = replica.raft.role === 'leader' ? 'a' : 'the follower of a';
       this.#oracle.count(`read at ${role} deposed leader`);
       const done = (): void => {};
-      this.#oracle.commands.barrier(node, replica, done, done);
+      this.#oracle.commands.readIndex(node, replica, done, done);
     }
   }
 }

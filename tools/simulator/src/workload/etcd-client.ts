@@ -61,7 +61,7 @@ export class EtcdClient extends Client {
   #read(replica: MemberReplica): void {
     const { oracle, node } = this.context;
     const done = (): void => this.done();
-    oracle.commands.barrier(node, replica, done, done);
+    oracle.commands.readIndex(node, replica, done, done);
   }
 
   #readFormer(replica: MemberReplica): void {

@@ -1,13 +1,13 @@
 import { ETCD, etcdApi } from '@lockstep/adapter-etcd';
-import type { EtcdConnection } from '../doors/etcd-connection.ts';
-import { bytes, EtcdDoorClient, textOf } from './etcd-door-client.ts';
+import type { EtcdConnection } from '../adapters/etcd-connection.ts';
+import { bytes, EtcdProtocolClient, textOf } from './etcd-protocol-client.ts';
 
 const KEYS = 8;
 const COMPACTED = 'required revision has been compacted';
 const FUTURE = 'required revision is a future revision';
 
 /** Puts, deletes, transactions and ranges of all consistency levels, and compactions. */
-export class EtcdDataClient extends EtcdDoorClient {
+export class EtcdDataClient extends EtcdProtocolClient {
   /** The highest revision that the client has seen. */
   #revision = 1;
 

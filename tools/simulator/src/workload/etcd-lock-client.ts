@@ -1,7 +1,7 @@
 import { ETCD, etcdApi } from '@lockstep/adapter-etcd';
 import { LeaseKind } from '@lockstep/model';
-import type { ClientStream, EtcdConnection } from '../doors/etcd-connection.ts';
-import { bytes, EtcdDoorClient, textOf } from './etcd-door-client.ts';
+import type { ClientStream, EtcdConnection } from '../adapters/etcd-connection.ts';
+import { bytes, EtcdProtocolClient, textOf } from './etcd-protocol-client.ts';
 
 type KeepAlive = ReturnType<typeof etcdApi.LEASE.keepAlive.request.decode>;
 
@@ -30,7 +30,7 @@ const GONE = 'requested lease not found';
  * Renews a lease on a timer, takes locks under it, and guards its writes by the lock key's create
  * revision. It sometimes pauses for longer than the lease lasts.
  */
-export class EtcdLockClient extends EtcdDoorClient {
+export class EtcdLockClient extends EtcdProtocolClient {
   #lease: Lease | undefined;
   #held: Held | undefined;
   #keeper: Keeper | undefined;
@@ -140,7 +140,7 @@ export class EtcdLockClient extends EtcdDoorClient {
       const kv = response?.kvs[0];
       if (kv !== undefined) {
         this.#held = { lock, key, token: kv.createRevision };
-        this.count('lock taken at the etcd door');
+        this.count('lock taken through the etcd adapter');
       }
       this.done();
     });

@@ -1,7 +1,7 @@
 import { ETCD, etcdApi, type RpcError } from '@lockstep/adapter-etcd';
-import type { ClientStream, EtcdConnection } from '../doors/etcd-connection.ts';
+import type { ClientStream, EtcdConnection } from '../adapters/etcd-connection.ts';
 import type { ToldEvent, WatchCursor } from '../invariants/etcd-watches.ts';
-import { bytes, EtcdDoorClient, textOf } from './etcd-door-client.ts';
+import { bytes, EtcdProtocolClient, textOf } from './etcd-protocol-client.ts';
 
 type Response = ReturnType<typeof etcdApi.WATCH.watch.response.decode>;
 type Request = ReturnType<typeof etcdApi.WATCH.watch.request.decode>;
@@ -21,7 +21,7 @@ interface Watcher {
  * Watches keys and ranges from the current or a past revision, and resumes on a new stream after
  * the last revision seen. It sometimes reads slowly, cancels, or requests progress.
  */
-export class EtcdWatcher extends EtcdDoorClient {
+export class EtcdWatcher extends EtcdProtocolClient {
   #stream: ClientStream<Request> | undefined;
   #watchers: Watcher[] = [];
   /** Unconfirmed watches of the current stream. Confirmations come in this order. */
@@ -140,7 +140,7 @@ export class EtcdWatcher extends EtcdDoorClient {
     }
     if (response.events.length > 0) {
       if (watcher?.cursor === undefined) return;
-      const state = this.doors?.node.replica?.state;
+      const state = this.adapters?.node.replica?.state;
       const told = response.events.map(toldOf);
       const compacted = state?.compactedRevision(ETCD) ?? Number.POSITIVE_INFINITY;
       etcdWatches.response(watcher.cursor, told, compacted);

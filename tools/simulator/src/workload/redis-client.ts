@@ -72,7 +72,7 @@ export class RedisClient extends Client {
   #read(replica: MemberReplica): void {
     const { oracle, node } = this.context;
     const done = (): void => this.done();
-    oracle.commands.barrier(node, replica, done, done);
+    oracle.commands.readIndex(node, replica, done, done);
   }
 
   #transaction(replica: MemberReplica): void {

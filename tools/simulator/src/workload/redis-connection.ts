@@ -1,5 +1,5 @@
-import type { MemberDoors } from '../doors/member-doors.ts';
-import type { ClientEnd, SimSocket } from '../doors/socket.ts';
+import type { MemberAdapters } from '../adapters/member-adapters.ts';
+import type { ClientEnd, SimSocket } from '../adapters/socket.ts';
 
 export class RespError {
   readonly text: string;
@@ -85,15 +85,15 @@ export interface RedisListener {
 /** A client's connection to the Redis adapter. Replies are matched to requests in order. */
 export class RedisConnection implements ClientEnd {
   readonly socket: SimSocket;
-  readonly doors: MemberDoors;
+  readonly adapters: MemberAdapters;
   readonly #listener: RedisListener;
   readonly #reader = new RespReader();
   readonly #waiting: RespReply[] = [];
 
-  constructor(doors: MemberDoors, listener: RedisListener) {
-    this.doors = doors;
+  constructor(adapters: MemberAdapters, listener: RedisListener) {
+    this.adapters = adapters;
     this.#listener = listener;
-    this.socket = doors.dialRedis(this);
+    this.socket = adapters.connectRedis(this);
   }
 
   get isOpen(): boolean {

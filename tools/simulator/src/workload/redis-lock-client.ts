@@ -1,6 +1,6 @@
 import { LOCK_PREFIX } from '../invariants/tokens.ts';
 import { RedisConnection, RespError, type RespValue } from './redis-connection.ts';
-import { isOperating, RedisDoorClient } from './redis-door-client.ts';
+import { isOperating, RedisProtocolClient } from './redis-protocol-client.ts';
 
 const LOCKS = 3;
 /** The usual release script of lock libraries: deletes the key only for its owner. */
@@ -20,7 +20,7 @@ interface Hold {
  * Takes locks in several ways and writes under their tokens. It sometimes pauses for longer than
  * the TTL, and its stale writes must then be refused.
  */
-export class RedisLockClient extends RedisDoorClient {
+export class RedisLockClient extends RedisProtocolClient {
   #hold: Hold | undefined;
 
   protected use(connection: RedisConnection): void {
@@ -62,7 +62,7 @@ export class RedisLockClient extends RedisDoorClient {
       oracle.tokens.told(name, owner, token);
       if (!session) oracle.promises.expiries.granted(name, token, ttlMs, sentUs);
       this.#hold = { name, owner, token, ttlMs, session };
-      this.count('lock taken at the redis door');
+      this.count('lock taken through the redis adapter');
     };
     if (stream.chance(0.3)) {
       const words = ['SET', name, owner, 'NX', 'PX', String(ttlMs), 'FENCE'];
@@ -100,11 +100,11 @@ export class RedisLockClient extends RedisDoorClient {
         this.done();
         return;
       }
-      const doors = this.context.doorways.pick(stream, false);
-      if (doors === undefined) return;
+      const adapters = this.context.members.pick(stream, false);
+      if (adapters === undefined) return;
       this.count('blocked client is cancelled');
       const { world } = this.context;
-      const second = new RedisConnection(doors, {
+      const second = new RedisConnection(adapters, {
         closed: () => {},
         surplus: () => world.fail('AnsweredOnce', 'LOCK CANCEL is answered twice'),
       });

@@ -1,7 +1,7 @@
 import { LATE_REQUESTS_LEVEL } from '@lockstep/state-machine';
 import { type Holding, REPEATED_PREFIX } from '../invariants/confirmed-locks.ts';
 import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
-import { isOperating, RedisDoorClient } from './redis-door-client.ts';
+import { isOperating, RedisProtocolClient } from './redis-protocol-client.ts';
 
 const LOCKS = 2;
 const MODES = ['PX', 'PX SHARED', 'SESSION', 'PX SESSION'] as const;
@@ -27,7 +27,7 @@ type Answered = (value: RespValue | undefined, sentUs: number, connection: numbe
  * delivers the first copy, up to seconds later. The client uses only the safe forms: a release
  * names its token, and each share has its own owner.
  */
-export class RedisRepeatingClient extends RedisDoorClient {
+export class RedisRepeatingClient extends RedisProtocolClient {
   #hold: (Claim & Holding) | undefined;
   /** The id of the connection whose end releases the current SESSION lock. */
   #session: number | undefined;
@@ -41,7 +41,7 @@ export class RedisRepeatingClient extends RedisDoorClient {
     const { stream } = this.context;
     const hold = this.#hold;
     const draw = stream.below(100);
-    if ((connection.doors.node.replica?.state.featureLevel ?? 0) < LATE_REQUESTS_LEVEL) {
+    if ((connection.adapters.node.replica?.state.featureLevel ?? 0) < LATE_REQUESTS_LEVEL) {
       this.done(300);
     } else if (hold === undefined) this.#acquire(this.#newClaim());
     else if (this.#hasAbandoned && hold.mode !== 'SESSION' && draw < 80) this.#outlast(hold);

@@ -1,6 +1,6 @@
 import { LATE_REQUESTS_LEVEL } from '@lockstep/state-machine';
 import { RedisConnection, type RespValue } from './redis-connection.ts';
-import { RedisDoorClient } from './redis-door-client.ts';
+import { RedisProtocolClient } from './redis-protocol-client.ts';
 
 /** Election timeouts for which the subscribers of a silent member still count, less a margin. */
 const COUNTED_TIMEOUTS = 3;
@@ -9,19 +9,19 @@ const COUNTED_TIMEOUTS = 3;
  * SubscriptionCounts: subscribes at one member and, once that is confirmed, counts the subscribers
  * at another. The count may miss the subscription only if its connection is gone.
  */
-export class RedisSubscriberCounter extends RedisDoorClient {
+export class RedisSubscriberCounter extends RedisProtocolClient {
   protected use(asker: RedisConnection): void {
-    const { doorways, stream, world, settings } = this.context;
-    const doors = doorways.pick(stream, false);
-    const level = doors?.node.replica?.state.featureLevel ?? 0;
-    if (doors === undefined || level < LATE_REQUESTS_LEVEL) {
+    const { members, stream, world, settings } = this.context;
+    const adapters = members.pick(stream, false);
+    const level = adapters?.node.replica?.state.featureLevel ?? 0;
+    if (adapters === undefined || level < LATE_REQUESTS_LEVEL) {
       this.done(300);
       return;
     }
     const channel = this.unique();
     const endUs = world.nowUs + COUNTED_TIMEOUTS * settings.electionMs * 1000;
     const question = stream.chance(0.5) ? ['PUBSUB', 'NUMSUB', channel] : ['PUBLISH', channel, ''];
-    const subscriber = new RedisConnection(doors, { closed: () => {}, surplus: () => {} });
+    const subscriber = new RedisConnection(adapters, { closed: () => {}, surplus: () => {} });
     const finish = (): void => {
       subscriber.close();
       this.done(300);

@@ -1,7 +1,7 @@
 import type { Subscription } from '../invariants/messages.ts';
-import { DoorClient, type DoorContext } from './door-client.ts';
+import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 import { RedisConnection, RespError, type RespValue } from './redis-connection.ts';
-import { isOperating } from './redis-door-client.ts';
+import { isOperating } from './redis-protocol-client.ts';
 
 /** Channels with messages of the workload, and of keys that expire or are deleted. */
 const CHANNELS = ['news', 'script', '__keyevent@0__:expired', '__keyevent@0__:del'];
@@ -10,13 +10,13 @@ const CHANNELS = ['news', 'script', '__keyevent@0__:expired', '__keyevent@0__:de
  * Subscribes to a few channels, and sometimes reads slowly or disconnects. With `first` it connects
  * only to member 1, so that members differ in their number of subscribers.
  */
-export class RedisSubscriber extends DoorClient {
+export class RedisSubscriber extends ProtocolClient {
   readonly #first: boolean;
   #connection: RedisConnection | undefined;
   #subscriptions = new Map<string, Subscription>();
   #due = 0;
 
-  constructor(context: DoorContext, first: boolean) {
+  constructor(context: ProtocolContext, first: boolean) {
     super(context);
     this.#first = first;
   }
@@ -47,13 +47,13 @@ export class RedisSubscriber extends DoorClient {
   }
 
   #subscribe(): void {
-    const { doorways, stream, oracle, name, world } = this.context;
-    const doors = doorways.pick(stream, this.#first);
-    if (doors === undefined) {
+    const { members, stream, oracle, name, world } = this.context;
+    const adapters = members.pick(stream, this.#first);
+    if (adapters === undefined) {
       this.done(300);
       return;
     }
-    const connection = new RedisConnection(doors, {
+    const connection = new RedisConnection(adapters, {
       closed: () => {
         if (this.#connection !== connection) return;
         this.#connection = undefined;

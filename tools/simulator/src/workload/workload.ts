@@ -7,8 +7,8 @@ import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import { BridgeOperator } from './bridge-operator.ts';
 import { BridgedEtcdClient } from './bridged-etcd-client.ts';
+import { EtcdQueueJumper, ZooKeeperQueueJumper } from './bridged-queue-jumpers.ts';
 import { BridgedRedisClient } from './bridged-redis-client.ts';
-import { EtcdStranger, ZooKeeperStranger } from './bridged-strangers.ts';
 import { BridgedZooKeeperClient } from './bridged-zookeeper-client.ts';
 import { type Client, type ClientContext, WaitTable } from './client.ts';
 import { ConsulBridgeClient } from './consul-bridge-client.ts';
@@ -16,14 +16,14 @@ import { ConsulDataClient } from './consul-data-client.ts';
 import { ConsulLockClient } from './consul-lock-client.ts';
 import { ConsulWatcher } from './consul-watcher.ts';
 import { DeposedReads } from './deposed-reads.ts';
-import { type DoorClient, type DoorContext, Doorways } from './door-client.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { EtcdDataClient } from './etcd-data-client.ts';
 import { EtcdLockClient } from './etcd-lock-client.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
+import { OpenMembers, type ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 import { RedisClient } from './redis-client.ts';
-import { RedisDataClient, RedisScriptClient } from './redis-door-client.ts';
 import { RedisLockClient } from './redis-lock-client.ts';
+import { RedisDataClient, RedisScriptClient } from './redis-protocol-client.ts';
 import { RedisRepeatingClient } from './redis-repeating-client.ts';
 import { RedisSubscriber } from './redis-subscriber.ts';
 import { RedisSubscriberCounter } from './redis-subscriber-counter.ts';
@@ -35,8 +35,8 @@ import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
 export class Workload {
   readonly waits = new WaitTable();
   readonly #clients: Client[] = [];
-  readonly #doorClients: DoorClient[];
-  readonly #doorways: Doorways;
+  readonly #protocolClients: ProtocolClient[];
+  readonly #members: OpenMembers;
   readonly #deposedReads: DeposedReads;
   #stopped = false;
 
@@ -57,12 +57,12 @@ export class Workload {
     this.#settings = settings;
     this.#deposedReads = new DeposedReads(world, oracle, nodes);
     for (const node of nodes) this.#clients.push(...this.#clientsOf(node));
-    const doorways = new Doorways(world, settings, oracle, defects);
-    this.#doorClients = this.#clientsOfDoors(doorways);
-    this.#doorways = doorways;
+    const members = new OpenMembers(world, settings, oracle, defects);
+    this.#protocolClients = this.#createProtocolClients(members);
+    this.#members = members;
     oracle.openings.push((node, replica) => {
       this.#follow(node, replica);
-      doorways.opened(node, replica);
+      members.opened(node, replica);
     });
   }
 
@@ -94,13 +94,13 @@ export class Workload {
     return clients;
   }
 
-  #clientsOfDoors(doorways: Doorways): DoorClient[] {
+  #createProtocolClients(members: OpenMembers): ProtocolClient[] {
     const [world, oracle, settings] = [this.#world, this.#oracle, this.#settings];
-    const context = (name: string): DoorContext => {
+    const context = (name: string): ProtocolContext => {
       const stream = world.stream(`client:${name}`);
-      return { world, oracle, settings, doorways, stream, name };
+      return { world, oracle, settings, members, stream, name };
     };
-    const clients: DoorClient[] = [];
+    const clients: ProtocolClient[] = [];
     for (let i = 0; i < settings.scriptClients; i++) {
       clients.push(new RedisScriptClient(context(`script${i}`)));
       clients.push(new RedisSubscriber(context(`listener${i}`), true));
@@ -131,7 +131,7 @@ export class Workload {
       clients.push(new BridgeOperator(context('operator')));
     }
     if (bridged > 0 && settings.hasVariedBridges) {
-      clients.push(new EtcdStranger(context('es')), new ZooKeeperStranger(context('zs')));
+      clients.push(new EtcdQueueJumper(context('es')), new ZooKeeperQueueJumper(context('zs')));
       clients.push(new BridgedZooKeeperClient(context(`bz${bridged}`)));
       for (const name of ['bs0', 'bs1']) clients.push(new BridgedRedisClient(context(name), true));
     }
@@ -147,15 +147,15 @@ export class Workload {
 
   start(): void {
     this.#deposedReads.start();
-    for (const client of [...this.#clients, ...this.#doorClients]) client.start();
-    if (this.#doorClients.length > 0) this.#breakConnections(this.#world.stream('resets'));
+    for (const client of [...this.#clients, ...this.#protocolClients]) client.start();
+    if (this.#protocolClients.length > 0) this.#breakConnections(this.#world.stream('resets'));
   }
 
   /** Now and then the network breaks the clients' connections to a member. */
   #breakConnections(stream: Stream): void {
     this.#world.after(stream.exponential(3_000_000), undefined, 'reset', () => {
       if (this.#stopped) return;
-      this.#doorways.reset(stream);
+      this.#members.reset(stream);
       this.#breakConnections(stream);
     });
   }
@@ -163,24 +163,24 @@ export class Workload {
   stop(): void {
     this.#stopped = true;
     this.#deposedReads.stop();
-    for (const client of [...this.#clients, ...this.#doorClients]) client.stop();
+    for (const client of [...this.#clients, ...this.#protocolClients]) client.stop();
   }
 
   /** Clients that still wait for an answer. */
   get busy(): number {
-    const all = [...this.#clients, ...this.#doorClients];
+    const all = [...this.#clients, ...this.#protocolClients];
     return all.filter((client) => client.busy).length;
   }
 
   /** Call when the cluster is at rest: clients check that they have missed nothing. */
   settled(): void {
     this.#oracle.promises.realTime.settled();
-    for (const client of this.#doorClients) client.settled();
+    for (const client of this.#protocolClients) client.settled();
   }
 
   /** Clients stop keeping leases and sessions alive. */
   release(): void {
-    for (const client of this.#doorClients) client.release();
+    for (const client of this.#protocolClients) client.release();
   }
 
   /** Passes the results of a member's waiters to their queued clients. */

@@ -1,6 +1,6 @@
 import { FrameAssembler, FrameWriter, JuteReader, Xid } from '@lockstep/adapter-zookeeper';
-import type { MemberDoors } from '../doors/member-doors.ts';
-import type { ClientEnd, SimSocket } from '../doors/socket.ts';
+import type { MemberAdapters } from '../adapters/member-adapters.ts';
+import type { ClientEnd, SimSocket } from '../adapters/socket.ts';
 
 /** The session fields of the handshake, in both request and response. */
 export interface Credentials {
@@ -41,13 +41,13 @@ export class ZooKeeperConnection implements ClientEnd {
   #isAttached = false;
 
   constructor(
-    doors: MemberDoors,
+    adapters: MemberAdapters,
     credentials: Credentials,
     zxidSeen: number,
     listener: ZooKeeperListener,
   ) {
     this.#listener = listener;
-    this.socket = doors.dialZooKeeper(this);
+    this.socket = adapters.connectZooKeeper(this);
     const { id, password, timeoutMs } = credentials;
     const frames = this.#frames.begin().int(0).long(zxidSeen).int(timeoutMs).id(id);
     frames.buffer(password).bool(false).end();

@@ -6,7 +6,7 @@ import { ZooKeeperSession } from './zookeeper-session.ts';
 
 const LOCKS = 2;
 
-interface Contender {
+interface LockNode {
   readonly lock: number;
   readonly path: string;
   readonly czxid: number;
@@ -20,25 +20,25 @@ interface Contender {
  * its node, possibly long after its session has expired.
  */
 export class ZooKeeperLockClient extends ZooKeeperSession {
-  #contender: Contender | undefined;
+  #lockNode: LockNode | undefined;
   /** The watched predecessor. The client lists the children again when the watch fires. */
   #before: string | undefined;
 
   protected use(_connection: ZooKeeperConnection, _view: TreeView): void {
     const { stream } = this.context;
-    const contender = this.#contender;
-    if (contender === undefined) {
+    const lockNode = this.#lockNode;
+    if (lockNode === undefined) {
       this.#enter(stream.below(LOCKS));
       return;
     }
-    if (!contender.held) {
-      if (this.#before === undefined || stream.chance(0.1)) this.#look(contender);
+    if (!lockNode.held) {
+      if (this.#before === undefined || stream.chance(0.1)) this.#look(lockNode);
       else this.done();
       return;
     }
     const draw = stream.below(100);
-    if (draw < 50) this.#guarded(contender);
-    else if (draw < 75) this.#leave(contender);
+    if (draw < 50) this.#guarded(lockNode);
+    else if (draw < 75) this.#leave(lockNode);
     else this.#pause();
   }
 
@@ -48,7 +48,7 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
 
   protected override expired(): void {
     // A holder acts as if it had not noticed the expiry, which tests the guard.
-    if (this.#contender?.held !== true) this.#contender = undefined;
+    if (this.#lockNode?.held !== true) this.#lockNode = undefined;
     this.#before = undefined;
   }
 
@@ -74,7 +74,7 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
       if (reply.error === ErrorCode.Ok) {
         const path = reply.body.string() ?? '';
         const { czxid } = readStat(reply.body);
-        this.#contender = { lock, path, czxid, held: false };
+        this.#lockNode = { lock, path, czxid, held: false };
         this.#before = undefined;
       }
       done();
@@ -82,22 +82,22 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
     this.ask(OpCode.Create2, body, then, done);
   }
 
-  #look(contender: Contender): void {
+  #look(lockNode: LockNode): void {
     const done = (): void => this.done();
-    const directory = `/lock${contender.lock}`;
+    const directory = `/lock${lockNode.lock}`;
     const listed = (reply: ZooKeeperReply, view: TreeView): void => {
       if (reply.error !== ErrorCode.Ok) {
-        this.#contender = undefined;
+        this.#lockNode = undefined;
         done();
         return;
       }
       const names = reply.body.strings().sort();
       view.children(directory, names);
-      const at = names.indexOf(contender.path.slice(directory.length + 1));
-      if (at < 0) this.#contender = undefined;
+      const at = names.indexOf(lockNode.path.slice(directory.length + 1));
+      if (at < 0) this.#lockNode = undefined;
       else if (at === 0) {
-        contender.held = true;
-        this.count('lock taken at the zookeeper door');
+        lockNode.held = true;
+        this.count('lock taken through the zookeeper adapter');
       } else {
         this.#watch(`${directory}/${names[at - 1]}`);
         return;
@@ -119,7 +119,7 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
     this.ask(OpCode.Exists, bodies.read(path, true), then, done);
   }
 
-  #guarded({ lock, path, czxid }: Contender): void {
+  #guarded({ lock, path, czxid }: LockNode): void {
     const done = (): void => this.done();
     const text = `${czxid}@${path}#${this.unique()}`;
     const resource = `/guarded${lock}`;
@@ -146,15 +146,15 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
         this.count('guarded write');
       } else if (error === ErrorCode.NoNode) {
         this.count('stale holder is refused');
-        this.#contender = undefined;
+        this.#lockNode = undefined;
       }
       done();
     };
     this.ask(OpCode.Multi, body, then, done);
   }
 
-  #leave({ path }: Contender): void {
-    this.#contender = undefined;
+  #leave({ path }: LockNode): void {
+    this.#lockNode = undefined;
     const done = (): void => this.done();
     this.ask(OpCode.Delete, bodies.delete(path, -1), done, done);
   }

@@ -1,10 +1,10 @@
 import { ErrorCode, OpCode, Xid } from '@lockstep/adapter-zookeeper';
 import { LeaseKind } from '@lockstep/model';
+import type { MemberAdapters } from '../adapters/member-adapters.ts';
 import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from '../clock.ts';
-import type { MemberDoors } from '../doors/member-doors.ts';
 import type { Invocation, Witness } from '../invariants/real-time.ts';
 import { TreeView, type WatchKind } from '../invariants/tree-views.ts';
-import { DoorClient, type DoorContext } from './door-client.ts';
+import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 import {
   type Body,
   type Credentials,
@@ -29,20 +29,20 @@ interface UnknownWrite {
  * Keeps a ZooKeeper session as client libraries do: pings on its own clock, reconnects to any
  * member, restores its watches, and opens a new session after expiry.
  */
-export abstract class ZooKeeperSession extends DoorClient {
+export abstract class ZooKeeperSession extends ProtocolClient {
   protected session: Session | undefined;
   protected connection: ZooKeeperConnection | undefined;
   readonly #clockRate: number;
   #unknown: UnknownWrite[] = [];
   #sessions = 0;
   #pinging = false;
-  #doors: MemberDoors | undefined;
+  #adapters: MemberAdapters | undefined;
   /** The send time of the last answered ping. */
   #heardUs = 0;
   /** Until this time the client is paused and sends nothing. */
   protected pausedUntilUs = 0;
 
-  constructor(context: DoorContext) {
+  constructor(context: ProtocolContext) {
     super(context);
     this.#clockRate = 0.9 + 0.2 * context.stream.fraction();
   }
@@ -65,9 +65,9 @@ export abstract class ZooKeeperSession extends DoorClient {
   }
 
   #connect(): void {
-    const { doorways, stream, world, name, settings } = this.context;
-    const doors = doorways.pick(stream, false);
-    if (doors === undefined) {
+    const { members, stream, world, name, settings } = this.context;
+    const adapters = members.pick(stream, false);
+    if (adapters === undefined) {
       this.done(200);
       return;
     }
@@ -81,7 +81,7 @@ export abstract class ZooKeeperSession extends DoorClient {
       if (isDue) this.done();
       isDue = false;
     };
-    const connection = new ZooKeeperConnection(doors, credentials, session?.view.zxid ?? 0, {
+    const connection = new ZooKeeperConnection(adapters, credentials, session?.view.zxid ?? 0, {
       attached: (given) => {
         if (given.timeoutMs === 0) this.#hasExpired(credentials.id);
         else view = this.#attached(given, sentUs);
@@ -98,7 +98,7 @@ export abstract class ZooKeeperSession extends DoorClient {
       wrong: (what) => world.fail('SessionOrder', `${name} ${what}`),
     });
     this.connection = connection;
-    this.#doors = doors;
+    this.#adapters = adapters;
   }
 
   #attached(given: Credentials, sentUs: number): TreeView {
@@ -194,7 +194,7 @@ export abstract class ZooKeeperSession extends DoorClient {
     if (world.nowUs - since > timeoutMs * 500) return;
     // A suspended machine underestimates the age of its last confirmed renewal. That renewal may be
     // almost a timeout older than the previous ping.
-    const awakeSinceUs = this.#doors?.node.clock.awakeSinceUs ?? 0;
+    const awakeSinceUs = this.#adapters?.node.clock.awakeSinceUs ?? 0;
     if (awakeSinceUs > 0 && awakeSinceUs > since - timeoutMs * 1000) return;
     const leastMs = timeoutMs - ((timeoutMs * 2) / 3) * (CLOCK_RATE_MAX / CLOCK_RATE_MIN);
     const certainMs = Math.max(0, leastMs - 200);

@@ -1,5 +1,5 @@
 import {
-  type EtcdDoorCore,
+  type EtcdServer,
   encodeMessage,
   type LeaderMonitor,
   type Route,
@@ -13,8 +13,8 @@ import type { Life, World } from '../world.ts';
 import { Pipe } from './pipe.ts';
 
 /** The etcd adapter of one process, without gRPC. */
-export interface EtcdServer {
-  readonly door: EtcdDoorCore;
+export interface EtcdEndpoint {
+  readonly server: EtcdServer;
   readonly monitor: LeaderMonitor;
   readonly routes: ReadonlyMap<string, Route>;
 }
@@ -35,7 +35,7 @@ export interface StreamListener<S> {
   ended(error: RpcError | undefined): void;
 }
 
-interface Place {
+interface ConnectionContext {
   readonly world: World;
   readonly stream: Stream;
   readonly life: Life;
@@ -47,18 +47,18 @@ interface Place {
  * handlers that gRPC calls in production. Its calls end when it ends.
  */
 export class EtcdConnection {
-  readonly #place: Place;
-  readonly #server: EtcdServer;
+  readonly #context: ConnectionContext;
+  readonly #endpoint: EtcdEndpoint;
   readonly #toServer: Pipe;
   readonly #toClient: Pipe;
   readonly #calls = new Set<ConnectionCall>();
   readonly #closedByMember: () => void;
   #over = false;
 
-  constructor(place: Place, server: EtcdServer, closed: () => void) {
-    const { world, stream, life, meanUs } = place;
-    this.#place = place;
-    this.#server = server;
+  constructor(context: ConnectionContext, endpoint: EtcdEndpoint, closed: () => void) {
+    const { world, stream, life, meanUs } = context;
+    this.#context = context;
+    this.#endpoint = endpoint;
     this.#closedByMember = closed;
     this.#toServer = new Pipe(world, stream, life, meanUs);
     this.#toClient = new Pipe(world, stream, undefined, meanUs);
@@ -77,10 +77,10 @@ export class EtcdConnection {
     const call = this.#open(rpc, (error) => done(error, undefined));
     const bytes = encodeMessage(rpc.request, { ...rpc.request.decode(NOTHING), ...fields });
     this.#toServer.send(() => {
-      const { door } = this.#server;
-      const route = this.#server.routes.get(rpc.path)!;
+      const { server } = this.#endpoint;
+      const route = this.#endpoint.routes.get(rpc.path)!;
       const request = rpc.request.decode(bytes);
-      const refused = refusal(door, route, false, request);
+      const refused = refusal(server, route, false, request);
       if (refused !== undefined) return call.answer(refused);
       if (route.kind !== 'unary') throw new Error(`${rpc.path} is not unary`);
       return route.handler(request, call, (error, response) => {
@@ -99,9 +99,9 @@ export class EtcdConnection {
     const call = this.#open(rpc, on.ended) as ConnectionCall<Q, S>;
     call.onResponse = (bytes) => on.response(rpc.response.decode(bytes));
     this.#toServer.send(() => {
-      const { door, monitor } = this.#server;
-      const route = this.#server.routes.get(rpc.path)!;
-      const refused = refusal(door, route, hasLeader, undefined);
+      const { server, monitor } = this.#endpoint;
+      const route = this.#endpoint.routes.get(rpc.path)!;
+      const refused = refusal(server, route, hasLeader, undefined);
       if (refused !== undefined) return call.end(refused);
       if (hasLeader) call.onCancelled(monitor.watch(() => call.end(NO_LEADER)));
       if (route.kind !== 'bidi') throw new Error(`${rpc.path} is no stream`);
@@ -118,7 +118,7 @@ export class EtcdConnection {
   }
 
   #open<Q, S>(rpc: Rpc<Q, S>, ended: (error: RpcError | undefined) => void): ConnectionCall<Q, S> {
-    const { world, life } = this.#place;
+    const { world, life } = this.#context;
     const call: ConnectionCall<Q, S> = new ConnectionCall(rpc, {
       toServer: this.#toServer,
       toClient: this.#toClient,
@@ -168,7 +168,7 @@ export class EtcdConnection {
   }
 
   #break(): void {
-    const { world, stream } = this.#place;
+    const { world, stream } = this.#context;
     if (stream.chance(0.5)) this.#toClient.cut();
     world.after(stream.below(NOTICE_US), undefined, 'closed', () => {
       if (this.#over) return;
@@ -189,7 +189,7 @@ const NOTICE_US = 400_000;
 const NOTHING = new Uint8Array(0);
 const NO_LEADER: RpcError = { code: 14, message: 'etcdserver: no leader' };
 
-interface CallPlace {
+interface CallLink {
   readonly toServer: Pipe;
   readonly toClient: Pipe;
   readonly onServer: (run: () => void) => void;
@@ -201,7 +201,7 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   onResponse: (bytes: Uint8Array) => void = () => {};
   cancelled = false;
   readonly #rpc: Rpc<Q, S>;
-  readonly #place: CallPlace;
+  readonly #link: CallLink;
   readonly #cancelListeners: (() => void)[] = [];
   #onRequest: (request: Q) => void = () => {};
   #onHalfClose: () => void = () => {};
@@ -210,9 +210,9 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   #serverOver = false;
   #clientOver = false;
 
-  constructor(rpc: Rpc<Q, S>, place: CallPlace) {
+  constructor(rpc: Rpc<Q, S>, link: CallLink) {
     this.#rpc = rpc;
-    this.#place = place;
+    this.#link = link;
   }
 
   // ---- what handlers see --------------------------------------------------------------------
@@ -236,8 +236,8 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   send(response: S, sent?: () => void): number {
     if (this.#serverOver) return 0;
     const bytes = encodeMessage(this.#rpc.response, response);
-    this.#place.toClient.send(() => {
-      if (sent !== undefined) this.#place.onServer(sent);
+    this.#link.toClient.send(() => {
+      if (sent !== undefined) this.#link.onServer(sent);
       if (!this.#clientOver) this.onResponse(bytes);
     });
     return bytes.length;
@@ -246,7 +246,7 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   end(error?: RpcError): void {
     if (this.#serverOver) return;
     this.#serverOver = true;
-    this.#place.toClient.send(() => this.endAtClient(error));
+    this.#link.toClient.send(() => this.endAtClient(error));
   }
 
   pause(): void {
@@ -282,7 +282,7 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
     if (this.cancelled) return;
     if (this.#serverOver) throw new Error(`${this.#rpc.path} is answered twice`);
     this.#serverOver = true;
-    this.#place.toClient.send(() => {
+    this.#link.toClient.send(() => {
       if (this.#clientOver) return;
       this.#clientOver = true;
       deliver();
@@ -306,13 +306,13 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   endAtClient(error: RpcError | undefined): void {
     if (this.#clientOver) return;
     this.#clientOver = true;
-    this.#place.ended(error);
+    this.#link.ended(error);
   }
 
   /** After cancelling, the client receives nothing more. */
   cancelFromClient(): void {
     if (this.#clientOver) return;
     this.#clientOver = true;
-    this.#place.toServer.send(() => this.giveUp());
+    this.#link.toServer.send(() => this.giveUp());
   }
 }

@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.ts';
 const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
 /** Events, old versions and the adapters' procedures. */
-export const DOORS: readonly Mutant[] = [
+export const ADAPTERS: readonly Mutant[] = [
   {
     name: 'watch-skips-on-install',
     title: 'subscribers are not told that a snapshot skipped events',

@@ -1,24 +1,24 @@
 import type { RpcError } from '@lockstep/adapter-etcd';
-import type { EtcdConnection } from '../doors/etcd-connection.ts';
-import type { MemberDoors } from '../doors/member-doors.ts';
-import { ConnectedDoorClient } from './door-client.ts';
+import type { EtcdConnection } from '../adapters/etcd-connection.ts';
+import type { MemberAdapters } from '../adapters/member-adapters.ts';
+import { ConnectedClient } from './protocol-client.ts';
 
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 export const textOf = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
-export abstract class EtcdDoorClient extends ConnectedDoorClient<EtcdConnection> {
-  protected doors: MemberDoors | undefined;
+export abstract class EtcdProtocolClient extends ConnectedClient<EtcdConnection> {
+  protected adapters: MemberAdapters | undefined;
 
   protected connected(): EtcdConnection | undefined {
     if (this.connection?.isOver === false) return this.connection;
-    const doors = this.context.doorways.pick(this.context.stream, false);
-    if (doors === undefined) return undefined;
-    const connection = doors.dialEtcd(() => {
+    const adapters = this.context.members.pick(this.context.stream, false);
+    if (adapters === undefined) return undefined;
+    const connection = adapters.connectEtcd(() => {
       if (this.connection === connection) this.connection = undefined;
       this.disconnected();
     });
     this.connection = connection;
-    this.doors = doors;
+    this.adapters = adapters;
     return connection;
   }
 

@@ -1,8 +1,8 @@
 import { ConsulApi } from '@lockstep/adapter-consul';
 import {
   DEFAULT_SETTINGS,
-  EtcdDoorCore,
-  type EtcdDoorSettings,
+  EtcdServer,
+  type EtcdServerSettings,
   LeaderMonitor,
   routes,
   WatchHub,
@@ -17,7 +17,7 @@ import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
 import { type ConsulAnswer, ConsulRequest } from './consul-request.ts';
-import { EtcdConnection, type EtcdServer } from './etcd-connection.ts';
+import { EtcdConnection, type EtcdEndpoint } from './etcd-connection.ts';
 import { type ClientEnd, SimSocket } from './socket.ts';
 
 interface Ports {
@@ -30,7 +30,7 @@ interface Ports {
 const TICK_MS = 500;
 
 /** The adapters of one process, composed as in production, on simulated connections. */
-export class MemberDoors {
+export class MemberAdapters {
   readonly node: SimNode;
   readonly #world: World;
   readonly #life: Life;
@@ -38,7 +38,7 @@ export class MemberDoors {
   readonly #meanUs: number;
   readonly #redis: RedisServer;
   readonly #zookeeper: ZookeeperServer;
-  readonly #etcd: EtcdServer;
+  readonly #etcd: EtcdEndpoint;
   readonly #consul: ConsulApi;
   readonly #open = new Set<SimSocket | EtcdConnection>();
 
@@ -73,7 +73,7 @@ export class MemberDoors {
     };
     this.#zookeeper = new ZookeeperServer(resolveSettings(options, ports.scheduler, 2181));
     const etcd = { ...DEFAULT_SETTINGS, electionTimeoutMs: electionMs };
-    this.#etcd = etcdServer(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
+    this.#etcd = etcdEndpoint(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
     this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });
     node.onEnd(() => this.#lost());
   }
@@ -82,14 +82,14 @@ export class MemberDoors {
     return this.#life.alive && this.node.isUp;
   }
 
-  dialRedis(client: ClientEnd): SimSocket {
-    const socket = this.#dial(client);
+  connectRedis(client: ClientEnd): SimSocket {
+    const socket = this.#connect(client);
     socket.server = this.#redis.accept(socket);
     return socket;
   }
 
-  dialZooKeeper(client: ClientEnd): SimSocket {
-    const socket = this.#dial(client);
+  connectZooKeeper(client: ClientEnd): SimSocket {
+    const socket = this.#connect(client);
     socket.server = this.#zookeeper.accept({
       address: '127.0.0.1',
       port: socket.port,
@@ -103,16 +103,21 @@ export class MemberDoors {
     return socket;
   }
 
-  dialEtcd(closed: () => void): EtcdConnection {
-    const place = { world: this.#world, stream: this.#stream, life: this.#life };
-    const connection = new EtcdConnection({ ...place, meanUs: this.#meanUs }, this.#etcd, closed);
+  connectEtcd(closed: () => void): EtcdConnection {
+    const context = { world: this.#world, stream: this.#stream, life: this.#life };
+    const connection = new EtcdConnection({ ...context, meanUs: this.#meanUs }, this.#etcd, closed);
     this.#open.add(connection);
     return connection;
   }
 
   askConsul(line: string, body: string, answered: (answer: ConsulAnswer) => void): ConsulRequest {
-    const place = { world: this.#world, stream: this.#stream, life: this.#life, api: this.#consul };
-    return new ConsulRequest({ ...place, meanUs: this.#meanUs }, line, body, answered);
+    const context = {
+      world: this.#world,
+      stream: this.#stream,
+      life: this.#life,
+      api: this.#consul,
+    };
+    return new ConsulRequest({ ...context, meanUs: this.#meanUs }, line, body, answered);
   }
 
   /** Breaks all client connections. The member keeps running. */
@@ -123,7 +128,7 @@ export class MemberDoors {
     this.#open.clear();
   }
 
-  #dial(client: ClientEnd): SimSocket {
+  #connect(client: ClientEnd): SimSocket {
     const socket = new SimSocket(this.#world, this.#stream, this.#life, this.#meanUs, client);
     this.#open.add(socket);
     if (this.#open.size > 200) this.#sweep();
@@ -140,9 +145,13 @@ export class MemberDoors {
   }
 }
 
-function etcdServer(replica: Replica, ports: Ports, settings: EtcdDoorSettings): EtcdServer {
+function etcdEndpoint(replica: Replica, ports: Ports, settings: EtcdServerSettings): EtcdEndpoint {
   const hub = new WatchHub(replica);
-  const door = new EtcdDoorCore(replica, ports, settings, hub);
-  const monitor = new LeaderMonitor(door);
-  return { door, monitor, routes: new Map(routes(door).map((route) => [route.rpc.path, route])) };
+  const server = new EtcdServer(replica, ports, settings, hub);
+  const monitor = new LeaderMonitor(server);
+  return {
+    server,
+    monitor,
+    routes: new Map(routes(server).map((route) => [route.rpc.path, route])),
+  };
 }

@@ -1,6 +1,6 @@
 import type { MemberReplica } from '@lockstep/replica';
+import { MemberAdapters } from '../adapters/member-adapters.ts';
 import type { Defects } from '../defects.ts';
-import { MemberDoors } from '../doors/member-doors.ts';
 import type { Witness } from '../invariants/real-time.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
@@ -9,12 +9,12 @@ import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 
 /** The adapters of all open members. */
-export class Doorways {
+export class OpenMembers {
   readonly #world: World;
   readonly #settings: Settings;
   readonly #oracle: Oracle;
   readonly #defects: Defects;
-  readonly #doors = new Map<SimNode, MemberDoors>();
+  readonly #adapters = new Map<SimNode, MemberAdapters>();
 
   constructor(world: World, settings: Settings, oracle: Oracle, defects: Defects) {
     this.#defects = defects;
@@ -25,17 +25,17 @@ export class Doorways {
 
   opened(node: SimNode, replica: MemberReplica): void {
     const watched = this.#oracle.commands.watched(node, replica);
-    const given = this.#defects.door?.(watched, node.id) ?? watched;
-    const doors = new MemberDoors(this.#world, this.#settings, node, given);
-    this.#doors.set(node, doors);
+    const given = this.#defects.adapter?.(watched, node.id) ?? watched;
+    const adapters = new MemberAdapters(this.#world, this.#settings, node, given);
+    this.#adapters.set(node, adapters);
     node.onEnd(() => {
-      if (this.#doors.get(node) === doors) this.#doors.delete(node);
+      if (this.#adapters.get(node) === adapters) this.#adapters.delete(node);
     });
   }
 
   /** The adapters of a random open member. With `first`, only those of member 1. */
-  pick(stream: Stream, first: boolean): MemberDoors | undefined {
-    const open = [...this.#doors.values()].filter((doors) => doors.isOpen);
+  pick(stream: Stream, first: boolean): MemberAdapters | undefined {
+    const open = [...this.#adapters.values()].filter((adapters) => adapters.isOpen);
     if (first) return open.find(({ node }) => node.id === 1);
     return open[stream.below(Math.max(1, open.length))];
   }
@@ -46,11 +46,11 @@ export class Doorways {
   }
 }
 
-export interface DoorContext {
+export interface ProtocolContext {
   readonly world: World;
   readonly oracle: Oracle;
   readonly settings: Settings;
-  readonly doorways: Doorways;
+  readonly members: OpenMembers;
   readonly stream: Stream;
   /** Unique among the clients of a run. */
   readonly name: string;
@@ -60,13 +60,13 @@ export interface DoorContext {
  * A client of the adapters. It alternates between a pause and an action of any number of requests.
  * It is not tied to a member, and may reconnect to any.
  */
-export abstract class DoorClient {
-  protected readonly context: DoorContext;
+export abstract class ProtocolClient {
+  protected readonly context: ProtocolContext;
   protected stopped = false;
   #busy = false;
   #count = 0;
 
-  constructor(context: DoorContext) {
+  constructor(context: ProtocolContext) {
     this.context = context;
   }
 
@@ -121,11 +121,11 @@ export abstract class DoorClient {
 }
 
 /** A client with one connection at a time, to any member. */
-export abstract class ConnectedDoorClient<C> extends DoorClient {
+export abstract class ConnectedClient<C> extends ProtocolClient {
   protected witness: Witness;
   protected connection: C | undefined;
 
-  constructor(context: DoorContext) {
+  constructor(context: ProtocolContext) {
     super(context);
     this.witness = { name: context.name, seen: -1 };
   }

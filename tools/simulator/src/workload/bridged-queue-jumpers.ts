@@ -1,10 +1,10 @@
-// Mean pause of these clients. They ignore a bridge's queue, and hold once their record exists.
+// These clients ignore a bridge's queue, and hold once their record exists.
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { ErrorCode, OpCode } from '@lockstep/adapter-zookeeper';
-import type { EtcdConnection } from '../doors/etcd-connection.ts';
-import { STRANGER } from '../invariants/bridged-places.ts';
+import type { EtcdConnection } from '../adapters/etcd-connection.ts';
+import { QUEUE_JUMPER } from '../invariants/bridged-places.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
-import { bytes, EtcdDoorClient } from './etcd-door-client.ts';
+import { bytes, EtcdProtocolClient } from './etcd-protocol-client.ts';
 import type { ZooKeeperReply } from './zookeeper-connection.ts';
 import { bodies, Flags } from './zookeeper-requests.ts';
 import { ZooKeeperSession } from './zookeeper-session.ts';
@@ -12,14 +12,15 @@ import { ZooKeeperSession } from './zookeeper-session.ts';
 const PAUSE_MS = 400;
 
 /** Creates one key if it is absent, as python-etcd3's lock and Patroni do. */
-export class EtcdStranger extends EtcdDoorClient {
+export class EtcdQueueJumper extends EtcdProtocolClient {
   protected use(connection: EtcdConnection): void {
     const lock = pickBridgedLock(this.context);
     if (lock === undefined) {
       this.done();
       return;
     }
-    const key = lock.name + this.context.stream.pick(['', `/${STRANGER}`, `/write/${STRANGER}`]);
+    const key =
+      lock.name + this.context.stream.pick(['', `/${QUEUE_JUMPER}`, `/write/${QUEUE_JUMPER}`]);
     connection.unary(etcdApi.LEASE.grant, { TTL: 2, ID: 0n }, (error, response) => {
       this.expect('grant', error);
       if (response === undefined || connection.isOver) this.done();
@@ -33,7 +34,7 @@ export class EtcdStranger extends EtcdDoorClient {
     const request = { compare: [absent], success: [{ requestPut: put }], failure: [] };
     connection.unary(etcdApi.KV.txn, request as never, (error, response) => {
       this.expect('txn', error, 'permission denied', 'requested lease not found');
-      if (error?.message.includes('permission denied')) this.count('stranger refused: etcd');
+      if (error?.message.includes('permission denied')) this.count('queue jumper refused: etcd');
       if (!response?.succeeded) this.done(PAUSE_MS);
       else
         this.later(this.context.stream.exponential(PAUSE_MS), () => this.#end(connection, lease));
@@ -47,7 +48,7 @@ export class EtcdStranger extends EtcdDoorClient {
 }
 
 /** Creates a child under a name that the bridge does not know. */
-export class ZooKeeperStranger extends ZooKeeperSession {
+export class ZooKeeperQueueJumper extends ZooKeeperSession {
   /** Set while it may have a node, also after a lost reply. */
   #path: string | undefined;
   readonly #pause = (): void => this.done(PAUSE_MS);
@@ -56,7 +57,7 @@ export class ZooKeeperStranger extends ZooKeeperSession {
     const lock = this.#path === undefined ? pickBridgedLock(this.context) : undefined;
     if (this.#path !== undefined) this.#leave(this.#path);
     else if (lock === undefined) this.done();
-    else this.#enter(`/${lock.name}/${STRANGER}_${this.unique()}`);
+    else this.#enter(`/${lock.name}/${QUEUE_JUMPER}_${this.unique()}`);
   }
 
   protected override expired(): void {
@@ -66,7 +67,7 @@ export class ZooKeeperStranger extends ZooKeeperSession {
   #enter(path: string): void {
     this.#path = path;
     const created = ({ error }: ZooKeeperReply): void => {
-      if (error === ErrorCode.NoAuth) this.count('stranger refused: ZooKeeper');
+      if (error === ErrorCode.NoAuth) this.count('queue jumper refused: ZooKeeper');
       if (error !== ErrorCode.Ok) this.#path = undefined;
       this.#pause();
     };

@@ -11,7 +11,7 @@ export interface ConsulAnswer {
   readonly token: number;
 }
 
-export interface ConsulPlace {
+export interface ConsulContext {
   readonly world: World;
   readonly stream: Stream;
   readonly life: Life;
@@ -35,7 +35,7 @@ export class ConsulRequest implements ConsulCall {
 
   /** `line` is like `GET kv/a?stale`. */
   constructor(
-    { world, stream, life, meanUs, api }: ConsulPlace,
+    { world, stream, life, meanUs, api }: ConsulContext,
     line: string,
     body: string,
     answered: (answer: ConsulAnswer) => void,

@@ -1,10 +1,10 @@
 import type { Invocation } from '../invariants/real-time.ts';
 import { REDIS } from '../invariants/registers.ts';
-import { ConnectedDoorClient } from './door-client.ts';
+import { ConnectedClient } from './protocol-client.ts';
 import { RedisConnection, RespError, type RespReply, type RespValue } from './redis-connection.ts';
 import { SCRIPTS } from './scripts.ts';
 
-export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnection> {
+export abstract class RedisProtocolClient extends ConnectedClient<RedisConnection> {
   /** Closing the connection ends its SESSION locks. */
   override release(): void {
     this.leave();
@@ -12,10 +12,10 @@ export abstract class RedisDoorClient extends ConnectedDoorClient<RedisConnectio
 
   protected connected(): RedisConnection | undefined {
     if (this.connection?.isOpen === true) return this.connection;
-    const { doorways, stream, world, name } = this.context;
-    const doors = doorways.pick(stream, false);
-    if (doors === undefined) return undefined;
-    const connection = new RedisConnection(doors, {
+    const { members, stream, world, name } = this.context;
+    const adapters = members.pick(stream, false);
+    if (adapters === undefined) return undefined;
+    const connection = new RedisConnection(adapters, {
       closed: () => {
         if (this.connection === connection) this.connection = undefined;
         this.disconnected();
@@ -80,7 +80,7 @@ interface Request {
 }
 
 /** Strings, counters, expiry, transactions and scripts, pipelined. */
-export class RedisDataClient extends RedisDoorClient {
+export class RedisDataClient extends RedisProtocolClient {
   protected use(connection: RedisConnection): void {
     const { stream, settings } = this.context;
     const draw = stream.below(100);
@@ -250,7 +250,7 @@ export class RedisDataClient extends RedisDoorClient {
   }
 }
 
-export class RedisScriptClient extends RedisDoorClient {
+export class RedisScriptClient extends RedisProtocolClient {
   protected use(connection: RedisConnection): void {
     this.script(connection);
   }
