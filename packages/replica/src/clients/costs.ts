@@ -1,8 +1,8 @@
 /** Expected of a command whose kind this member has not seen. It is too much to count as light. */
 const UNKNOWN_MS = 2;
-/** A flow trusts what other flows measured like this many samples of its own. */
-const BORROWED_SAMPLES_MAX = 32;
-const SAMPLES_MAX = 256;
+/** Added to the estimate of a flow's first command of a kind. */
+const MARGIN_MS = 1;
+const SAMPLES_MAX = 64;
 /** The mean follows about this many of the latest samples. */
 const MEAN_SAMPLES = 8;
 /** What copying, checksumming, sending and storing a command costs each member. */
@@ -13,8 +13,8 @@ export const costOfBytes = (bytes: number): number => bytes / BYTES_PER_MS;
 /** The time that one kind of command took to apply. */
 export class Cost {
   #meanMs: number;
-  #samples: number;
   #lastMs: number;
+  samples = 0;
   /** The lower of the last two samples, which one pause of the process does not raise. */
   typicalMs: number;
   readonly #common: Cost | undefined;
@@ -22,24 +22,19 @@ export class Cost {
   /** A flow's cost starts from the member's, and adds its samples there too. */
   constructor(common?: Cost) {
     this.#common = common;
-    this.#samples = common === undefined ? 0 : Math.min(common.#samples, BORROWED_SAMPLES_MAX);
     this.#meanMs = common === undefined ? UNKNOWN_MS : common.#meanMs;
     this.typicalMs = common === undefined ? UNKNOWN_MS : common.typicalMs;
     this.#lastMs = this.typicalMs;
   }
 
-  get isMeasured(): boolean {
-    return this.#samples > 0;
-  }
-
   /** The margin shrinks with each sample, so the number of commands in flight grows as in TCP. */
   get expectedMs(): number {
-    return this.#meanMs + UNKNOWN_MS / (this.#samples + 1);
+    return this.#meanMs + MARGIN_MS / (4 * this.samples + 1);
   }
 
   add(ms: number): void {
-    if (this.#samples < SAMPLES_MAX) this.#samples++;
-    this.#meanMs += (ms - this.#meanMs) / Math.min(this.#samples, MEAN_SAMPLES);
+    if (this.samples < SAMPLES_MAX) this.samples++;
+    this.#meanMs += (ms - this.#meanMs) / Math.min(this.samples, MEAN_SAMPLES);
     this.typicalMs = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
     this.#common?.add(ms);
@@ -59,7 +54,7 @@ export class Costs {
 
   of(kind: string): Cost {
     const known = this.#kinds.get(kind);
-    if (known !== undefined && (known.isMeasured || this.#common === undefined)) return known;
+    if (known !== undefined && (known.samples > 0 || this.#common === undefined)) return known;
     // Clients choose some kinds, such as scripts, so the oldest is dropped.
     if (known === undefined && this.#kinds.size >= this.#kindsMax) {
       this.#kinds.delete(this.#kinds.keys().next().value!);

@@ -3,12 +3,14 @@ import { Costs } from './costs.ts';
 import { GroupShare, Lane, Resource } from './resource.ts';
 
 /** Limits on the clients' work in one iteration of the event loop. */
-const LOOP_EXPRESS_MS = 10;
+const LOOP_LIGHT_MS = 10;
+const LOOP_NEW_MS = 2;
 const LOOP_SHARED_MS = 4;
 /** Limits on the expected cost of the commands that were submitted and are not yet applied. */
-const LOG_EXPRESS_MS = 10;
+const LOG_LIGHT_MS = 10;
+const LOG_NEW_MS = 1;
 const LOG_SHARED_MS = 15;
-/** The second limit while another member applies more slowly than this one. */
+/** The shared limit while another member applies more slowly than this one. */
 const LOG_SLOWED_MS = 2;
 const KINDS_MAX = 1024;
 
@@ -42,7 +44,7 @@ export class Dispatcher {
   iteration = 0;
   /** The last command timed out. */
   isLeaderless = false;
-  /** All time that was charged to a flow. Work inside other work is charged once, by subtraction. */
+  /** All time that was charged to flows. It is subtracted from the work that it ran inside. */
   chargedMs = 0;
   readonly #scheduler: Scheduler;
   #isPosted = false;
@@ -50,8 +52,8 @@ export class Dispatcher {
 
   constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
     const limit = (ms: number): number => (isFair ? ms : Number.POSITIVE_INFINITY);
-    this.loop = new Resource(limit(LOOP_EXPRESS_MS), limit(LOOP_SHARED_MS));
-    this.log = new Resource(limit(LOG_EXPRESS_MS), limit(LOG_SHARED_MS));
+    this.loop = new Resource(limit(LOOP_LIGHT_MS), limit(LOOP_NEW_MS), limit(LOOP_SHARED_MS));
+    this.log = new Resource(limit(LOG_LIGHT_MS), limit(LOG_NEW_MS), limit(LOG_SHARED_MS));
     this.clock = clock;
     this.isFair = isFair;
     this.#scheduler = scheduler;
@@ -79,7 +81,8 @@ export class Dispatcher {
     const { loop, log } = this;
     this.#isPosted = false;
     this.iteration++;
-    loop.express.usedMs = 0;
+    loop.light.usedMs = 0;
+    loop.new.usedMs = 0;
     loop.shared.usedMs = 0;
     if (this.#slowedUntilMs !== 0 && this.clock.monotonicMs() >= this.#slowedUntilMs) {
       this.#slowedUntilMs = 0;

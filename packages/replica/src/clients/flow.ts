@@ -3,7 +3,7 @@ import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Client, ClientHost } from './client.ts';
 import { type Cost, Costs, costOfBytes } from './costs.ts';
 import type { Dispatcher, Waiting } from './dispatcher.ts';
-import type { Lane } from './resource.ts';
+import type { Lane, Weight } from './resource.ts';
 import { Share } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
@@ -16,6 +16,9 @@ const STRIKES_PER_QUANTUM = 8;
 /** One pause of the process must not make a flow heavy: it takes two long runs close together. */
 const HEAVY_STRIKES = 12;
 const STRIKES_MAX = 32;
+/** A flow is new until it has run this often, and a kind of command until it was measured. */
+const NEW_RUNS = 8;
+const NEW_SAMPLES = 2;
 const KINDS_MAX = 16;
 
 /** One step of a client's work. It returns true to be called again. It must not throw. */
@@ -38,6 +41,7 @@ export class Flow implements Waiting {
   #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
   #isClosed = false;
   #strikes = 0;
+  #runs = 0;
   #iteration = -1;
   #iterationMs = 0;
   #nowMs = 0;
@@ -49,7 +53,7 @@ export class Flow implements Waiting {
   /** What `maySubmit` decided for the next command. */
   #lane: Lane | undefined;
   #cost: Cost | undefined;
-  #refused: 'light' | 'heavy' | undefined;
+  #refused: Weight | undefined;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -94,13 +98,14 @@ export class Flow implements Waiting {
     this.#costs ??= new Costs(KINDS_MAX, costs);
     const cost = this.#costs.of(kind);
     const isLight = this.#inFlightMs + cost.typicalMs + costOfBytes(bytes) < QUANTUM_MS;
+    const weight = !isLight ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
     const isGranted = this.#grantedMs > 0 && log.shared.hasRoom;
-    let lane = isGranted ? log.shared : log.laneFor(this.client.group.log, isLight);
+    let lane = isGranted ? log.shared : log.laneFor(this.client.group.log, weight);
     // Without a leader nothing leaves the log's window, and each client must still get its error.
     if (isLeaderless && this.#inFlight === 0) lane = unlimited;
     this.#lane = lane;
     this.#cost = cost;
-    this.#refused = lane !== undefined ? undefined : isLight ? 'light' : 'heavy';
+    this.#refused = lane === undefined ? weight : undefined;
     return lane !== undefined;
   }
 
@@ -166,9 +171,10 @@ export class Flow implements Waiting {
     const { loop, clock, iteration } = this.#dispatcher;
     while (this.#state === 'idle' && this.backlog > 0) {
       if (this.#iteration !== iteration) this.#iterationMs = 0;
-      const isLight = this.#strikes < HEAVY_STRIKES;
+      const isHeavy = this.#strikes >= HEAVY_STRIKES;
+      const weight = isHeavy ? 'heavy' : this.#runs < NEW_RUNS ? 'new' : 'light';
       const group = this.client.group.loop;
-      const lane = loop.laneFor(group, isLight && this.#iterationMs < QUANTUM_MS);
+      const lane = loop.laneFor(group, this.#iterationMs < QUANTUM_MS ? weight : 'heavy');
       if (lane !== undefined) {
         this.#runFor(lane);
         continue;
@@ -176,7 +182,7 @@ export class Flow implements Waiting {
       probe('flow waits for the event loop');
       this.#nowMs = clock.monotonicMs();
       this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group, isLight, this.#nowMs);
+      loop.wait(this.#loopShare, group, weight, this.#nowMs);
       this.client.held(this.#nowMs);
     }
   }
@@ -205,8 +211,7 @@ export class Flow implements Waiting {
     if (this.#refused === undefined || this.backlog === 0) return;
     probe('flow waits for room in the log');
     this.#state = 'waits-for-log';
-    const isLight = this.#refused === 'light';
-    dispatcher.log.wait(this.#logShare, this.client.group.log, isLight, this.#nowMs);
+    dispatcher.log.wait(this.#logShare, this.client.group.log, this.#refused, this.#nowMs);
     this.client.held(this.#nowMs);
   }
 
@@ -237,6 +242,7 @@ export class Flow implements Waiting {
     this.#iteration = iteration;
     const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
+    if (this.#runs < NEW_RUNS) this.#runs++;
     this.client.workMs += ms;
     lane.usedMs += ms;
     const share = lane === loop.shared ? this.#loopShare : this.client.group.loop.light;

@@ -19,31 +19,38 @@ export class Lane {
   }
 }
 
-/** The part of one tenant or address. Its light flows and its heavy flows get half each. */
-export class GroupShare<T> {
+/** `light` flows have shown that they ask for little. `new` ones are expected to. */
+export type Weight = 'light' | 'new' | 'heavy';
+
+/** The part of one tenant or address, which it divides equally between the weights. */
+export class GroupShare<T> implements Record<Weight, Share<T>> {
   readonly all: Share<T>;
   readonly light: Share<T>;
+  readonly new: Share<T>;
   readonly heavy: Share<T>;
 
   constructor(root: Share<T>) {
     this.all = new Share(root);
     this.light = new Share(this.all);
+    this.new = new Share(this.all);
     this.heavy = new Share(this.all);
   }
 }
 
 /**
- * Something scarce: time on the event loop, or room in the log. A light request takes the express
- * lane, which heavy ones cannot fill. All others queue fairly for the shared lane.
+ * Something scarce: time on the event loop, or room in the log. Light flows and new flows each have
+ * an express lane that the others cannot fill. What does not fit queues for the shared lane.
  */
 export class Resource<T> {
-  readonly express: Lane;
+  readonly light: Lane;
+  readonly new: Lane;
   readonly shared: Lane;
   readonly queue = new Share<T>();
   #contendedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(expressMs: number, sharedMs: number) {
-    this.express = new Lane(expressMs);
+  constructor(lightMs: number, newMs: number, sharedMs: number) {
+    this.light = new Lane(lightMs);
+    this.new = new Lane(newMs);
     this.shared = new Lane(sharedMs);
   }
 
@@ -53,15 +60,15 @@ export class Resource<T> {
   }
 
   /** The lane that a request may use at once. Undefined if it has to wait. */
-  laneFor(group: GroupShare<T>, isLight: boolean): Lane | undefined {
-    if (isLight && this.express.hasRoom && group.all.leadMs < LEAD_MS_MAX) return this.express;
+  laneFor(group: GroupShare<T>, weight: Weight): Lane | undefined {
+    const express = weight === 'light' ? this.light : weight === 'new' ? this.new : undefined;
+    if (express?.hasRoom === true && group.all.leadMs < LEAD_MS_MAX) return express;
     return this.shared.hasRoom && !this.queue.hasWaiting ? this.shared : undefined;
   }
 
-  /** Light flows wait in order of arrival: a pause that hit one of them is not its fault. */
-  wait(flow: Share<T>, group: GroupShare<T>, isLight: boolean, nowMs: number): void {
-    const parent = isLight ? group.light : group.heavy;
-    if (isLight || !flow.isBelow(parent)) flow.restartAt(parent);
+  /** Only heavy flows pay for their past: a pause that hit a light one is not its fault. */
+  wait(flow: Share<T>, group: GroupShare<T>, weight: Weight, nowMs: number): void {
+    if (weight !== 'heavy' || !flow.isBelow(group.heavy)) flow.restartAt(group[weight]);
     flow.wait();
     this.#contendedUntilMs = nowMs + CONTENTION_MS;
   }

@@ -30,6 +30,7 @@ import { PositionChecks } from '../recovery/position-checks.ts';
 import type { Recovered, Trust } from '../recovery/recovery.ts';
 import { Scrubber } from '../recovery/scrubber.ts';
 import { Applier } from '../requests/applier.ts';
+import { ApplyLag } from '../requests/apply-lag.ts';
 import { adapterSinkOf } from '../requests/apply-sink.ts';
 import { Attention } from '../requests/attention.ts';
 import { Forwarder } from '../requests/forwarder.ts';
@@ -92,6 +93,10 @@ export class Loop implements NetworkHandler {
   readonly #deferrals: DeferralTimer;
   readonly #duties = new LeaderDuties();
   readonly #hashChecks = new HashChecks(this);
+  readonly #lag = new ApplyLag({
+    gossip: (name, payload) => this.gossip(name, payload),
+    slowDown: (ms) => this.clients?.slowDown(ms),
+  });
   readonly #links = new Map<MemberId, LinkInfo>();
   readonly #stalls: StallMeter;
   #machine: StateMachine;
@@ -181,6 +186,7 @@ export class Loop implements NetworkHandler {
       stateHash: (from, sample) => this.#hashChecks.received(from, sample),
       gossip: (from, topic, payload) =>
         this.attention.received(from, topic, payload) ||
+        this.#lag.received(topic) ||
         this.positions.gossip(from, topic, payload) ||
         this.membership.gossip(from, topic, payload),
       knows: (command) => this.machine.knows(command),
@@ -377,6 +383,9 @@ export class Loop implements NetworkHandler {
       raft.appliedTo(appliedIndex);
       this.log.setApplied(appliedIndex, this.configuration);
     }
+    // A member that waits for its disk, or has no clients, must not slow the others.
+    const isBehind = more && Boolean(this.clients?.count);
+    this.#lag.update(appliedIndex, isBehind ? this.applier.waiting : 0, nowMs);
     this.reader.applied(appliedIndex);
     this.transfers.settle(nowMs);
     this.afterIteration();

@@ -1,0 +1,278 @@
+import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { createStateMachine } from '@lockstep/state-machine';
+import { describe, expect, it } from 'vitest';
+import { createLocalReplica, LocalCheckpoint } from '../src/index.ts';
+import { ApplyLag } from '../src/requests/apply-lag.ts';
+import { VirtualTime } from './virtual-time.ts';
+
+/** A member whose clock advances only by the work that it does. */
+function openMember(isFair = true) {
+  const time = new VirtualTime();
+  let nowMs = 0;
+  const work = (ms) => {
+    nowMs += ms;
+  };
+  const burn = {
+    id: ProcedureFamily.Redis + 200,
+    version: 1,
+    name: 'burn',
+    readOnly: false,
+    decode: (reader) => reader.varint() / 1000,
+    run: (_tx, ms) => work(ms),
+  };
+  const image = new LocalCheckpoint();
+  const stateMachine = createStateMachine({
+    extensions: [{ name: 'burn', keyspaces: [], procedures: [burn] }],
+    image,
+    bootstrap: {
+      clusterId: 1n,
+      members: [{ id: 1, name: 'one', etcdId: 1n, peerAddress: '' }],
+      options: {},
+      electionTimeoutMs: 1000,
+    },
+  });
+  const clock = { monotonicMs: () => nowMs, wallMs: () => 0, setTimer: () => ({ cancel() {} }) };
+  const replica = createLocalReplica({ stateMachine, image, clock, scheduler: time, isFair });
+
+  function connect(host = '10.0.0.1') {
+    const client = replica.clients.connect({
+      protocol: 'x',
+      host,
+      describe: () => ({}),
+      close() {},
+    });
+    const flow = client.newFlow();
+    const answers: string[] = [];
+    const write = (kind, ms, done = () => {}, bytes = 0) =>
+      flow.write(kind, bytes, () => {
+        const writer = writeCommandHead(new BinaryWriter(16), burn.id, burn.version);
+        flow.submit(writer.varint(Math.round(ms * 1000)).take(), {
+          applied: () => {
+            answers.push(kind);
+            time.post(done);
+          },
+          failed: ({ code }) => void answers.push(code),
+        });
+      });
+    const read = (ms, done = () => {}) =>
+      flow.run(() => {
+        work(ms);
+        answers.push('read');
+        time.post(done);
+      });
+    return { client, flow, answers, write, read };
+  }
+
+  const runFor = (ms) => {
+    const endMs = nowMs + ms;
+    for (let steps = 0; nowMs < endMs; steps++) {
+      if (steps > 1e6) throw new Error('no work is done');
+      time.step();
+    }
+  };
+
+  /** The longest wait of 50 requests, in the member's working time. */
+  function worstOf(request) {
+    let worstMs = 0;
+    for (let i = 0; i < 50; i++) {
+      const startMs = nowMs;
+      let isDone = false;
+      request(() => {
+        isDone = true;
+        worstMs = Math.max(worstMs, nowMs - startMs);
+      });
+      for (let steps = 0; !isDone; steps++) {
+        if (steps > 1e6) throw new Error('no answer');
+        time.step();
+      }
+      time.step();
+    }
+    return worstMs;
+  }
+
+  return { time, replica, connect, runFor, worstOf, work };
+}
+
+const forever = (request) => request(() => forever(request));
+const times = (count, action) => Array.from({ length: count }, (_, i) => action(i));
+
+const NOISES = {
+  'one connection pipelines 1,000 scripts': ({ connect }) => {
+    const { write } = connect();
+    times(1000, () => write('script', 7));
+  },
+  '300 connections repeat a script': ({ connect }) =>
+    times(300, () => connect()).map(({ write }) => forever((done) => write('script', 7, done))),
+  'every script is new, and has a new connection': ({ connect }) => {
+    let scripts = 0;
+    const once = (done) => {
+      const { write, client } = connect();
+      write(`script ${scripts++}`, 7, () => (client.end(), done()));
+    };
+    times(300, () => forever(once));
+  },
+  'cheap commands come before the costly ones': ({ connect }) => {
+    const { write } = connect();
+    times(2000, () => write('set', 0.01));
+    times(1000, () => write('script', 7));
+  },
+  'costly commands have the kind of the quiet ones': ({ connect }) =>
+    times(300, () => connect()).map(({ write }) => forever((done) => write('lock', 7, done))),
+  '300 connections repeat a costly read': ({ connect }) =>
+    times(300, () => connect()).map(({ read }) => forever((done) => read(7, done))),
+  '300 connections pipeline cheap commands': ({ connect }) =>
+    times(300, () => connect()).map(({ write }) =>
+      times(100, () => forever((done) => write('set', 0.02, done))),
+    ),
+};
+
+describe('the scheduler', () => {
+  const worstUnder = (noise, isFair) => {
+    const member = openMember(isFair);
+    const quiet = member.connect();
+    member.worstOf((done) => quiet.write('lock', 0.05, done));
+    noise(member);
+    return member.worstOf((done) => quiet.write('lock', 0.05, done));
+  };
+
+  it.each(Object.entries(NOISES))(
+    'serves a quiet client of the same address while %s',
+    (_, noise) => {
+      expect(worstUnder(noise, true)).toBeLessThan(250);
+    },
+  );
+
+  it.each(Object.entries(NOISES).slice(0, 2))('is what protects it while %s', (_, noise) => {
+    expect(worstUnder(noise, false)).toBeGreaterThan(2000);
+  });
+
+  it('answers all requests of a held client, in order', () => {
+    const { connect, time } = openMember();
+    const { write, read, answers, client } = connect();
+    const sent = times(600, (i) => ['a', 'b', 'c'][i % 3]);
+    for (const kind of sent) write(kind, 3);
+    read(1);
+    time.settle();
+    expect(answers.filter((kind) => kind !== 'read')).toEqual(sent);
+    expect(answers.indexOf('read')).toBeGreaterThan(580);
+    expect(client.workMs).toBeCloseTo(1801, -1);
+    expect(client.heldMs).toBeGreaterThan(1700);
+  });
+
+  const greedy = {
+    'pipelined scripts': ({ write }) => times(50, () => forever((done) => write('s', 7, done))),
+    'pipelined cheap writes': ({ write }) =>
+      times(2000, () => forever((done) => write('set', 0.02, done))),
+    'costly reads': ({ read }) => times(10, () => forever((done) => read(3, done))),
+  };
+  const shareOf = (some, others) => {
+    const sum = (all) => all.reduce((ms, { client }) => ms + client.workMs, 0);
+    return sum(some) / (sum(some) + sum(others));
+  };
+
+  it.each(Object.entries(greedy))('gives half to a latecomer with the same %s', (_, load) => {
+    const { connect, runFor } = openMember();
+    const [first, second] = [connect(), connect()];
+    load(first);
+    runFor(2000);
+    first.client.workMs = 0;
+    load(second);
+    runFor(1000);
+    expect(shareOf([second], [first])).toBeCloseTo(0.5, 1);
+  });
+
+  it.each(['address', 'tenant'])('gives 100 connections of one %s no more than one', (by) => {
+    const { connect, runFor } = openMember();
+    const many = times(100, (i) => connect(by === 'address' ? '10.0.0.2' : `10.0.1.${i}`));
+    const one = connect();
+    for (const { client } of many) if (by === 'tenant') client.tenant = 'pay';
+    for (const { write } of many) forever((done) => write('set', 0.5, done));
+    greedy['pipelined scripts'](one);
+    runFor(3000);
+    expect(shareOf([one], many)).toBeCloseTo(0.5, 1);
+  });
+
+  it('never holds 500 clients with cheap requests, once it knows them', () => {
+    const { connect, runFor } = openMember();
+    const all = times(500, () => connect());
+    for (const { write } of all) forever((done) => write('lock', 0.01, done));
+    runFor(2000);
+    const heldMs = () => all.reduce((ms, { client }) => ms + client.heldMs, 0);
+    const before = heldMs();
+    runFor(200);
+    expect(heldMs()).toBe(before);
+  });
+
+  it('runs long work in slices, between which others are served', () => {
+    const { connect, worstOf, work, time } = openMember();
+    const results: number[] = [];
+    function* scan() {
+      for (let i = 0; i < 2000; i++) yield work(0.2);
+      return 2000;
+    }
+    const quiet = connect();
+    times(10, () => quiet.read(0.05));
+    times(20, () => connect().flow.slice(scan(), (count) => results.push(count)));
+    expect(worstOf((done) => quiet.read(0.05, done))).toBeLessThan(20);
+    time.settle();
+    expect(results).toEqual(times(20, () => 2000));
+  });
+
+  it('gives every waiting client its error while there is no leader, and still reads', () => {
+    const { connect, replica, time } = openMember();
+    replica.setContact(false);
+    const all = times(200, () => connect());
+    for (const { write } of all) write('lock', 0.05);
+    const reader = connect();
+    reader.read(0.05);
+    expect(reader.answers).toEqual(['read']);
+    times(2, () => {
+      time.settle();
+      replica.failPending('NO_LEADER');
+    });
+    expect(all.map(({ answers }) => answers)).toEqual(times(200, () => ['NO_LEADER']));
+  });
+
+  it('drops the work of a client that has gone, and forgets the client', () => {
+    const { connect, replica, time } = openMember();
+    const { write, answers, client } = connect();
+    const ended: unknown[] = [];
+    replica.clients.observeEnds((one) => ended.push(one));
+    times(1000, () => write('script', 7));
+    client.end();
+    time.settle();
+    expect(answers.length).toBeLessThan(10);
+    expect([ended, replica.clients.count]).toEqual([[client], 0]);
+  });
+
+  it('admits one costly command at a time while another member is behind', () => {
+    const { connect, replica, time, runFor } = openMember();
+    const { write } = connect();
+    times(1000, () => write('script', 3));
+    runFor(50);
+    const inFlight = () =>
+      Math.max(...times(6, () => (time.step(), replica.status().pendingCommands)));
+    expect(inFlight()).toBeGreaterThan(3);
+    replica.clients.slowDown(100);
+    runFor(30);
+    expect(inFlight()).toBe(1);
+    runFor(100);
+    expect(inFlight()).toBeGreaterThan(3);
+  });
+});
+
+describe('a member that applies slowly', () => {
+  it('says so only when an entry has waited long', () => {
+    const sent: string[] = [];
+    const slowed: number[] = [];
+    const lag = new ApplyLag({
+      gossip: (name) => sent.push(name),
+      slowDown: (ms) => slowed.push(ms),
+    });
+    for (let ms = 0; ms < 1000; ms += 5) lag.update(ms, 10, ms);
+    expect(sent).toEqual([]);
+    for (let ms = 1000; ms < 1100; ms += 5) lag.update(ms, 500, ms);
+    expect(sent.length).toBeGreaterThan(1);
+    expect([lag.received(sent[0]), lag.received('other'), slowed]).toEqual([true, false, [100]]);
+  });
+});
