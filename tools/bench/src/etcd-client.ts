@@ -1,3 +1,4 @@
+import { encodeMessage, type Rpc } from '@lockstep/adapter-etcd';
 import { GrpcConnection } from './grpc-connection.ts';
 import type { LoadClient } from './load.ts';
 
@@ -16,6 +17,30 @@ export function grpcFrame(message: Buffer): Buffer {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);
   return Buffer.concat([prefix, message]);
+}
+
+/** Sends a framed request, and discards the response unless `taken` is given. */
+export function callFramed(
+  connection: GrpcConnection,
+  path: string,
+  frame: Buffer,
+  taken?: (chunk: Buffer) => void,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (connection.isClosed) throw new Error('connection closed');
+    connection.unary(path, frame, (error) => (error ? reject(error) : resolve()), taken);
+  });
+}
+
+export async function call<Q, S>(
+  connection: GrpcConnection,
+  rpc: Rpc<Q, S>,
+  request: Q,
+): Promise<S> {
+  const chunks: Buffer[] = [];
+  const frame = grpcFrame(encodeMessage(rpc.request, request));
+  await callFramed(connection, rpc.path, frame, (chunk) => chunks.push(chunk));
+  return rpc.response.decode(Buffer.concat(chunks).subarray(5));
 }
 
 export const PATHS = {

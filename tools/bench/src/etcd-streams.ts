@@ -67,8 +67,8 @@ export function fanOutClient(
   connections: EtcdConnections,
   watchers: number,
   value: Buffer,
+  key: Buffer = Buffer.from('bench/watched'),
 ): LoadClient {
-  const key = Buffer.from('bench/watched');
   const put = grpcFrame(Buffer.concat([field(1, key), field(2, value)]));
   const create = grpcFrame(field(1, field(1, key)));
   // At first this counts the watches not yet confirmed, which the first write waits for.

@@ -70,6 +70,10 @@ export class GrpcConnection {
     this.#write(this.#open(path, done, taken), message, FLAG.endStream);
   }
 
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+
   /** Opens a stream and returns its send function. `taken` receives each response message. */
   bidi(path: string, taken: (message: Buffer) => void): (message: Buffer) => void {
     const stream = this.#open(path, () => undefined, messages(taken));

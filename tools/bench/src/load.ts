@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { createHistogram } from 'node:perf_hooks';
 
 /** A closed-loop client: `next` sends a request and calls `done` when the answer arrives. */
@@ -6,6 +7,13 @@ export interface LoadClient {
   readonly pipelined?: number;
   next(done: (error?: Error) => void): void;
   close(): void;
+}
+
+/** Collects the socket's writes until the end of this iteration of the event loop. */
+export function corkForIteration(socket: Socket): void {
+  if (socket.writableCorked > 0) return;
+  socket.cork();
+  setImmediate(() => socket.uncork());
 }
 
 /** Combines clients into one that asks the members round-robin, so that all are measured. */

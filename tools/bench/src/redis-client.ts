@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import type { LoadClient } from './load.ts';
+import { corkForIteration, type LoadClient } from './load.ts';
 
 export function respCommand(words: readonly (string | Buffer)[]): Buffer {
   const parts: Buffer[] = [Buffer.from(`*${words.length}\r\n`)];
@@ -10,11 +10,16 @@ export function respCommand(words: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** A minimal connection for generating load. It parses simple, integer and bulk replies. */
+/** A minimal connection for generating load. Of an array it reports only the first line. */
 export class RespConnection {
   readonly #socket: Socket;
   #rest: Buffer = Buffer.alloc(0);
   #waiting: ((reply: string) => void)[] = [];
+  /** The first line of the array that is being received, and how many elements are to come. */
+  #array = '';
+  #elementsLeft = 0;
+  /** Receives what no command waits for, such as a channel's messages. */
+  onPush: () => void = () => undefined;
 
   constructor(port: number) {
     this.#socket = connect(port, '127.0.0.1').setNoDelay(true);
@@ -27,6 +32,20 @@ export class RespConnection {
   send(bytes: Buffer, answer: (reply: string) => void): void {
     this.#waiting.push(answer);
     this.#socket.write(bytes);
+  }
+
+  /** Rejects on an error reply. The commands of one iteration leave in one write. */
+  ask(command: Buffer): Promise<string> {
+    return new Promise((resolve, reject) => {
+      if (this.#socket.destroyed) throw new Error('-closed');
+      corkForIteration(this.#socket);
+      this.send(command, (reply) => (reply[0] === '-' ? reject(new Error(reply)) : resolve(reply)));
+    });
+  }
+
+  /** Closes without TIME_WAIT, which would use up the ports. */
+  reset(): void {
+    this.#socket.resetAndDestroy();
   }
 
   /** Sends the bytes of `count` commands; fails with the first reply that is not `wanted`. */
@@ -64,14 +83,18 @@ export class RespConnection {
         reply = bytes.toString('latin1', end, end + length);
         end += length + 2;
       }
+      const isArray = bytes[at] === 0x2a;
       at = end;
-      this.#waiting.shift()?.(reply);
+      if (this.#elementsLeft > 0) this.#elementsLeft--;
+      else this.#array = isArray ? reply : '';
+      if (isArray) this.#elementsLeft += Math.max(0, Number(reply.slice(1)));
+      if (this.#elementsLeft === 0) (this.#waiting.shift() ?? this.onPush)(this.#array || reply);
     }
     this.#rest = bytes.subarray(at);
   }
 }
 
-const RELEASE =
+export const RELEASE =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 
 let names = 0;

@@ -1,6 +1,6 @@
 import { createHistogram } from 'node:perf_hooks';
 import type { LoadResult } from './load.ts';
-import { ZooKeeperConnection } from './zookeeper-client.ts';
+import { answered, ZooKeeperConnection } from './zookeeper-client.ts';
 
 const PATH = '/bench-watched';
 const ROUND_MS_MAX = 30_000;
@@ -67,12 +67,3 @@ export async function measureFanOut(
 
 const timeout = (): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ROUND_MS_MAX).unref());
-
-function answered(ask: (answer: (error: number) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    ask((error) => {
-      if (error === 0) resolve();
-      else reject(new Error(`ZooKeeper error ${error}`));
-    });
-  });
-}

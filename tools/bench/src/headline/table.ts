@@ -19,7 +19,7 @@ export function ratioOf({ pairs }: Result): { median: number; min: number; max: 
   return { median: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) };
 }
 
-const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+export const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 const COLUMNS = ['Ratio', 'Range', 'Per second', 'p50 ms', 'p99 ms', 'CPU µs'];
 
 export const HEADER = [
