@@ -277,6 +277,8 @@ describe('locks at the admin port', () => {
     expect((await unlock({ ...id, token: holders[1].token })).released.holder).toBe(
       holders[1].owner,
     );
+    // ZooKeeper reads are local, so first let the session's member catch up.
+    await get('lock', id, otherAdmin);
     expect(await session.children('/rw')).toHaveLength(3);
     await unlock({ ...id, force: true });
     expect((await get('lock', id)).holders).toMatchObject([{ owner: queue[0].owner }]);
