@@ -24,12 +24,86 @@ export interface Lock extends LockId {
   readonly waiters: number;
   /** The holder was lost, and no client can get the lock until `leaseMsLeft` has passed. */
   readonly closed?: true;
+  /** These two describe the first holder. `/api/locks` and the stream say when they add them. */
+  readonly identifier?: string;
+  readonly client?: ClientIdentity;
 }
 
-/** `GET /api/locks?prefix=&all=1`, by name. `all` adds plain keys that merely have a TTL. */
+/** The connection that renews a lease, or else the one that asked for a lock. */
+export interface ClientIdentity {
+  /** For `POST /api/clients/close`. Absent once the connection has closed. */
+  readonly id?: string;
+  /** The name of the member that serves it. */
+  readonly member: string;
+  readonly protocol: string;
+  /** An IP address, or the path of a Unix socket. */
+  readonly host: string;
+  readonly port?: number;
+  readonly tenant?: string;
+  readonly user?: string;
+  /** What the client calls itself. */
+  readonly name?: string;
+  /** Its library or user agent. */
+  readonly library?: string;
+}
+
+/** A member that did not say which clients it serves. */
+export interface MissingMember {
+  readonly member: string;
+  /** Continues a sentence about the member, such as `is not connected`. */
+  readonly reason: string;
+}
+
+/** What a client did in the last minute. */
+export interface ClientActivity {
+  readonly requests: number;
+  readonly bytesIn: number;
+  readonly bytesOut: number;
+  /** Time on its member's event loop. */
+  readonly workMs: number;
+  /** For how long the scheduler held it back. */
+  readonly heldMs: number;
+}
+
+export interface ClientRow extends ClientIdentity, ClientActivity {
+  /** In a row without `id`: how many closed connections of one host it adds up. */
+  readonly closedConnections?: number;
+  /** The locks that it holds. */
+  readonly locks: number;
+  readonly watches: number;
+  /** From 0 to 1: its part of the work of all clients of all members. */
+  readonly share: number;
+}
+
+/** `GET /api/clients?protocol=&search=&limit=`: the first `limit` of `total`, by their work. */
+export interface ClientList {
+  readonly total: number;
+  readonly clients: readonly ClientRow[];
+  readonly missing: readonly MissingMember[];
+}
+
+/** `POST /api/clients/close`. */
+export interface CloseClientsRequest {
+  /** A client's `id`, or `HOST:PORT`, or `HOST` for all its connections. */
+  readonly client: string;
+  readonly protocol?: string;
+  readonly reason?: string;
+}
+
+export interface CloseClientsReply {
+  readonly closed: number;
+  /** Connections to these members may still be open. */
+  readonly missing: readonly MissingMember[];
+}
+
+/**
+ * `GET /api/locks?prefix=&all=1`, by name. `all` adds plain keys that merely have a TTL.
+ * `clients=1` adds `identifier` and `client` to the first 1,000 locks.
+ */
 export interface LockList {
   readonly revision: number;
   readonly locks: readonly Lock[];
+  readonly missing?: readonly MissingMember[];
 }
 
 export interface HolderOrWaiter {
@@ -41,6 +115,11 @@ export interface HolderOrWaiter {
   /** `Lease.id` of the lease or session that it depends on. */
   readonly lease?: string;
   readonly leaseMsLeft?: number;
+  /** What `leaseMsLeft` is directly after a renewal, if known. */
+  readonly leaseTtlMs?: number;
+  /** What the recipe stored to name its holder, such as the data of a ZooKeeper node. */
+  readonly identifier?: string;
+  readonly client?: ClientIdentity;
 }
 
 /** `GET /api/lock?protocol=&name=`. A free lock has only its history. */
@@ -52,6 +131,7 @@ export interface LockDetail extends LockId {
   readonly waiters: number;
   /** The recent events that this member remembers, newest first. */
   readonly history: readonly LockEvent[];
+  readonly missing?: readonly MissingMember[];
 }
 
 /** `POST /api/unlock`. It needs `token` or `force`, and `protocol` where several hold the name. */
@@ -108,6 +188,8 @@ export interface Lease {
   readonly msLeft: number;
   /** Keys, ephemeral nodes or locks that end with it. */
   readonly keys: number;
+  /** Looked up for the first 10,000 leases. */
+  readonly client?: ClientIdentity;
 }
 
 /** `GET /api/leases?protocol=&limit=`: at most `limit` of `total`, or all without a limit. */
@@ -115,6 +197,21 @@ export interface LeaseList {
   readonly revision: number;
   readonly total: number;
   readonly leases: readonly Lease[];
+  readonly missing?: readonly MissingMember[];
+}
+
+/** `GET /api/usage`: what counts against the quota, as this member has applied it. */
+export interface Usage {
+  readonly bytes: number;
+  /** The ten largest, largest first. They do not overlap, and include etcd's history. */
+  readonly prefixes: readonly PrefixUsage[];
+}
+
+export interface PrefixUsage {
+  readonly protocol: string;
+  /** Empty for the keys that have no separator. It may be a whole key. */
+  readonly prefix: string;
+  readonly bytes: number;
 }
 
 /** Bytes in JSON: `text` if they are UTF-8, otherwise `base64`. */
@@ -361,7 +458,9 @@ export type StreamMessage =
       readonly events: readonly ClusterEvent[];
     }
   /** Once a second for the locks of the last `visible`, because renewals create no revision. */
-  | { readonly type: 'countdown'; readonly locks: readonly Lock[] };
+  | { readonly type: 'countdown'; readonly locks: readonly Lock[] }
+  /** The same locks with `identifier` and `client`, when the other members have answered. */
+  | { readonly type: 'holders'; readonly locks: readonly Lock[] };
 
 /** To the WebSocket: the locks on screen, at most 200. */
 export interface StreamRequest {

@@ -10,6 +10,7 @@ const DISK_WAIT_MS = 200;
 /** What the cluster monitor knows, and the space on the disk of the data directory. */
 export function clusterMetrics(monitor: ClusterMonitor, dataDirectory: string): Metric[] {
   return [
+    ...(monitor.clients?.metrics() ?? []),
     scrapedNumber(
       'counter',
       'lockstep_leader_changes_total',

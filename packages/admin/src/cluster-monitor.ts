@@ -4,6 +4,7 @@ import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { type Audit, describeAct } from './audit.ts';
 import { BridgeMonitor, type BridgeMonitorOptions } from './bridges/bridge-monitor.ts';
+import { ClientMonitor } from './clients/client-monitor.ts';
 import { clusterAlarms } from './cluster-alarms.ts';
 import { ClusterJournal } from './cluster-journal.ts';
 import type { Instruments } from './instruments.ts';
@@ -16,6 +17,7 @@ const TICK_MS = 1000;
 /** A report expires after this many ticks. Ticks do not advance while this process is paused. */
 const REPORT_TICKS = 3;
 const EVENTS_MAX = 200;
+const LOAD_TICKS = 3;
 
 export interface ClusterMonitorOptions {
   readonly replica: Replica;
@@ -28,8 +30,13 @@ export interface ClusterMonitorOptions {
   readonly releaseOf?: (member: MemberRecord) => string;
   /** Without it, there are no alarms about bridges. */
   readonly bridges?: BridgeMonitorOptions;
+  /** The time for which the event loop has been busy so far. */
+  readonly busyMs?: () => number;
   readonly onEvent?: (event: ClusterEvent, fields?: object) => void;
 }
+
+/** Runs once a second on one member. The others learn its alarms by gossip. */
+export type AlarmCheck = () => readonly Alarm[];
 
 interface Received {
   readonly report: MemberReport;
@@ -44,12 +51,17 @@ interface Received {
  */
 export class ClusterMonitor {
   readonly bridges: BridgeMonitor | undefined;
+  /** Undefined for a replica that does not know its clients. */
+  readonly clients: ClientMonitor | undefined;
   readonly #options: ClusterMonitorOptions;
   readonly #journal: ClusterJournal;
   readonly #sampler = new TrafficSampler();
   readonly #received = new Map<MemberId, Received>();
   readonly #events: ClusterEvent[] = [];
   readonly #unsubscribe: () => void;
+  readonly #checks: AlarmCheck[] = [];
+  #checked: Alarm[] = [];
+  readonly #load: { readonly atMs: number; readonly busyMs: number }[] = [];
   #lastSnapshotAt = 0;
   #sequence = 0;
   #ticks = 0;
@@ -61,6 +73,8 @@ export class ClusterMonitor {
     const { replica, clock } = options;
     this.#options = options;
     this.bridges = options.bridges && new BridgeMonitor(replica, clock, options.bridges);
+    this.clients = replica.clients && new ClientMonitor(replica, replica.clients, clock);
+    this.addCheck(() => this.clients?.tick() ?? []);
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({
       idle: true,
@@ -76,6 +90,10 @@ export class ClusterMonitor {
     this.#journal.followLeadership(replica.status(), this.#tickedMs);
   }
 
+  addCheck(check: AlarmCheck): void {
+    this.#checks.push(check);
+  }
+
   view(): ClusterView {
     const { replica, clock, instruments } = this.#options;
     const { state, inContact: quorum } = replica;
@@ -85,9 +103,8 @@ export class ClusterMonitor {
     const connectionError = (id: MemberId) => instruments?.connectionFailures.get(id)?.reason;
     const alarms = [
       ...clusterAlarms({ state, status, quorum, members, connectionError }),
-      ...this.#ownAlarms(status),
       ...(this.bridges?.alarms() ?? []),
-      ...reports.flatMap((report) => report.alarms),
+      ...distinct([...this.#ownAlarms(status), ...reports.flatMap((report) => report.alarms)]),
     ];
     return {
       at: clock.wallMs(),
@@ -141,6 +158,7 @@ export class ClusterMonitor {
   close(done: () => void = () => {}): void {
     this.#timer.cancel();
     this.#unsubscribe();
+    this.clients?.close();
     done();
   }
 
@@ -165,6 +183,9 @@ export class ClusterMonitor {
     this.#ticks++;
     this.#traffic = this.#sampler.sample(instruments?.meters ?? new Map(), nowMs - this.#tickedMs);
     this.#tickedMs = nowMs;
+    const busyMs = this.#options.busyMs?.() ?? 0;
+    if (this.#load.push({ atMs: nowMs, busyMs }) > LOAD_TICKS + 1) this.#load.shift();
+    this.#checked = this.#checks.flatMap((check) => check());
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
     // A member may restart with a release that sends no reports.
     for (const id of this.#received.keys()) if (!isConnected(id, status)) this.#received.delete(id);
@@ -185,12 +206,13 @@ export class ClusterMonitor {
       alarms: this.#ownAlarms(status),
       traffic: this.#traffic,
       access: this.bridges?.report(),
+      busyShare: this.#busyShare(),
     };
   }
 
   #ownAlarms(status: ReplicaStatus): Alarm[] {
     const { replica, clock, instruments, certificates, peersSecured = false } = this.#options;
-    return ownAlarms({
+    const alarms = ownAlarms({
       name: this.nameOf(replica.member),
       status,
       quorum: replica.inContact,
@@ -198,8 +220,17 @@ export class ClusterMonitor {
       instruments,
       certificates: certificates?.() ?? [],
       peersSecured,
+      busyShare: this.#busyShare(),
+      leaderBusyShare: this.#received.get(status.leader)?.report.busyShare ?? 0,
       nameOf: this.nameOf,
     });
+    return [...alarms, ...this.#checked];
+  }
+
+  #busyShare(): number {
+    const [first, last] = [this.#load[0], this.#load.at(-1)];
+    if (first === undefined || last === undefined || last.atMs === first.atMs) return 0;
+    return (last.busyMs - first.busyMs) / (last.atMs - first.atMs);
   }
 
   #recent(member: MemberId, status: ReplicaStatus): Received | undefined {
@@ -249,6 +280,12 @@ export const clusterRoute = (monitor: ClusterMonitor): ApiRoute => ({
   path: '/api/cluster',
   answer: async () => monitor.view(),
 });
+
+/** Several members may report the same alarm about the whole cluster. */
+const distinct = (alarms: readonly Alarm[]): Alarm[] =>
+  alarms.filter(
+    ({ id, member }, at) => member !== undefined || alarms.findIndex((one) => one.id === id) === at,
+  );
 
 const isCandidate = ({ role }: ReplicaStatus): boolean => role.endsWith('candidate');
 

@@ -1,33 +1,46 @@
-import { ascending, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
+import { ascending, type LeaseHandle, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
 import type { Adapter, Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Lease, LeaseList } from './api.ts';
+import { type Identify, identifyNone, missingOf, withClients } from './clients/identify.ts';
 import { caughtUp, inSlices, wholeNumber } from './replica-calls.ts';
 import { ApiError, type ApiRoute } from './route.ts';
 import { sendHeaders, sendSliced } from './send.ts';
 
 export type LeaseSource = Pick<Adapter<never>, 'name' | 'extension' | 'nameLease'>;
 
+const IDENTIFIED_MAX = 10_000;
+
+interface Listed {
+  readonly row: Lease;
+  readonly handle: LeaseHandle;
+}
+
 function* listLeases(
   state: StateView,
   adapters: readonly LeaseSource[],
   clusterMs: number,
-): Sliced<Lease[]> {
-  let leases: Lease[] = [];
+): Sliced<Listed[]> {
+  let leases: Listed[] = [];
   for (const { name: protocol, extension, nameLease } of adapters) {
     for (const { kind } of extension.leaseKinds ?? []) {
-      const ofKind = yield* mapSliced(state.eachLease(kind), (lease): Lease | undefined => {
+      const ofKind = yield* mapSliced(state.eachLease(kind), (lease): Listed | undefined => {
         const name = nameLease ? nameLease(lease) : { id: String(lease.id), kind: 'lease' };
         const msLeft = Math.max(0, Math.round(lease.deadline - clusterMs));
-        return name && { protocol, ...name, ttlMs: lease.ttlMs, msLeft, keys: lease.keyCount };
+        const { handle, ttlMs, keyCount: keys } = lease;
+        return name && { row: { protocol, ...name, ttlMs, msLeft, keys }, handle };
       });
-      leases = leases.concat(yield* sortSliced(ofKind, (a, b) => ascending(a.id, b.id)));
+      leases = leases.concat(yield* sortSliced(ofKind, (a, b) => ascending(a.row.id, b.row.id)));
     }
   }
   return leases;
 }
 
-export function leaseRoute(replica: Replica, adapters: readonly LeaseSource[]): ApiRoute {
+export function leaseRoute(
+  replica: Replica,
+  adapters: readonly LeaseSource[],
+  identify: Identify = identifyNone,
+): ApiRoute {
   return {
     method: 'GET',
     path: '/api/leases',
@@ -43,7 +56,15 @@ export function leaseRoute(replica: Replica, adapters: readonly LeaseSource[]): 
       sendHeaders(call.response);
       const { revision } = replica.state;
       const all = await inSlices(call, listLeases(replica.state, chosen, clusterMs));
-      const list: LeaseList = { revision, total: all.length, leases: all.slice(0, limit) };
+      const shown = all.slice(0, limit);
+      const found = await identify(
+        shown.slice(0, IDENTIFIED_MAX).map(({ handle }) => ({ lease: handle })),
+      );
+      const leases = withClients(
+        shown.map(({ row }) => row),
+        found,
+      );
+      const list: LeaseList = { revision, total: all.length, leases, ...missingOf(found) };
       return sendSliced(call.response, list);
     },
   };

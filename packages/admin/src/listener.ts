@@ -5,6 +5,7 @@ import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
+import { countRequest } from './clients/admin-client.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
 import { type AccessRules, refusalOf, requireToken, tokenOf } from './guard.ts';
 import { LockListing } from './locks.ts';
@@ -92,6 +93,7 @@ function answer(
 ): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
+  if (options.replica.clients) countRequest(options.replica.clients, request);
   const refusal = refusalOf(request, path, options);
   if (refusal !== undefined) {
     reply(...refusal);

@@ -3,8 +3,8 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
+import { inSlices } from './replica-calls.ts';
 import { send, sendHeaders, sendSliced } from './send.ts';
-import { createSlicer } from './slicer.ts';
 
 /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
 export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
@@ -16,7 +16,6 @@ export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
 export class LockListing {
   readonly #replica: Replica;
   readonly #list: ListLocks;
-  readonly #slicer = createSlicer();
   #last: Promise<void> = Promise.resolve();
 
   constructor(replica: Replica, list: ListLocks) {
@@ -28,7 +27,9 @@ export class LockListing {
     readIndex(this.#replica, {
       reached: ({ clusterMs }) => {
         sendHeaders(response);
-        this.#last = this.#last.then(() => this.#send(response, clusterMs));
+        this.#last = this.#last
+          .then(() => this.#send(response, clusterMs))
+          .catch(() => void response.destroy());
       },
       failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),
     });
@@ -38,14 +39,7 @@ export class LockListing {
     await nextIteration();
     if (response.destroyed) return;
     const listed = this.#list(Math.max(clusterMs, this.#replica.state.time));
-    const locks = Array.isArray(listed) ? listed : await this.#gather(listed, response);
+    const locks = Array.isArray(listed) ? listed : await inSlices({ response }, listed);
     await sendSliced(response, { locks });
-  }
-
-  #gather(work: Sliced<LockRow[]>, response: ServerResponse): Promise<LockRow[]> {
-    return new Promise((resolve) => {
-      response.once('close', () => resolve([]));
-      this.#slicer.run(work, resolve, () => response.destroyed);
-    });
   }
 }

@@ -18,6 +18,8 @@ export interface MemberReport {
   readonly traffic: TrafficSamples;
   /** Releases up to 0.3.0 leave it out. */
   readonly access?: AccessReport | undefined;
+  /** The part of the last seconds for which its event loop was busy. Also new after 0.3.0. */
+  readonly busyShare?: number;
 }
 
 export const encodeReport = (report: MemberReport): Uint8Array => utf8Bytes(JSON.stringify(report));

@@ -5,6 +5,8 @@ import { type Instruments, SLOW_SYNC_MS } from './instruments.ts';
 
 /** This many slow log writes in a row indicate a slow disk. A paused process delays only one. */
 const SLOW_SYNCS_MAX = 5;
+/** An event loop that is this busy also notices late that a write has finished. */
+const OVERLOAD_SHARE = 0.9;
 /** A peer that is killed also hangs up, but only once. */
 const HANG_UPS_MAX = 3;
 const DAY_MS = 86_400_000;
@@ -31,6 +33,9 @@ export interface OwnFacts {
   readonly instruments: Instruments | undefined;
   readonly certificates: readonly CertificateFile[];
   readonly peersSecured: boolean;
+  /** The part of the last seconds for which this member's event loop was busy, and the leader's. */
+  readonly busyShare: number;
+  readonly leaderBusyShare: number;
   nameOf(member: number): string;
 }
 
@@ -47,13 +52,26 @@ export function ownAlarms(facts: OwnFacts): Alarm[] {
   ];
 }
 
-function diskAlarms({ name, status, quorum, instruments }: OwnFacts): Alarm[] {
+const OVERLOAD_ADVICE = {
+  remedy: 'Find the clients that cause the load. If there are none, give the member more CPU.',
+  command: 'lockstep clients',
+};
+
+function diskAlarms(facts: OwnFacts): Alarm[] {
+  const { name, status, quorum, instruments, busyShare } = facts;
+  const isOverloaded = busyShare >= OVERLOAD_SHARE;
   if (status.diskFull) {
     const reason = `The disk of ${name} is full, so it stores no writes.`;
     const remedy = `Free space on the disk of its data directory. ${name} then continues.`;
     return [{ id: 'disk-full', level: 'error', member: name, reason, remedy, command: 'df -h' }];
   }
-  if ((instruments?.slowSyncs ?? 0) >= SLOW_SYNCS_MAX) {
+  const hasSlowSyncs = (instruments?.slowSyncs ?? 0) >= SLOW_SYNCS_MAX;
+  if (hasSlowSyncs && isOverloaded) {
+    const busy = `${Math.min(100, Math.round(100 * busyShare))}%`;
+    const reason = `${name} is overloaded: it is busy ${busy} of the time, so writes are slow.`;
+    return [{ id: 'overloaded', level: 'warning', member: name, reason, ...OVERLOAD_ADVICE }];
+  }
+  if (hasSlowSyncs) {
     const reason = `The last log writes of ${name} each took more than ${SLOW_SYNC_MS} ms.`;
     const remedy = 'Move its data directory to a faster disk, or other load off that disk.';
     const command = 'iostat -x 1 5';
@@ -63,6 +81,10 @@ function diskAlarms({ name, status, quorum, instruments }: OwnFacts): Alarm[] {
   if (!quorum || stalledMs === 0) return [];
   const seconds = Math.floor(stalledMs / 1000);
   const reason = `${name} has a leader but has applied nothing for ${seconds} s.`;
+  if (isOverloaded || facts.leaderBusyShare >= OVERLOAD_SHARE) {
+    const cause = `${reason} ${isOverloaded ? name : facts.nameOf(status.leader)} is overloaded.`;
+    return [{ id: 'stalled', level: 'error', member: name, reason: cause, ...OVERLOAD_ADVICE }];
+  }
   const remedy = `Check the disks and logs of ${name} and of the leader.`;
   const command = 'lockstep status';
   return [{ id: 'stalled', level: 'error', member: name, reason, remedy, command }];

@@ -1,10 +1,9 @@
 import type { ClusterTimeMs, Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { runFor } from './clients/admin-client.ts';
 import { type ApiCall, ApiError } from './route.ts';
-import { createSlicer } from './slicer.ts';
-
-const slicer = createSlicer();
+import { settled } from './slicer.ts';
 
 /** Waits for a read index, and resolves to the cluster time. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
@@ -21,10 +20,15 @@ export function submitted(replica: Replica, command: Uint8Array): Promise<Comman
 }
 
 /** Runs long work in slices, and abandons it when the caller disconnects. */
-export function inSlices<T>({ response }: ApiCall, work: Sliced<T>): Promise<T> {
+export function inSlices<T>({ response }: Pick<ApiCall, 'response'>, work: Sliced<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    response.once('close', () => reject(new ApiError(499, 'the connection was closed')));
-    slicer.run(work, resolve, () => response.destroyed);
+    const { socket } = response.req;
+    const closed = (): void => reject(new ApiError(499, 'the connection was closed'));
+    if (socket.destroyed) return closed();
+    socket.once('close', closed);
+    settled(work, (guarded, done) => runFor(socket, guarded, done))
+      .then(resolve, reject)
+      .finally(() => socket.off('close', closed));
   });
 }
 

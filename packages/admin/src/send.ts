@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { chunksOf, jsonPieces } from '@lockstep/model';
+import { countBytes, inFlow } from './clients/admin-client.ts';
 
 /** A client that reads nothing for this long is disconnected, because others wait for it. */
 const STALLED_MS = 10_000;
@@ -24,12 +25,16 @@ export function sendHeaders(response: ServerResponse): void {
 /** Responds with 200 and JSON of any length, one chunk per iteration of the event loop. */
 export async function sendSliced(response: ServerResponse, body: object): Promise<undefined> {
   if (!response.headersSent) sendHeaders(response);
-  for (const chunk of chunksOf(jsonPieces(body))) {
-    if (response.destroyed) return;
-    if (!response.write(chunk)) await drained(response);
+  const chunks = chunksOf(jsonPieces(body))[Symbol.iterator]();
+  for (;;) {
+    const chunk = await inFlow(response.req.socket, () => chunks.next());
+    if (chunk === undefined || response.destroyed) return;
+    if (chunk.done === true) break;
+    if (!response.write(chunk.value)) await drained(response);
     await nextIteration();
   }
   response.end('\n');
+  countBytes(response.req.socket);
 }
 
 /** Resolves when the client has read the buffered output or has disconnected. */

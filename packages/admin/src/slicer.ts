@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { TimeSlicer } from '@lockstep/listener';
+import type { Sliced } from '@lockstep/model';
 
 /** A slicer runs its jobs one after the other, so work that must not wait gets its own. */
 export const createSlicer = (): TimeSlicer =>
@@ -7,3 +8,20 @@ export const createSlicer = (): TimeSlicer =>
     clock: { monotonicMs: () => performance.now() },
     scheduler: { post: setImmediate },
   });
+
+/** Runs `work` with `run`. An exception rejects the promise, and does not reach the runner. */
+export function settled<T>(
+  work: Sliced<T>,
+  run: (work: Sliced<void>, done: () => void) => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    function* guarded(): Sliced<void> {
+      try {
+        resolve(yield* work);
+      } catch (error) {
+        reject(error);
+      }
+    }
+    run(guarded(), () => {});
+  });
+}

@@ -1,4 +1,4 @@
-import type { Sliced } from '@lockstep/model';
+import type { ByteString, Sliced } from '@lockstep/model';
 import type { Extension, Lease, LockRow, StateView } from '@lockstep/state-machine';
 import type { KeyStore, LeaseName } from './key-store.ts';
 import type { InspectLocks } from './locks/inspector.ts';
@@ -36,6 +36,11 @@ export interface ClientCounts {
 export interface OpenAdapter {
   /** Called for each scrape of the metrics. */
   counts?(): ClientCounts;
+  /**
+   * The locks, by their inspector's key, that this member's clients wait for outside the
+   * queue, such as by a subscription. Called once a second, and read up to a limit.
+   */
+  awaitedLocks?(): Iterable<ByteString>;
   /** Accepts nothing new and answers the requests in flight; a blocked client can delay `done`. */
   drain(done: () => void): void;
   /** Closes every connection at once. */

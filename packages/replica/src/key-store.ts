@@ -14,6 +14,11 @@ export interface KeyStore {
    */
   candidates?(state: StateView, prefix: ByteString, deep: boolean): Iterable<ByteString>;
   read(state: StateView, key: ByteString): KeyContent | undefined;
+  /**
+   * What each key counts against the quota, if the keyspace's own keys and records do not show it.
+   * A key may appear several times. Yields undefined after work that has no result yet.
+   */
+  sizes?(state: StateView): Iterable<readonly [key: ByteString, bytes: number] | undefined>;
   /** For a keyspace with history: what a stored version held. */
   contentOf?(record: LiveRecord): KeyContent;
   /** The key that clients see put or deleted, if any. Defaults to the record's own key. */

@@ -9,6 +9,7 @@ import {
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease, StateView } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
+import { keySizes } from '../state/collections.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isSubscriptionLease } from '../state/subscription-table.ts';
@@ -59,6 +60,7 @@ function keyStoreOf(db: number): KeyStore {
     name: db === 0 ? 'redis' : `redis/${db}`,
     keyspace,
     separators: ':/',
+    sizes: (state) => keySizes(state, db, keyspace),
     *candidates(state) {
       for (const [key] of state.eachRecord(keyspace)) yield key;
     },

@@ -2,6 +2,7 @@ import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
 import {
   type KeyspaceDefinition,
   MEMORY_LIMIT_LEVEL,
+  RECORD_OVERHEAD_BYTES,
   type StateReader,
   type Transaction,
 } from '@lockstep/state-machine';
@@ -102,6 +103,24 @@ export function elementValue(
   name: ByteString,
 ): ElementValue | undefined {
   return reader.get(elementKeyspaces[db]!, elementKey(number, name))?.value;
+}
+
+/** What each key counts against the quota, including the elements of a large collection. */
+export function* keySizes(
+  reader: StateReader,
+  db: number,
+  keyspace: KeyspaceDefinition<RedisValue>,
+): Iterable<[ByteString, number] | undefined> {
+  const elementBytes = new Map<number, number>();
+  for (const [key, { value }] of reader.eachRecord(elementKeyspaces[db]!)) {
+    const bytes = RECORD_OVERHEAD_BYTES + key.length + elementCodec.sizeBytes(value);
+    yield void elementBytes.set(numberOf(key), (elementBytes.get(numberOf(key)) ?? 0) + bytes);
+  }
+  for (const [key, { value }] of reader.eachRecord(keyspace)) {
+    const isLarge = value.kind !== 'string' && value.elements === undefined;
+    const elements = isLarge ? (elementBytes.get(value.number) ?? 0) : 0;
+    yield [key, RECORD_OVERHEAD_BYTES + key.length + keyspace.codec.sizeBytes(value) + elements];
+  }
 }
 
 /** Steps to read one element of the collection, not counting its bytes. */

@@ -1,6 +1,6 @@
 import { type ByteString, EMPTY_BYTES, fromByteString, LIMITS, utf8Text } from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
-import type { Lease, StateView } from '@lockstep/state-machine';
+import { type Lease, RECORD_OVERHEAD_BYTES, type StateView } from '@lockstep/state-machine';
 import { adminWrite, adminWriteCommand } from '../procedures/admin-write.ts';
 import { type Acl, maskDigests } from '../state/acl.ts';
 import {
@@ -73,6 +73,13 @@ export const zookeeperKeyStore: KeyStore = {
   name: 'zookeeper',
   keyspace: ZOOKEEPER_KEYSPACE,
   separators: '/',
+  *sizes(state) {
+    const { codec } = ZOOKEEPER_KEYSPACE;
+    for (const [key, { value }] of state.eachRecord(ZOOKEEPER_KEYSPACE)) {
+      // A node's stat and data are two records, whose keys differ in their first letter.
+      yield [key.slice(1), RECORD_OVERHEAD_BYTES + key.length + codec.sizeBytes(value)];
+    }
+  },
   candidates: pathsBelow,
   read(state, path) {
     const node = findNode(state, path);

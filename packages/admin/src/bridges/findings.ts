@@ -3,8 +3,8 @@ import type { Sliced } from '@lockstep/model';
 import { type Extension, STRICT_BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { inSlices } from '../replica-calls.ts';
 import type { ApiCall, ApiRoute } from '../route.ts';
-import { createSlicer } from '../slicer.ts';
 import {
   crossingAlarm,
   isLiteral,
@@ -32,7 +32,7 @@ export function bridgeFindingsRoute(
   monitor: BridgeMonitor,
 ): ApiRoute {
   const kinds = placeKinds(extensions);
-  const slicer = createSlicer();
+  let last: Promise<unknown> = Promise.resolve();
   const refusals = (): Alarm[] =>
     refusalAlarms(locks.replica.state, REFUSAL_FINDING_MS, FINDINGS_MAX + 1);
 
@@ -45,8 +45,10 @@ export function bridgeFindingsRoute(
   async function answer({ query, response }: ApiCall): Promise<BridgeFindings> {
     if (query.get('search') !== '1') return limited(refusals(), true);
     await locks.loaded();
-    // A separate slicer runs one search at a time without delaying other routes.
-    return new Promise((resolve) => slicer.run(search(), resolve, () => response.destroyed));
+    // One search at a time, so that only one list of names is in memory.
+    const found = last.then(() => inSlices({ response }, search()));
+    last = found.catch(() => {});
+    return found;
   }
 
   return { method: 'GET', path: '/api/bridges/findings', answer };

@@ -225,6 +225,8 @@ export class BridgeInspector implements LockInspector {
       ageMs: Math.max(0, clusterMs - contender.since),
       lease: lease && adapter.nameLease?.(lease)?.id,
       leaseMsLeft: endsAt === Infinity ? undefined : Math.max(0, endsAt - clusterMs),
+      leaseTtlMs: lease?.deadline === endsAt ? lease.ttlMs : undefined,
+      leaseHandle: lease?.handle,
     };
   }
 }

@@ -91,6 +91,10 @@ export class Journal {
     };
   }
 
+  kindOf(number: number): EntryKind {
+    return this.#kinds[this.#slotOf(number)]!;
+  }
+
   positionOf(number: number): number {
     return this.#numbers[this.#slotOf(number) * NUMBERS + 3]!;
   }

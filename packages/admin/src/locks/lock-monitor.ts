@@ -2,6 +2,8 @@ import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '
 import { type Adapter, type InspectLocks, lockRowOf, type Replica } from '@lockstep/replica';
 import { type AppliedTransaction, FENCED_WRITE, type LockRow } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
+import { type Authors, LockAuthors } from '../clients/authors.ts';
+import { type Identify, identifyNone } from '../clients/identify.ts';
 import { createSlicer } from '../slicer.ts';
 import {
   BRIDGE,
@@ -27,6 +29,8 @@ export class LockMonitor {
   readonly log: LockLog;
   readonly sources: readonly LockSource[];
   readonly slicer = createSlicer();
+  identify: Identify = identifyNone;
+  #authors: Authors | undefined;
   readonly #measured: readonly LockSource[];
   readonly #bridge: LockSource;
   readonly #adapters: readonly BridgedAdapter[];
@@ -61,6 +65,12 @@ export class LockMonitor {
       },
     });
     this.#load();
+  }
+
+  rememberAuthors(authors: Authors, identify: Identify): void {
+    this.#authors = authors;
+    this.identify = identify;
+    for (const source of this.sources) source.authors = new LockAuthors(authors);
   }
 
   /** Resolves when the inspectors know all locks. */
@@ -138,7 +148,9 @@ export class LockMonitor {
   #applied(transaction: AppliedTransaction): void {
     this.log.revision = transaction.revision;
     this.log.wall = transaction.wall;
+    this.#authors?.follow(transaction);
     for (const { inspector } of this.sources) inspector.applied(transaction);
+    this.#authors?.follow(undefined);
     for (const event of transaction.events) {
       if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
       const source = this.sourceOf(event.payload as string);

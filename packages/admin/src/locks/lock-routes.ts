@@ -1,14 +1,14 @@
 import { mapSliced, type Sliced } from '@lockstep/model';
 import type { Lock, LockDetail, LockList } from '../api.ts';
+import { missingOf, wantedOf, withClients } from '../clients/identify.ts';
 import { caughtUp, inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
+import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, requireSource } from './lock-query.ts';
-import { holderOrWaiterOf } from './lock-source.ts';
+import { holderOrWaiterOf, WAITERS_SHOWN } from './lock-source.ts';
 import { unlock } from './unlock.ts';
-
-const WAITERS_SHOWN = 1000;
 
 export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
   let last: Promise<unknown> = Promise.resolve();
@@ -20,10 +20,10 @@ export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
     const sent = last.then(async () => {
       await monitor.loaded();
       if (call.response.destroyed) return undefined;
-      return sendSliced(
-        call.response,
-        await inSlices(call, listOf(monitor, prefix, all, clusterMs)),
-      );
+      const listed = await inSlices(call, listOf(monitor, prefix, all, clusterMs));
+      const hasClients = call.query.get('clients') === '1';
+      const named = hasClients && (await withHolderClients(monitor, listed.locks));
+      return sendSliced(call.response, { ...listed, ...named });
     });
     last = sent.catch(() => {});
     return sent;
@@ -59,11 +59,18 @@ async function detail(monitor: LockMonitor, { query }: ApiCall): Promise<LockDet
   const { inspector } = source;
   const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
   if (source.isHidden(key)) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
+  const holders = inspector.holders(key, clusterMs);
+  const parties = [...holders, ...inspector.queue(key, clusterMs, WAITERS_SHOWN)];
+  const waiters = inspector.summary(key, clusterMs, true)?.waiters ?? 0;
+  const history = monitor.log.history(source.number, key).flatMap((one) => source.event(one) ?? []);
+  const found = await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one)));
+  const named = withClients(parties.map(holderOrWaiterOf), found);
   return {
     ...lock,
-    holders: inspector.holders(key, clusterMs).map(holderOrWaiterOf),
-    queue: inspector.queue(key, clusterMs, WAITERS_SHOWN).map(holderOrWaiterOf),
-    waiters: inspector.summary(key, clusterMs, true)?.waiters ?? 0,
-    history: monitor.log.history(source.number, key).flatMap((entry) => source.event(entry) ?? []),
+    holders: named.slice(0, holders.length),
+    queue: named.slice(holders.length),
+    waiters,
+    history,
+    ...missingOf(found),
   };
 }

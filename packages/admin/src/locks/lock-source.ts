@@ -1,4 +1,4 @@
-import type { ByteString, Token } from '@lockstep/model';
+import type { ByteString, Sliced, Token } from '@lockstep/model';
 import type {
   InspectLocks,
   LockEnding,
@@ -9,9 +9,12 @@ import type {
 import { keyBytes, keyText } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { HolderOrWaiter, Lock, LockEvent } from '../api.ts';
+import type { LockAuthors } from '../clients/authors.ts';
 import type { JournalEntry } from './journal.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
+
+export const WAITERS_SHOWN = 1000;
 
 /** The holder of a plain key is its value, which can be megabytes long. */
 const OWNER_BYTES_MAX = 1024;
@@ -26,6 +29,7 @@ export class LockSource implements LockObserver {
   readonly statistics = new LockStatistics();
   inspector: LockInspector;
   wantsPlainKeys = false;
+  authors: LockAuthors | undefined;
   /** Inspectors that may show some of these locks under their own rows. */
   representatives: readonly LockInspector[] = [];
   readonly #inspect: InspectLocks;
@@ -53,11 +57,14 @@ export class LockSource implements LockObserver {
   granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void {
     if (this.isHidden(key)) return;
     this.statistics.granted(waitedMs);
+    this.authors?.granted(key, owner, waitedMs);
     this.#log.append(this.number, key, 'granted', owner, token, waitedMs);
   }
 
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
-    if (!this.isHidden(key)) this.#log.append(this.number, key, 'queued', owner, token, undefined);
+    if (this.isHidden(key)) return;
+    this.authors?.queued(key, owner);
+    this.#log.append(this.number, key, 'queued', owner, token, undefined);
   }
 
   ended(
@@ -69,10 +76,12 @@ export class LockSource implements LockObserver {
   ): void {
     if (this.isHidden(key)) return;
     this.statistics.ended(ending, heldMs);
+    this.authors?.ended(key, owner);
     this.#log.append(this.number, key, ending, owner, token, heldMs);
   }
 
   changed(key: ByteString): void {
+    this.authors?.changed(key);
     this.#log.append(this.number, key, 'changed', '', undefined, undefined);
   }
 
@@ -81,6 +90,13 @@ export class LockSource implements LockObserver {
       this.#log.removedAll(this.number, isRemoved, ending);
     }
     this.#log.interrupt();
+  }
+
+  *sweepAuthors(clusterMs: number): Sliced<void> {
+    yield* this.authors?.sweep((key) => {
+      const waiters = this.inspector.queue(key, clusterMs, WAITERS_SHOWN);
+      return [...this.inspector.holders(key, clusterMs), ...waiters].map(({ owner }) => owner);
+    }) ?? [];
   }
 
   nameOf(key: ByteString): string {
@@ -134,18 +150,15 @@ export class LockSource implements LockObserver {
   }
 }
 
-export function holderOrWaiterOf({
-  owner,
-  token,
-  ageMs,
-  lease,
-  leaseMsLeft,
-}: LockParty): HolderOrWaiter {
+export function holderOrWaiterOf(party: LockParty): HolderOrWaiter {
+  const { owner, token, ageMs, lease, leaseMsLeft, leaseTtlMs, identifier } = party;
   return {
     owner: ownerText(owner),
     ...(token !== undefined && { token }),
     ...(ageMs !== undefined && { ageMs: Math.round(ageMs) }),
     ...(lease !== undefined && { lease }),
     ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
+    ...(leaseTtlMs !== undefined && { leaseTtlMs }),
+    ...(identifier && { identifier: ownerText(identifier) }),
   };
 }

@@ -1,8 +1,8 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Sliced } from '@lockstep/model';
 import { WebSocketServer } from 'ws';
 import type { ClusterEvent, ClusterView, Lock } from '../api.ts';
+import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { takeUpgrade } from '../upgrade.ts';
@@ -14,6 +14,7 @@ import {
   MESSAGE_ITEMS_MAX,
 } from './change-batch.ts';
 import { ClusterTime } from './cluster-time.ts';
+import { withHolderClients } from './holder-clients.ts';
 import type { FoundLock, LockMonitor } from './lock-monitor.ts';
 import { filterOf } from './lock-query.ts';
 import { StreamClient, TRY_AGAIN } from './stream-client.ts';
@@ -70,7 +71,7 @@ export class LockStream implements ApiRoute {
       throw new ApiError(426, `${this.path} is a WebSocket`, 'use GET /api/locks for plain HTTP');
     }
     this.#server.handleUpgrade(request, upgrade.socket, upgrade.head, (socket) => {
-      const client = new StreamClient(socket, filter);
+      const client = new StreamClient(socket, filter, upgrade.socket);
       this.#clients.add(client);
       this.#clientsChanged();
       socket.once('close', () => {
@@ -113,7 +114,7 @@ export class LockStream implements ApiRoute {
         client.table = table.reverse();
         this.#scheduleSend();
       };
-      monitor.slicer.run(monitor.find(prefix, all), found, () => !client.isOpen);
+      runFor(client.connection, monitor.find(prefix, all), found);
     }
     this.#send();
     this.#sendCluster([client]);
@@ -183,7 +184,10 @@ export class LockStream implements ApiRoute {
     for (const client of this.#clients) client.dropIfStalled(this.#options.stalledMs ?? 30_000);
     const ready = [...this.#clients].filter((one) => one.cursor !== undefined && one.hasRoom);
     this.#sendCluster(ready);
-    this.#monitor.slicer.run(this.#sendCountdowns(ready), () => {});
+    for (const client of ready) {
+      countBytes(client.connection);
+      void inFlow(client.connection, () => this.#sendCountdown(client));
+    }
   }
 
   #sendCluster(clients: readonly StreamClient[]): void {
@@ -202,16 +206,22 @@ export class LockStream implements ApiRoute {
     }
   }
 
-  *#sendCountdowns(clients: readonly StreamClient[]): Sliced<void> {
-    for (const client of clients) {
-      if (client.visible.length === 0 || !client.hasRoom) continue;
-      const clusterMs = this.#time.now;
-      const locks = client.visible.flatMap(({ protocol, name }) => {
-        const source = this.#monitor.sourceOf(protocol);
-        return source?.lock(source.keyOf(name), clusterMs, client.filter.all) ?? [];
-      });
-      client.send(encode({ type: 'countdown', locks }));
-      yield;
-    }
+  #sendCountdown(client: StreamClient): void {
+    if (client.visible.length === 0 || !client.hasRoom) return;
+    const clusterMs = this.#time.now;
+    const locks = client.visible.flatMap(({ protocol, name }) => {
+      const source = this.#monitor.sourceOf(protocol);
+      return source?.lock(source.keyOf(name), clusterMs, client.filter.all) ?? [];
+    });
+    client.send(encode({ type: 'countdown', locks }));
+    if (!client.awaitsHolders) void this.#sendHolders(client, locks);
+  }
+
+  async #sendHolders(client: StreamClient, visible: readonly Lock[]): Promise<void> {
+    client.awaitsHolders = true;
+    const named = await withHolderClients(this.#monitor, visible);
+    client.awaitsHolders = false;
+    const locks = named.locks.filter((lock) => lock.client ?? lock.identifier);
+    if (locks.length > 0 && client.hasRoom) client.send(encode({ type: 'holders', locks }));
   }
 }

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { RawData, WebSocket } from 'ws';
 import type { LockId } from '../api.ts';
@@ -15,6 +16,7 @@ export const TRY_AGAIN = 1013;
 /** One WebSocket of `/api/stream`, and its position in the journal. */
 export class StreamClient {
   readonly filter: LockFilter;
+  readonly connection: Socket;
   /** The next journal entry to send; undefined before `hello`. */
   cursor: number | undefined;
   /** `LockLog.interruptions` at `hello`. */
@@ -24,11 +26,13 @@ export class StreamClient {
   /** The last cluster event sent. */
   sequence = 0;
   visible: readonly LockId[] = [];
+  awaitsHolders = false;
   readonly #socket: WebSocket;
   #answeredMs = performance.now();
   #ping: string | undefined;
 
-  constructor(socket: WebSocket, filter: LockFilter) {
+  constructor(socket: WebSocket, filter: LockFilter, connection: Socket) {
+    this.connection = connection;
     this.#socket = socket;
     this.filter = filter;
     socket.on('error', () => socket.terminate());

@@ -180,6 +180,8 @@ export class LockQueues<C extends Contender> {
       ageMs: since(from, clusterMs),
       lease: lease && this.#rules.leaseText(lease.id),
       leaseMsLeft: lease && Math.max(0, lease.deadline - clusterMs),
+      leaseTtlMs: lease?.ttlMs,
+      leaseHandle: lease?.handle,
     };
   }
 

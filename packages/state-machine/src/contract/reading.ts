@@ -215,6 +215,12 @@ export interface StateView extends StateReader {
     revision: Revision,
     limit: number,
   ): HistoryReference[];
+  /** What each key's kept versions count against the quota, ascending, while `visit` is true. */
+  historyBytes?(
+    keyspace: AnyKeyspace,
+    from: ByteString,
+    visit: (key: ByteString, bytes: number) => boolean,
+  ): void;
   /** The latest claims that bridges refused. Not replicated: a restart forgets them. */
   refusedClaims?(): readonly RefusedClaims[];
   /** The same for claims that passed only because the strict rules did not apply yet. */

@@ -182,6 +182,14 @@ export class HistoryTable {
     return this.#reference(history, at);
   }
 
+  keyBytes(from: ByteString, visit: (key: ByteString, bytes: number) => boolean): void {
+    this.#keys.scan(from, undefined, (key, history) => {
+      let bytes = 0;
+      for (let at = 0; at < history.count; at++) bytes += history.sizeBytes(at);
+      return visit(key, bytes);
+    });
+  }
+
   /** The kept versions of a key before `revision`, newest first, tombstones included. */
   versionsBefore(key: ByteString, revision: Revision, limit: number): HistoryReference[] {
     const history = this.#keys.get(key);

@@ -258,6 +258,14 @@ export class StoreReader implements StateReader {
     return this.#history(keyspace).versionsBefore(key, revision, limit);
   }
 
+  historyBytes(
+    keyspace: AnyKeyspace,
+    from: ByteString,
+    visit: (key: ByteString, bytes: number) => boolean,
+  ): void {
+    this.#history(keyspace).keyBytes(from, visit);
+  }
+
   #history(keyspace: AnyKeyspace): HistoryTable {
     const { history } = this.store.table(keyspace);
     invariant(history !== undefined, () => `keyspace ${keyspace.name} keeps no history`);

@@ -74,8 +74,10 @@ export function inspectConsulLocks(state: StateView, observer: LockObserver): Lo
       const summary = summaryOf(state, key, clusterMs);
       if (summary === undefined) return [];
       const { owner, token, leaseMsLeft } = summary;
-      const ageMs = Math.max(0, clusterMs - holdOf(state, key)!.value.since);
-      return [{ owner, token, ageMs, lease: owner || undefined, leaseMsLeft }];
+      const hold = holdOf(state, key)!;
+      const ageMs = Math.max(0, clusterMs - hold.value.since);
+      const leaseTtlMs = state.lease(hold.lease)?.ttlMs || undefined;
+      return [{ owner, token, ageMs, lease: owner || undefined, leaseMsLeft, leaseTtlMs }];
     },
     queue: () => [],
     counts: () => ({

@@ -1,0 +1,87 @@
+// The admin port's own connections are clients too, so that its listings get only their share.
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Sliced } from '@lockstep/model';
+import type { Client, Clients } from '@lockstep/replica';
+import { createSlicer } from '../slicer.ts';
+
+export const ADMIN = 'admin';
+
+/** A flow reads the clock after each step, which costs more than visiting one record. */
+const STEPS_AT_ONCE = 16;
+
+const known = new WeakMap<Socket, Client>();
+/** For a replica without a scheduler. */
+const slicer = createSlicer();
+
+export const clientOf = (socket: Socket): Client | undefined => known.get(socket);
+
+/** Call it for each request. */
+export function countRequest(clients: Clients, { socket, headers }: IncomingMessage): void {
+  const client = known.get(socket) ?? connect(clients, socket, headers['user-agent']);
+  client.requests++;
+  countBytes(socket);
+}
+
+export function countBytes(socket: Socket): void {
+  const client = known.get(socket);
+  if (client === undefined) return;
+  client.bytesIn = socket.bytesRead;
+  client.bytesOut = socket.bytesWritten ?? client.bytesOut;
+}
+
+function connect(clients: Clients, socket: Socket, library: string | undefined): Client {
+  const client = clients.connect({
+    protocol: ADMIN,
+    host: socket.remoteAddress ?? '',
+    port: socket.remotePort,
+    describe: () => ({ library }),
+    close: () => void socket.destroy(),
+  });
+  known.set(socket, client);
+  if (socket.destroyed) client.end();
+  socket.once('close', () => {
+    countBytes(socket);
+    client.end();
+  });
+  return client;
+}
+
+/** Runs long work for a connection. It is abandoned when the connection closes. */
+export function runFor<T>(socket: Socket, work: Sliced<T>, done: (result: T) => void): void {
+  const flow = known.get(socket)?.newFlow();
+  if (flow === undefined) {
+    slicer.run(work, done, () => socket.destroyed);
+    return;
+  }
+  flow.run(() => {
+    for (let steps = 0; steps < STEPS_AT_ONCE; steps++) {
+      const step = work.next();
+      if (step.done !== true) continue;
+      flow.close();
+      done(step.value);
+      return false;
+    }
+    return true;
+  });
+}
+
+/** Runs one step for a connection when that is fair. Undefined if the connection closes first. */
+export function inFlow<T>(socket: Socket, step: () => T): Promise<T | undefined> {
+  const flow = known.get(socket)?.newFlow();
+  return new Promise((resolve, reject) => {
+    if (flow === undefined) return resolve(step());
+    const closed = (): void => resolve(undefined);
+    if (socket.destroyed) return closed();
+    socket.once('close', closed);
+    flow.run(() => {
+      socket.off('close', closed);
+      flow.close();
+      try {
+        resolve(step());
+      } catch (error) {
+        reject(error);
+      }
+    });
+  });
+}

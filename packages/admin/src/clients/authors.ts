@@ -1,0 +1,151 @@
+// Remembers which of this member's clients asked for a lock or last renewed a lease. That names
+// holders whose connection renews nothing, or has closed. Nothing of it is in the log.
+import type { ByteString, LeaseHandle, Sliced } from '@lockstep/model';
+import type { Client, Clients, Replica } from '@lockstep/replica';
+import type { AppliedTransaction } from '@lockstep/state-machine';
+import type { ClientIdentity } from '../api.ts';
+import { AUTHORED_BYTES_MAX } from './identify.ts';
+import { identityOf } from './identity.ts';
+
+/** For each protocol's locks, and for all leases. Later ones are not remembered. */
+const REMEMBERED_MAX = 200_000;
+const PARTIES_PER_LOCK_MAX = 2000;
+
+/** One client. When it ends, only its description stays, so that its connection can be freed. */
+export interface Author {
+  client: Client | undefined;
+  closed?: { readonly identity: ClientIdentity; readonly at: number };
+}
+
+export class Authors {
+  /** Differs for each transaction. */
+  applied = 0;
+  #transaction: AppliedTransaction | undefined;
+  readonly #replica: Replica;
+  readonly #clients: Clients;
+  readonly #authors = new WeakMap<Client, Author>();
+  readonly #ofLeases = new Map<LeaseHandle, Author>();
+
+  constructor(replica: Replica, clients: Clients) {
+    this.#replica = replica;
+    this.#clients = clients;
+  }
+
+  /** Call it before the inspectors see a transaction, and with undefined after them. */
+  follow(transaction: AppliedTransaction | undefined): void {
+    this.#transaction = transaction;
+    this.applied++;
+  }
+
+  /** The client of this member that sent the transaction that is being applied. */
+  current(): Author | undefined {
+    const client = this.#transaction && this.#clients.authorOf(this.#transaction);
+    return client && (this.#authors.get(client) ?? this.#add(client));
+  }
+
+  ofLease(handle: LeaseHandle): Author | undefined {
+    return this.#ofLeases.get(handle);
+  }
+
+  ended(client: Client): void {
+    const { leases = [] } = client.connection.describe();
+    if (leases.length === 0 && !this.#authors.has(client)) return;
+    const author = this.#add(client);
+    for (const handle of leases) {
+      const hasRoom = this.#ofLeases.size < REMEMBERED_MAX || this.#ofLeases.has(handle);
+      if (hasRoom && this.#replica.state.lease(handle)) this.#ofLeases.set(handle, author);
+    }
+  }
+
+  *sweep(): Sliced<void> {
+    for (const handle of this.#ofLeases.keys()) {
+      if (this.#replica.state.lease(handle) === undefined) this.#ofLeases.delete(handle);
+      yield;
+    }
+  }
+
+  #add(client: Client): Author {
+    const author = this.#authors.get(client) ?? { client };
+    this.#authors.set(client, author);
+    if (client.hasEnded) {
+      author.client = undefined;
+      author.closed = { identity: identityOf(this.#replica, client), at: this.#replica.state.time };
+    }
+    return author;
+  }
+}
+
+interface Party {
+  readonly owner: ByteString;
+  readonly author: Author;
+}
+
+/** The authors of one protocol's holders and waiters. `LockSource` reports to it during apply. */
+export class LockAuthors {
+  readonly #authors: Authors;
+  readonly #parties = new Map<ByteString, Party[]>();
+  #count = 0;
+  /** The last transaction in which a client left a lock; and that lock, if it was the only one. */
+  #leftIn = -1;
+  #leftKey: ByteString | undefined;
+
+  constructor(authors: Authors) {
+    this.#authors = authors;
+  }
+
+  keys(): Iterable<ByteString> {
+    return this.#parties.keys();
+  }
+
+  of(key: ByteString, owner: ByteString): Author | undefined {
+    return this.#parties.get(key)?.findLast((party) => party.owner === owner)?.author;
+  }
+
+  /** A waiter gets its lock in the transaction of the client that left, which is not its author. */
+  granted(key: ByteString, owner: ByteString, waitedMs: number | undefined): void {
+    const hasLeft = this.#leftIn === this.#authors.applied && (this.#leftKey ?? key) === key;
+    if (!hasLeft && !waitedMs) this.queued(key, owner);
+  }
+
+  queued(key: ByteString, owner: ByteString): void {
+    const author = this.#authors.current();
+    if (author === undefined || this.#count >= REMEMBERED_MAX) return;
+    if (key.length > AUTHORED_BYTES_MAX || owner.length > AUTHORED_BYTES_MAX) return;
+    const parties = this.#parties.get(key);
+    if (parties === undefined) this.#parties.set(key, [{ owner, author }]);
+    else if (parties.length < PARTIES_PER_LOCK_MAX) parties.push({ owner, author });
+    else return;
+    this.#count++;
+  }
+
+  ended(key: ByteString, owner: ByteString): void {
+    this.changed(key);
+    const parties = this.#parties.get(key);
+    const at = parties?.findIndex((party) => party.owner === owner) ?? -1;
+    if (at === -1) return;
+    this.#count--;
+    if (parties!.length === 1) this.#parties.delete(key);
+    else parties!.splice(at, 1);
+  }
+
+  /** A waiter may have left. */
+  changed(key: ByteString): void {
+    const { applied } = this.#authors;
+    this.#leftKey = this.#leftIn !== applied || this.#leftKey === key ? key : undefined;
+    this.#leftIn = applied;
+  }
+
+  /** Inspectors do not report which waiter gave up, nor each lock that a flush has ended. */
+  *sweep(ownersOf: (key: ByteString) => readonly ByteString[]): Sliced<void> {
+    let left = this.#parties.size;
+    for (const [key, parties] of this.#parties) {
+      const present = new Set(ownersOf(key));
+      const kept = parties.filter(({ owner }) => present.has(owner));
+      this.#count -= parties.length - kept.length;
+      if (kept.length === 0) this.#parties.delete(key);
+      else if (kept.length < parties.length) this.#parties.set(key, kept);
+      if (--left === 0) return;
+      yield;
+    }
+  }
+}

@@ -1,0 +1,26 @@
+import type { Lock, MissingMember } from '../api.ts';
+import { missingOf, type Wanted, wantedOf, withClients } from '../clients/identify.ts';
+import type { LockMonitor } from './lock-monitor.ts';
+import { holderOrWaiterOf } from './lock-source.ts';
+
+const LOCKS_MAX = 1000;
+
+/** Adds the identifier and the client of the first holder, for the first thousand locks. */
+export async function withHolderClients(
+  monitor: LockMonitor,
+  locks: readonly Lock[],
+): Promise<{ locks: Lock[]; missing?: readonly MissingMember[] }> {
+  const wanted: Wanted[] = [];
+  const first = locks.slice(0, LOCKS_MAX).map((lock): Lock => {
+    const source = monitor.sourceOf(lock.protocol)!;
+    const key = source.keyOf(lock.name);
+    const [holder] = source.inspector.holders(key, monitor.replica.state.time);
+    // The lock may have changed hands since it was listed.
+    const isSame = holder !== undefined && holder.token === lock.token;
+    wanted.push(isSame ? wantedOf(lock.protocol, key, holder) : {});
+    const identifier = isSame && holderOrWaiterOf(holder).identifier;
+    return identifier ? { ...lock, identifier } : lock;
+  });
+  const found = await monitor.identify(wanted);
+  return { locks: withClients(first, found).concat(locks.slice(LOCKS_MAX)), ...missingOf(found) };
+}
