@@ -1,4 +1,5 @@
 import type { FunctionComponent } from 'preact';
+import { ClientsPage } from '../pages/clients/clients-page.tsx';
 import { ClusterPage } from '../pages/cluster/cluster-page.tsx';
 import { EventsPage } from '../pages/events/events-page.tsx';
 import { KeysPage } from '../pages/keys/keys-page.tsx';
@@ -20,4 +21,5 @@ export const PAGES: readonly Page[] = [
   { id: 'keys', title: 'Keys', icon: 'keys', Content: KeysPage },
   { id: 'sessions', title: 'Sessions', icon: 'clock', Content: SessionsPage },
   { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage },
+  { id: 'clients', title: 'Clients', icon: 'client', Content: ClientsPage },
 ];

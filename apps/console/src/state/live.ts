@@ -100,6 +100,9 @@ class Live extends Store {
       case 'countdown':
         this.locks.updateLeases(message.locks, now);
         break;
+      case 'holders':
+        this.locks.updateHolders(message.locks);
+        break;
       case 'cluster':
         this.events.addClusterEvents(message.events);
         if (message.cluster.quorum) this.currentAt = now;

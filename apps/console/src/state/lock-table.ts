@@ -87,6 +87,11 @@ function merge(
   return merged;
 }
 
+const whoOf = ({ identifier, client }: Lock): Pick<Lock, 'identifier' | 'client'> => ({
+  ...(identifier !== undefined && { identifier }),
+  ...(client !== undefined && { client }),
+});
+
 function rowOf(lock: Lock, now: number, previous: LockRow | undefined): LockRow {
   const row: LockRow = {
     id: idOf(lock),
@@ -97,6 +102,7 @@ function rowOf(lock: Lock, now: number, previous: LockRow | undefined): LockRow 
   };
   if (previous?.lock.token === lock.token) {
     const hasGrown = row.longestLeaseMs > (previous.lock.leaseMsLeft ?? Number.POSITIVE_INFINITY);
+    if (previous.lock.holder === lock.holder) row.lock = { ...whoOf(previous.lock), ...lock };
     row.extendedAt = hasGrown ? now : previous.extendedAt;
     row.longestLeaseMs = Math.max(row.longestLeaseMs, previous.longestLeaseMs);
   }
@@ -171,6 +177,14 @@ export class LockTable {
       const row = this.get(id);
       if (row?.lock.token !== token || leaseMsLeft === undefined) continue;
       Object.assign(row, rowOf({ ...row.lock, leaseMsLeft }, now, row));
+    }
+  }
+
+  /** Adds who the holders are. Neither the order nor the search depends on that. */
+  updateHolders(locks: readonly Lock[]): void {
+    for (const named of locks) {
+      const row = this.get(named);
+      if (row?.lock.token === named.token) row.lock = { ...row.lock, ...whoOf(named) };
     }
   }
 

@@ -38,3 +38,8 @@ export function sentence(clause: string): string {
   const text = clause.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
+
+export function formatBytes(bytes: number): string {
+  const power = [1, 2, 3, 4].findLast((one) => bytes >= 1000 * 1024 ** (one - 1)) ?? 0;
+  return `${formatMeasure(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}

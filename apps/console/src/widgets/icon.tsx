@@ -7,6 +7,7 @@ const PATHS = {
   cluster: 'M8 3h4v4H8zM2.5 13h4v4h-4zM13.5 13h4v4h-4zM10 7v3M4.5 13v-3h11v3',
   keys: 'M4 3v12h4M4 7h4M11 7h6M11 15h6M8 3h6M11 11h4',
   clock: 'M10 3a7 7 0 1 0 0 14 7 7 0 0 0 0-14M10 6.5V10l2.5 1.5',
+  client: 'M3 4h14v9H3zM7 17h6M10 13v4',
   pulse: 'M2 10h3.5L8 4l4 12 2.5-6H18',
   search: 'M9 3.5a5.5 5.5 0 1 0 0 11 5.5 5.5 0 0 0 0-11M13 13l4 4',
   close: 'M5 5l10 10M15 5L5 15',

@@ -2,6 +2,7 @@ import type { HolderOrWaiter } from '@lockstep/admin/api';
 import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { formatDuration } from '../../text/format.ts';
+import { ClientFacts } from '../../widgets/client-facts.tsx';
 import { CopyButton } from '../../widgets/copy-button.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
 import { Text } from '../../widgets/text.tsx';
@@ -20,6 +21,7 @@ export function Holder({ protocol, holder, receivedAt, children }: Props): VNode
       <p class="mono owner">
         <Text value={owner} />
       </p>
+      <ClientFacts identifier={holder.identifier} client={holder.client} />
       <dl class="facts">
         {token !== undefined && (
           <div>

@@ -1,5 +1,6 @@
 import type { LockOrder, LockRow } from '../../state/lock-table.ts';
 import { setParams } from '../../state/route.ts';
+import { whoText } from '../../text/client.ts';
 import { formatCount } from '../../text/format.ts';
 import { Badge } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
@@ -28,7 +29,10 @@ export function lockColumns(order: LockOrder): Column<LockRow>[] {
         lock.closed ? (
           <Badge tone="warning">lock delay</Badge>
         ) : (
-          <ClippedText value={lock.holder} />
+          <span class="two-lines">
+            {whoText(lock) !== '' && <ClippedText value={whoText(lock)} />}
+            <ClippedText value={lock.holder} />
+          </span>
         ),
     },
     { name: 'token', title: 'Token', sort: sortBy('token'), cell: ({ lock }) => lock.token },

@@ -3,6 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useNow } from '../../state/clock.ts';
 import { useIsCurrent } from '../../state/live.ts';
 import type { LockRow } from '../../state/lock-table.ts';
+import { isRenewalOverdue } from '../../state/renewal.ts';
 import { formatCountdown } from '../../text/format.ts';
 import type { Tone } from '../../widgets/badge.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
@@ -32,24 +33,26 @@ export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
     return notice('warning', 'clock', 'Lock delay.', <>No client gets this lock for {left}.</>);
   }
   if (detail.holders.length === 0) return notice('good', 'unlock', 'Free.', 'No client holds it.');
-  const tone = detail.waiters > 0 ? 'warning' : 'neutral';
   const leases = detail.holders.map(({ leaseMsLeft }) => leaseMsLeft ?? Number.POSITIVE_INFINITY);
   const msLeft = leases.reduce((a, b) => Math.max(a, b));
   if (msLeft === Number.POSITIVE_INFINITY) {
+    const tone = detail.waiters > 0 ? 'warning' : 'neutral';
     return notice(tone, 'lock', 'No expiry.', 'The lock stays held until it is released.');
-  }
-  // Assume that renewals continue only while less than half of the lease has passed.
-  if (row?.extendedAt !== undefined && now - row.extendedAt < msLeft) {
-    const ago = formatCountdown(now - row.extendedAt);
-    const text = `The lock will not expire while that continues. Last renewal: ${ago} ago.`;
-    return notice(tone, 'pulse', 'The lease is being renewed.', text);
   }
   const left = <Countdown msLeft={msLeft} receivedAt={receivedAt} />;
   const outcome = detail.waiters > 0 ? 'passes to the next waiter' : 'becomes free';
-  const text = (
+  const ending = (
     <>
       Unless the holder renews it, the lock {outcome} in <b>{left}</b>.
     </>
   );
-  return notice(tone, 'clock', 'The lease is running down.', text);
+  if (isRenewalOverdue(detail.holders, row)) {
+    return notice('warning', 'clock', 'The lease is running down.', ending);
+  }
+  if (row?.extendedAt === undefined) {
+    return notice('neutral', 'clock', 'No renewal is overdue.', ending);
+  }
+  const ago = formatCountdown(now - row.extendedAt);
+  const text = `The lock will not expire while that continues. Last renewal: ${ago} ago.`;
+  return notice('neutral', 'pulse', 'The lease is being renewed.', text);
 }

@@ -6,6 +6,7 @@ import { live } from '../../state/live.ts';
 import { useResource } from '../../state/resource.ts';
 import { setParams } from '../../state/route.ts';
 import { useStore } from '../../state/store.ts';
+import { MissingMembers } from '../../widgets/missing-members.tsx';
 import { Panel } from '../../widgets/panel.tsx';
 import { Failure, Loading } from '../../widgets/placeholder.tsx';
 import { Holders } from './holders.tsx';
@@ -41,6 +42,7 @@ export function LockPanel({ protocol, name }: LockId): VNode {
       {detail && (
         <>
           <LockOutlook detail={detail} row={row} receivedAt={receivedAt} />
+          <MissingMembers missing={detail.missing} />
           <Holders
             protocol={protocol}
             holders={detail.holders}

@@ -4,7 +4,9 @@ import { useMemo } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
 import { useRoute } from '../../state/route.ts';
+import { whoText } from '../../text/client.ts';
 import { formatCount } from '../../text/format.ts';
+import { MissingMembers } from '../../widgets/missing-members.tsx';
 import { Empty, Failure, Loading } from '../../widgets/placeholder.tsx';
 import { ProtocolFilter } from '../../widgets/protocol-filter.tsx';
 import { RowList } from '../../widgets/row-list.tsx';
@@ -23,7 +25,7 @@ export function SessionsPage(): VNode {
   const rows = useMemo(
     (): LeaseRow[] =>
       (data?.leases ?? [])
-        .filter(({ id }) => id.toLowerCase().includes(search))
+        .filter((lease) => `${lease.id} ${whoText(lease)}`.toLowerCase().includes(search))
         .map((lease) => ({ id: `${lease.protocol} ${lease.id}`, lease })),
     [data, search],
   );
@@ -53,10 +55,11 @@ export function SessionsPage(): VNode {
         )}
       </header>
       <div class="toolbar">
-        <SearchBox label="Session or lease ID" />
+        <SearchBox label="Session or lease ID, or client" />
         <ProtocolFilter />
       </div>
       {error && <Failure error={error} />}
+      <MissingMembers missing={data?.missing} />
       <RowList
         name="leases"
         columns={leaseColumns(receivedAt)}

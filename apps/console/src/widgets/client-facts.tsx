@@ -1,0 +1,47 @@
+import type { ClientIdentity } from '@lockstep/admin/api';
+import type { VNode } from 'preact';
+import { linkTo } from '../state/route.ts';
+import { addressOf } from '../text/client.ts';
+import { Text } from './text.tsx';
+
+interface Props {
+  readonly identifier?: string | undefined;
+  readonly client: ClientIdentity | undefined;
+}
+
+/** Who is behind a lock or a connection. The address leads to the host's connections. */
+export function ClientFacts({ identifier, client }: Props): VNode | null {
+  if (identifier === undefined && client === undefined) return null;
+  const fact = (title: string, text: string | undefined): VNode | false =>
+    text !== undefined && (
+      <>
+        <dt>{title}</dt>
+        <dd class="mono">
+          <Text value={text} />
+        </dd>
+      </>
+    );
+  return (
+    <dl class="pairs client-facts">
+      {fact('Identifier', identifier)}
+      {client && (
+        <>
+          <dt>Address</dt>
+          <dd>
+            <a class="mono" href={linkTo('clients', { q: client.host })}>
+              <Text value={addressOf(client)} />
+            </a>{' '}
+            <span class="muted">
+              via <Text value={client.member} />
+              {client.id === undefined && ', disconnected'}
+            </span>
+          </dd>
+        </>
+      )}
+      {fact('Tenant', client?.tenant)}
+      {fact('User', client?.user)}
+      {fact('Name', client?.name)}
+      {fact('Library', client?.library)}
+    </dl>
+  );
+}
