@@ -163,6 +163,10 @@ export async function bridgedMember(level: number, key = 'job', create = createS
 
   const { state } = replica;
   return {
+    replica,
+    clock,
+    etcd,
+    ports: { zookeeper: zookeeperPort, redis: redisPort, consul: consulPort },
     state,
     apply,
     add,

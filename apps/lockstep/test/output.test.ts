@@ -6,7 +6,7 @@ import { pathOf } from '../src/cli/completion.ts';
 import { createProgram } from '../src/cli/program.ts';
 import { commandsBelow } from '../src/cli/shared-flags.ts';
 import { Progress } from '../src/client/progress.ts';
-import { renderTable } from '../src/client/table.ts';
+import { cut, renderTable } from '../src/client/table.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 
 afterEach(() => {
@@ -47,6 +47,30 @@ describe('a table', () => {
       '│ a\\n\\u001b[2J │ 2 │',
       '└──────────────┴───┘',
     ]);
+  });
+
+  it('fits a terminal by cutting the middle of long cells, and moving details below the row', () => {
+    const columns = [cut('name'), 'token', cut('holder'), { title: 'client', ifTooWide: 'below' }];
+    const rows = [
+      [
+        `/jobs/${'锁'.repeat(500)}/7`,
+        '12',
+        '0x3b75ce3386b7067 24cc__lock__0018',
+        'worker-7\x1b, 10.0.0.5:41234 via n2, kazoo',
+      ],
+      ['short', '13', 'me', ''],
+    ];
+    expect(renderTable(columns, rows, 44).split('\n')).toEqual([
+      '┌────────────────┬───────┬────────────────┐',
+      '│ name           │ token │ holder         │',
+      '├────────────────┼───────┼────────────────┤',
+      '│ /jobs/…锁锁/7  │ 12    │ 0x3b75c…__0018 │',
+      '│     worker-7\\u001b, 10.0.0.5:41234 via  │',
+      '│     n2, kazoo                           │',
+      '│ short          │ 13    │ me             │',
+      '└────────────────┴───────┴────────────────┘',
+    ]);
+    expect(renderTable(columns, rows)).toContain(rows[0]![0]);
   });
 
   it('does not pad every row to one huge name', () => {

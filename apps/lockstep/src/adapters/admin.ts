@@ -1,13 +1,17 @@
 import {
   bridgeFindingsRoute,
   bridgeRoutes,
+  clientRoutes,
   clusterRoute,
   keyRoutes,
   LockMonitor,
   LockStream,
+  LongHolds,
   leaseRoute,
   lockRoutes,
+  type MeasuredProtocol,
   startAdmin,
+  usageRoute,
 } from '@lockstep/admin';
 import { RefusalLog } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
@@ -28,6 +32,7 @@ export const adminPort = (settings: Settings): Port =>
 export async function openAdmin(
   member: MemberContext,
   adapters: readonly Registration[],
+  served: readonly MeasuredProtocol[],
 ): Promise<Closable | undefined> {
   const { settings, security, replica, metrics, isProtected } = member;
   const [listenAddress] = listenAddressesOf(settings, 'listen-admin', security);
@@ -42,13 +47,18 @@ export async function openAdmin(
   const names = known.map((text) => parseAddress(text)!.host);
   const protocols = adapters.map(({ adapter }) => adapter);
   const extensions = protocols.map(({ extension }) => extension);
-  const { bridges } = member.monitor;
+  const { bridges, clients } = member.monitor;
   const refusals = new RefusalLog(
     (text) => member.log.warn(text),
     () => performance.now(),
   );
   const monitor = new LockMonitor(replica, protocols);
   metrics.include(monitor.metrics());
+  clients?.follow(monitor);
+  const longHolds = new LongHolds(monitor, (protocol) =>
+    served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
+  );
+  member.monitor.addCheck(() => longHolds.tick());
   const options = {
     replica,
     version: VERSION,
@@ -62,7 +72,9 @@ export async function openAdmin(
     routes: [
       clusterRoute(member.monitor),
       ...keyRoutes(replica, protocols),
-      leaseRoute(replica, protocols),
+      usageRoute(replica, protocols),
+      leaseRoute(replica, protocols, monitor.identify),
+      ...(clients ? clientRoutes(replica, clients, protocols) : []),
       ...bridgeRoutes(replica, extensions, bridges),
       ...(bridges ? [bridgeFindingsRoute(monitor, extensions, bridges)] : []),
       ...lockRoutes(monitor),

@@ -6,6 +6,7 @@ import { VERSION } from '../version.ts';
 import { declareRecover, declareSnapshot } from './backup.ts';
 import { declareBridge } from './bridge.ts';
 import { declareCerts } from './certs.ts';
+import { declareClients } from './clients.ts';
 import { declareCluster } from './cluster.ts';
 import { declareCompletion } from './completion.ts';
 import { declareDemo } from './demo.ts';
@@ -23,7 +24,7 @@ const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> 
   'Run:': [declareInit, declareServe, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareBridge, declareElect],
   'Keys:': [declareKeys],
-  'Cluster:': [declareCluster, declareMember],
+  'Cluster:': [declareCluster, declareClients, declareMember],
   'Backup and migration:': [declareSnapshot, declareRecover, declareImport],
   'Other:': [declareCompletion],
 };

@@ -10,6 +10,7 @@ import { suggested } from '../client/suggested-command.ts';
 import { EXIT_CODES } from '../exit-code.ts';
 import { bridgeFindings } from './bridge-findings.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
+import { withLargestPrefixes } from './quota-findings.ts';
 
 export interface DoctorOptions {
   readonly admin: readonly string[];
@@ -25,8 +26,8 @@ export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promis
   const observations = await observeCluster(admin, guessed);
   const bridges = await bridgeFindings(observations);
   // Drop a bridge alarm if the detailed findings have the same id.
-  const general = diagnose(observations).filter(({ id }) =>
-    bridges.findings.every((finding) => finding.id !== id),
+  const general = (await withLargestPrefixes(diagnose(observations), observations)).filter(
+    ({ id }) => bridges.findings.every((finding) => finding.id !== id),
   );
   const findings = [...general, ...bridges.findings].map((finding) => ({
     ...finding,

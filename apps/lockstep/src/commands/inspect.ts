@@ -3,7 +3,8 @@ import { printable } from '@lockstep/model';
 import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson, shellWord } from '../client/output.ts';
 import { suggested } from '../client/suggested-command.ts';
-import { printTable } from '../client/table.ts';
+import { cut, printTable } from '../client/table.ts';
+import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 import { formatLeft } from './locks.ts';
 
 /** Prints the holders, the queue and the history of a lock, in each protocol that knows it. */
@@ -24,7 +25,10 @@ export async function inspectLock(
   );
   if (json) printJson({ locks });
   else if (locks.length === 0) await printUnknown(addresses, name);
-  else locks.forEach(printDetail);
+  else {
+    locks.forEach(printDetail);
+    warnOfMissing(locks.find(({ missing }) => missing)?.missing);
+  }
 }
 
 const NAMES_SHOWN = 3;
@@ -54,9 +58,16 @@ function printDetail(lock: LockDetail, index: number): void {
     ...holders.map((one) => partyRow('holds', one)),
     ...queue.map((one, i) => partyRow(`waits (${i + 1})`, one)),
   ];
-  if (rows.length > 0) printTable(['state', 'owner', 'token', 'for', 'lease', 'lease left'], rows);
+  if (rows.length > 0)
+    printTable(
+      ['state', cut('owner'), 'token', 'for', cut('lease'), 'lease left', CLIENT_COLUMN],
+      rows,
+    );
   if (history.length > 0)
-    printTable(['time', 'event', 'owner', 'token', 'detail'], history.map(eventRow));
+    printTable(
+      ['time', 'event', cut('owner'), 'token', { title: 'detail', ifTooWide: 'below' }],
+      history.map(eventRow),
+    );
   const token = holders[0]?.token;
   if (token === undefined) return;
   const words = /(^| )-/.test(name) ? `-- ${shellWord(name)}` : shellWord(name);
@@ -64,9 +75,20 @@ function printDetail(lock: LockDetail, index: number): void {
   console.log(printable(`To release it: ${unlock}`));
 }
 
-function partyRow(state: string, { owner, token, ageMs, lease, leaseMsLeft }: Contender): string[] {
+function partyRow(
+  state: string,
+  { owner, token, ageMs, lease, leaseMsLeft, ...who }: Contender,
+): string[] {
   const age = ageMs === undefined ? '-' : formatMs(ageMs);
-  return [state, owner, String(token ?? '-'), age, lease ?? '-', formatLeft(leaseMsLeft)];
+  return [
+    state,
+    owner,
+    String(token ?? '-'),
+    age,
+    lease ?? '-',
+    formatLeft(leaseMsLeft),
+    whoText(who),
+  ];
 }
 
 function eventRow({ at, kind, owner, token, waitedMs, heldMs, by, reason }: LockEvent): string[] {

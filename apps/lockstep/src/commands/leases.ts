@@ -1,7 +1,8 @@
 import type { LeaseList } from '@lockstep/admin/api';
 import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson } from '../client/output.ts';
-import { printTable } from '../client/table.ts';
+import { cut, printTable } from '../client/table.ts';
+import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 
 export async function printLeases(
   addresses: readonly string[],
@@ -13,7 +14,7 @@ export async function printLeases(
   else if (list.leases.length === 0) console.log('there are no leases or sessions');
   else {
     printTable(
-      ['id', 'protocol', 'kind', 'ttl', 'left', 'keys'],
+      [cut('id'), 'protocol', 'kind', 'ttl', 'left', 'keys', CLIENT_COLUMN],
       list.leases.map((one) => [
         one.id,
         one.protocol,
@@ -21,7 +22,9 @@ export async function printLeases(
         formatMs(one.ttlMs),
         formatMs(one.msLeft),
         String(one.keys),
+        whoText(one),
       ]),
     );
+    warnOfMissing(list.missing);
   }
 }

@@ -5,7 +5,8 @@ import type { LockRow } from '@lockstep/state-machine';
 import { askAny, askLocks, pathWith } from '../client/admin-client.ts';
 import { AdminFailure } from '../client/admin-failure.ts';
 import { exitWhenOutputCloses, formatMs, printJson } from '../client/output.ts';
-import { renderTable } from '../client/table.ts';
+import { cut, renderTable, terminalWidth } from '../client/table.ts';
+import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 
 export interface LockFilter {
   readonly prefix?: string | undefined;
@@ -25,11 +26,31 @@ export async function printLocks(
   json: boolean,
   filter: LockFilter = {},
 ): Promise<void> {
-  if (json) printJson({ locks: await readRows(addresses, filter) });
+  if (json) printJson(await withClients(addresses, await readRows(addresses, filter), filter));
   else {
-    const locks = await readLocks(addresses, filter);
+    const { locks, missing } = await readLocks(addresses, filter);
     console.log(renderLocks(await withHoldersAndWaiters(addresses, locks), filter));
+    warnOfMissing(missing);
   }
+}
+
+/** A member names the clients of this many locks. */
+const NAMED_LOCKS_MAX = 1000;
+
+/** Adds the identifier and the client of each lock's first holder. */
+async function withClients(
+  addresses: readonly string[],
+  rows: readonly LockRow[],
+  { prefix }: LockFilter,
+): Promise<object> {
+  if (rows.length === 0 || rows.length > NAMED_LOCKS_MAX) return { locks: rows };
+  const { locks: named, missing } = await readLocks(addresses, { prefix, all: true });
+  const byGrant = new Map(named.map((one) => [`${one.protocol} ${one.token} ${one.name}`, one]));
+  const locks = rows.map((row) => {
+    const { identifier, client } = byGrant.get(`${row.door} ${row.token} ${row.name}`) ?? {};
+    return { ...row, identifier, client };
+  });
+  return { locks, missing };
 }
 
 /** Details cost one request per lock. In a longer list, only locks with waiters get them. */
@@ -69,14 +90,15 @@ async function readRows(
 async function readLocks(
   addresses: readonly string[],
   filter: LockFilter,
-): Promise<readonly ListedLock[]> {
-  const path = pathWith('/api/locks', { prefix: filter.prefix, all: filter.all ? 1 : undefined });
+): Promise<Omit<LockList, 'revision'>> {
+  const all = filter.all ? 1 : undefined;
+  const path = pathWith('/api/locks', { prefix: filter.prefix, all, clients: 1 });
   try {
-    return (await askAny<LockList>(addresses, path)).locks;
+    return await askAny<LockList>(addresses, path);
   } catch (error) {
     if (!(error instanceof AdminFailure) || error.kind !== 'too-old') throw error;
     const rows = await readRows(addresses, filter);
-    return rows.map((row) => ({ ...row, protocol: row.door }) as ListedLock);
+    return { locks: rows.map((row) => ({ ...row, protocol: row.door }) as ListedLock) };
   }
 }
 
@@ -87,8 +109,15 @@ function renderLocks(locks: readonly ListedLock[], { prefix, all }: LockFilter):
   if (locks.length > 0) {
     const head = ['name', 'protocol', 'token', 'holder', 'lease left', 'waiters'];
     const lines = locks.flatMap(linesOf);
-    if (process.stdout.isTTY || lines.length <= FRAMED_LINES_MAX) return renderTable(head, lines);
-    return [head, ...lines].map((cells) => cells.map(printable).join('\t')).join('\n');
+    if (process.stdout.isTTY || lines.length <= FRAMED_LINES_MAX) {
+      const columns = head.map((title) =>
+        title === 'name' || title === 'holder' ? cut(title) : title,
+      );
+      return renderTable([...columns, CLIENT_COLUMN], lines, terminalWidth());
+    }
+    const tabbed = (cells: string[]): string =>
+      cells.slice(0, head.length).map(printable).join('\t');
+    return [head, ...lines].map(tabbed).join('\n');
   }
   const where = prefix ? ` under '${printable(prefix)}'` : '';
   return `no locks are held${where}${all ? '' : '; --all also lists plain keys with a TTL'}`;
@@ -103,17 +132,18 @@ export const formatLeft = (ms: number | undefined): string =>
 /** A lock, then its other holders and its waiters, if the member reports them. */
 function linesOf(lock: ListedLock): string[][] {
   const { name, protocol, closed, waiters, sharers = [], queue = [] } = lock;
-  const below = (what: string, { token, holder, leaseMsLeft }: Other) => [
+  const below = (what: string, { token, holder, leaseMsLeft, ...who }: Other) => [
     `  ${what}`,
     '',
     String(token ?? ''),
     holder,
     formatLeft(leaseMsLeft),
     '',
+    whoText(who),
   ];
   const [token, holder] = closed ? ['', '(closed)'] : [String(lock.token), lock.holder];
   return [
-    [name, protocol, token, holder, formatLeft(lock.leaseMsLeft), String(waiters)],
+    [name, protocol, token, holder, formatLeft(lock.leaseMsLeft), String(waiters), whoText(lock)],
     ...sharers.map((one) => below('holds too', one)),
     ...queue.slice(0, WAITERS_SHOWN).map((one) => below('waits', one)),
   ];
@@ -143,7 +173,9 @@ export async function watchLocks(
     let idleMs = REFRESH_MS;
     try {
       const startedAt = performance.now();
-      const locks = await (json ? readRows : readLocks)(addresses, filter);
+      const locks = json
+        ? await readRows(addresses, filter)
+        : (await readLocks(addresses, filter)).locks;
       idleMs = Math.min(
         IDLE_MS_MAX,
         Math.max(idleMs, IDLE_FACTOR * (performance.now() - startedAt)),
@@ -165,7 +197,11 @@ export async function watchLocks(
 }
 
 function redraw(locks: readonly ListedLock[], filter: LockFilter): void {
-  const fitting = locks.slice(0, Math.max(1, (process.stdout.rows || 24) - LINES_RESERVED));
+  const rows = process.stdout.rows || 24;
+  const fitting = locks.slice(0, Math.max(1, rows - LINES_RESERVED));
+  // A client may take further lines below its lock.
+  while (fitting.length > 1 && renderLocks(fitting, filter).split('\n').length + 2 > rows)
+    fitting.pop();
   const part = fitting.length < locks.length ? `the first ${fitting.length} of ` : '';
   const heading = `${new Date().toLocaleTimeString()}  locks: ${part}${locks.length}`;
   console.log(`${CLEAR_SCREEN}${heading}\n${renderLocks(fitting, filter)}`);

@@ -166,7 +166,7 @@ export async function serve(
   metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
   const open: Server[] = [
     ...protocols.map((one) => one.open),
-    await openAdmin(context, adapters),
+    await openAdmin(context, adapters, protocols),
   ].filter((one) => one !== undefined);
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
   background.push(hintPeerAddresses(replica, initial));

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import { ClusterMonitor, type ClusterMonitorOptions, type Instruments } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import type { Logger } from 'pino';
@@ -22,6 +23,7 @@ export function startMonitor(
     peersSecured: security.peers !== undefined,
     releaseOf,
     bridges,
+    busyMs: () => performance.eventLoopUtilization().active,
     onEvent: ({ kind, level, text }, fields) => log[level]({ event: kind, ...fields }, text),
   });
 }

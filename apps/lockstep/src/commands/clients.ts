@@ -1,0 +1,78 @@
+import type {
+  ClientList,
+  ClientRow,
+  CloseClientsReply,
+  CloseClientsRequest,
+} from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
+import { askAny, pathWith, sendAny } from '../client/admin-client.ts';
+import { formatBytes, formatMs, printJson, printResult } from '../client/output.ts';
+import { cut, printTable } from '../client/table.ts';
+import { addressOf, CLIENT_COLUMN, namesOf, warnOfMissing } from '../client/who.ts';
+import { EXIT_CODES } from '../exit-code.ts';
+
+export interface ClientFilter {
+  readonly protocol?: string | undefined;
+  readonly search?: string | undefined;
+  readonly limit: number;
+}
+
+/** The member waits for the others before it answers. */
+const ANSWER_MS_MAX = 15_000;
+
+export async function printClients(
+  addresses: readonly string[],
+  filter: ClientFilter,
+  json: boolean,
+): Promise<void> {
+  const path = pathWith('/api/clients', { ...filter });
+  const list = await askAny<ClientList>(addresses, path, ANSWER_MS_MAX);
+  const { clients, total, missing } = list;
+  if (json) return printJson(list);
+  if (total === 0) console.log('no client matches');
+  else {
+    printTable(
+      [
+        cut('address'),
+        ...['protocol', 'work', 'requests', 'locks', 'watches'],
+        CLIENT_COLUMN,
+        { title: 'traffic', ifTooWide: 'below' },
+      ],
+      clients.map(cellsOf),
+    );
+    const part = clients.length < total ? `The ${clients.length} most costly of ${total}. ` : '';
+    console.log(`${part}Work, requests and traffic are those of the last minute.`);
+  }
+  warnOfMissing(missing);
+}
+
+function cellsOf(row: ClientRow): string[] {
+  const { id, member, closedConnections: closed, heldMs } = row;
+  const which =
+    id === undefined ? `${closed} closed connection${closed === 1 ? '' : 's'}` : `id ${id}`;
+  const held = heldMs < 100 ? '' : `, held back ${formatMs(heldMs)}`;
+  return [
+    addressOf(row),
+    row.protocol,
+    `${Math.round(100 * row.share)}%`,
+    String(row.requests),
+    String(row.locks),
+    String(row.watches),
+    [`${which} via ${member}`, ...namesOf(row)].join(', '),
+    `${formatBytes(row.bytesIn)} in, ${formatBytes(row.bytesOut)} out${held}`,
+  ];
+}
+
+export async function closeClients(
+  addresses: readonly string[],
+  request: CloseClientsRequest,
+  json: boolean,
+): Promise<void> {
+  const reply = await sendAny<CloseClientsReply>(addresses, '/api/clients/close', request);
+  const { closed, missing } = reply;
+  printResult(json, reply, `closed ${closed} connection${closed === 1 ? '' : 's'}`);
+  for (const { member, reason } of missing) {
+    console.error(printable(`lockstep: ${member} ${reason}, so connections may be open there`));
+    process.exitCode = EXIT_CODES.failure.code;
+  }
+}
