@@ -8,6 +8,7 @@ import { LOCKS } from './catalogue/locks.ts';
 import { LOG_MUTANTS } from './catalogue/log.ts';
 import { MEMBERSHIP } from './catalogue/membership.ts';
 import { READS } from './catalogue/reads.ts';
+import { SHARING } from './catalogue/sharing.ts';
 import { SNAPSHOTS } from './catalogue/snapshots.ts';
 import { STORAGE } from './catalogue/storage.ts';
 import { TIME } from './catalogue/time.ts';
@@ -28,4 +29,5 @@ export const MUTANTS: readonly Mutant[] = [
   BRIDGE,
   CONSUL,
   ADAPTERS,
+  SHARING,
 ].flat();

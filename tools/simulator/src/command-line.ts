@@ -11,6 +11,7 @@ export const USAGE = `npm run simulate -- [options]
   --only A,B        only these faults, such as 'bit rot,kill'; 'none' for no faults
   --bridge          bridged locks in every seed, not only in a third of those from 1000000 on
   --consul          Consul clients in every seed, not only in a third of those from 2000000 on
+  --careless        careless clients in every seed, not only in a quarter of those from 5000000 on
   --replay FILE     the run that a replay file spells out
   --shrink          makes a failing run smaller and writes its replay file
   --out FOLDER      where replay files go: of failing seeds, or of the one seed asked for
@@ -28,6 +29,7 @@ export interface Plan {
   readonly marks: boolean;
   readonly bridge: boolean;
   readonly consul: boolean;
+  readonly careless: boolean;
   readonly digest: boolean;
   readonly shrink: boolean;
   readonly out: string | undefined;
@@ -58,13 +60,14 @@ export function planOf(argv: readonly string[], nowSeconds: number): Plan | unde
       marks: flag,
       bridge: flag,
       consul: flag,
+      careless: flag,
       help: flag,
     },
   });
   if (values.help) return undefined;
-  const { verbose, marks, bridge, consul, digest, shrink, replay, out } = values;
+  const { verbose, marks, bridge, consul, careless, digest, shrink, replay, out } = values;
   const profile = profileOf(values.profile);
-  const common = { verbose, marks, bridge, consul, digest, shrink, replay, out, profile };
+  const common = { verbose, marks, bridge, consul, careless, digest, shrink, replay, out, profile };
   const kinds = values.only === undefined ? undefined : kindsOf(values.only);
   const minutes = minutesOf(values.minutes);
   const from = values.from === 'now' ? nowSeconds : whole('--from', values.from);

@@ -5,12 +5,17 @@ import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
-import { type Settings, withBridge, withConsul } from './settings.ts';
+import { type Settings, withBridge, withCareless, withConsul } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PROGRESS_MS = 10_000;
+/** The flags that add a workload to every seed. */
+const WORKLOADS = { bridge: withBridge, consul: withConsul, careless: withCareless };
+
+const forcedBy = (plan: Plan) =>
+  (Object.keys(WORKLOADS) as (keyof typeof WORKLOADS)[]).filter((flag) => plan[flag]);
 
 function optionsFor(plan: Plan, seed: number): RunOptions {
   const { kinds, replay, profile } = plan;
@@ -23,8 +28,7 @@ function optionsFor(plan: Plan, seed: number): RunOptions {
         : { seed, ...(kinds && { kinds }) };
   const adjust = (drawn: Settings): Settings => {
     const adjusted = options.adjust?.(drawn) ?? drawn;
-    const bridged = plan.bridge ? withBridge(adjusted) : adjusted;
-    return plan.consul ? withConsul(bridged) : bridged;
+    return forcedBy(plan).reduce((settings, flag) => WORKLOADS[flag](settings), adjusted);
   };
   return { ...options, adjust, ...(trace && { trace }) };
 }
@@ -42,7 +46,9 @@ function describe(result: RunResult, plan: Plan): string {
   const where = `${violation.invariant} at ${at} ms of ${Math.round(virtualMs)}`;
   const only = plan.kinds === undefined ? '' : ` --only '${plan.kinds.join(',')}'`;
   const what = plan.replay === undefined ? `--seed ${seed}${only}` : `--replay ${plan.replay}`;
-  const forced = `${plan.bridge ? ' --bridge' : ''}${plan.consul ? ' --consul' : ''}`;
+  const forced = forcedBy(plan)
+    .map((flag) => ` --${flag}`)
+    .join('');
   return (
     `seed ${seed}: FAILED ${where}, digest ${digest}: ${violation.message}\n` +
     `  replay: npm run simulate -- ${what}${forced} --verbose`

@@ -27,6 +27,7 @@ import { SimDisk } from './disk.ts';
 import type { Greeting, SimNetwork, Wires } from './network.ts';
 import type { Observer } from './observer.ts';
 import { observersOf, type Settings } from './settings.ts';
+import { chargeWork } from './work.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
 const CLUSTER = '00000000000000cc';
@@ -331,6 +332,7 @@ export class SimNode {
       createStateMachine: (checkpoint) => {
         const make = (sink: CheckpointSink) => {
           const machine = makeStateMachine(sink, settings);
+          if (settings.carelessClients) chargeWork(world, machine);
           return defects.machine?.(machine, this.id) ?? machine;
         };
         return observer.machine(this, life, checkpoint, make);

@@ -59,14 +59,26 @@ export interface Settings {
   readonly consulClients?: number;
   /** The first entry sets the feature level, and adapters wait until their member has joined. */
   readonly setsFirstLevel?: boolean;
+  /** Clients that flood a member. With any, work takes virtual time. Default: none. */
+  readonly carelessClients?: number;
+  /** The first part of `faultsMs`, in which no fault strikes. Default: 0. */
+  readonly calmMs?: number;
 }
+
+export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
 
 /** Ids of the initial observers, which follow those of the initial voters. */
 export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
   Array.from({ length: observers }, (_, at) => members + at + 1);
 
-/** Sizes are deliberately small, so that segments roll, logs compact and snapshots are needed. */
 export function drawSettings(world: World): Settings {
+  const drawn = drawBasics(world);
+  const isCareless = world.seed >= CARELESS_FROM && world.stream('careless clients').chance(0.25);
+  return isCareless ? withCareless(drawn) : drawn;
+}
+
+/** Sizes are deliberately small, so that segments roll, logs compact and snapshots are needed. */
+function drawBasics(world: World): Settings {
   const stream = world.stream('settings');
   const members = stream.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5]);
   const skewed = stream.chance(0.5);
@@ -136,6 +148,9 @@ const CONSUL_FROM = 2_000_000;
 const VARIED_BRIDGES_FROM = 3_000_000;
 /** Lower seeds start at feature level 1, so that their runs do not change. */
 const FIRST_LEVEL_FROM = 4_000_000;
+/** Lower seeds have no careless clients, and their work takes no time. */
+const CARELESS_FROM = 5_000_000;
+const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);
@@ -150,6 +165,26 @@ export function withBridge(settings: Settings): Settings {
 
 export function withConsul(settings: Settings): Settings {
   return { ...settings, consulClients: settings.consulClients || 2 };
+}
+
+/**
+ * Adds careless clients, and a calm period before the faults. The network, disks and limits are
+ * healthy, so that only the careless clients can cost another client its lease in that period.
+ */
+export function withCareless(settings: Settings): Settings {
+  if (settings.carelessClients) return settings;
+  const { deferralMs = 0, imageFlushIntervalsMax = 1 } = settings.tuning;
+  const perfect = { tailShare: 0, lossShare: 0, ghostShare: 0, bytesPerMs: 0 };
+  return {
+    ...settings,
+    carelessClients: 2,
+    calmMs: CALM_MS,
+    faultsMs: CALM_MS + Math.ceil(settings.faultsMs / 2),
+    tuning: { deferralMs, imageFlushIntervalsMax },
+    weather: { ...settings.weather, ...perfect, meanUs: Math.min(settings.weather.meanUs, 500) },
+    diskMeanUs: Math.min(settings.diskMeanUs, 500),
+    preferredLeaders: '',
+  };
 }
 
 /** Lower seeds have no preferred leaders. Tests and known defects depend on those runs. */

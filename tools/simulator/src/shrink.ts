@@ -90,6 +90,7 @@ class Shrinker {
       'doorClients',
       'bridgedClients',
       'consulClients',
+      'carelessClients',
     ] as const) {
       while ((this.#best.settings[name] ?? 0) > 0) {
         const { settings, faults } = this.#best;

@@ -87,6 +87,11 @@ export class World {
     return this.at(this.nowUs + delayUs, owner, kind, run);
   }
 
+  /** The running event takes this long. All processes share one core, so every other event waits. */
+  spend(us: number): void {
+    this.nowUs += us;
+  }
+
   /** Pauses the process for `us`, or until `resume`. */
   pause(life: Life, us: number): void {
     life.pausedUntilUs = Math.max(life.pausedUntilUs, this.nowUs + us);
@@ -116,7 +121,7 @@ export class World {
         owner.held.push(event);
         continue;
       }
-      this.nowUs = event.atUs;
+      this.nowUs = Math.max(this.nowUs, event.atUs);
       this.events += 1;
       this.digest = mixNumber(mixText(this.digest, event.kind), event.atUs + (owner?.node ?? 0));
       this.running = owner;

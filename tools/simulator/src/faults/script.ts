@@ -48,6 +48,16 @@ export function drawFaults(
   settings: Settings,
   given: readonly FaultKind[] | undefined,
 ): Fault[] {
+  const { calmMs = 0, faultsMs } = settings;
+  const faults = drawScript(world, { ...settings, faultsMs: faultsMs - calmMs }, given);
+  return faults.map((fault) => ({ ...fault, atMs: calmMs + fault.atMs }));
+}
+
+function drawScript(
+  world: World,
+  settings: Settings,
+  given: readonly FaultKind[] | undefined,
+): Fault[] {
   const stream = world.stream('nemesis');
   const drawn = FAULT_KINDS.filter((kind) => !SCENARIOS.includes(kind) && stream.chance(0.5));
   const kinds = given ?? drawn;

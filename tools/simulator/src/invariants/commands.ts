@@ -80,6 +80,12 @@ export class Commands {
 
   /** Wraps the replica for a member's adapters, so that their commands and reads are checked. */
   watched(node: SimNode, replica: MemberReplica): Replica {
+    // The member's scheduler submits its flows' commands to the member itself.
+    const submit = replica.submit.bind(replica);
+    replica.submit = (command, waiter, unhurried) =>
+      waiter !== undefined && 'flow' in waiter
+        ? this.#submit(node, replica, command, waiter, unhurried)
+        : submit(command, waiter, unhurried);
     return new WatchedReplica(replica, {
       reportsJoining: this.#settings.setsFirstLevel === true,
       isAlwaysIdle: this.#settings.isAlwaysIdle === true,

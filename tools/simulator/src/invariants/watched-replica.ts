@@ -1,5 +1,7 @@
 import type { Incarnation, LeaseHandle, MemberId, Sequence } from '@lockstep/model';
 import type {
+  Applying,
+  Clients,
   CommandWaiter,
   EventSink,
   MemberReplica,
@@ -37,6 +39,12 @@ export class WatchedReplica implements Replica {
   }
   get state(): StateView {
     return this.#replica.state;
+  }
+  get clients(): Clients | undefined {
+    return this.#replica.clients;
+  }
+  get applying(): Applying | undefined {
+    return this.#replica.applying;
   }
   get inContact(): boolean {
     return this.#replica.inContact;

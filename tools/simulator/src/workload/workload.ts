@@ -3,13 +3,14 @@ import type { Defects } from '../defects.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
-import type { Settings } from '../settings.ts';
+import { isCalm, type Settings } from '../settings.ts';
 import type { World } from '../world.ts';
 import { BridgeOperator } from './bridge-operator.ts';
 import { BridgedEtcdClient } from './bridged-etcd-client.ts';
 import { EtcdQueueJumper, ZooKeeperQueueJumper } from './bridged-queue-jumpers.ts';
 import { BridgedRedisClient } from './bridged-redis-client.ts';
 import { BridgedZooKeeperClient } from './bridged-zookeeper-client.ts';
+import { CarelessClient } from './careless-client.ts';
 import { type Client, type ClientContext, WaitTable } from './client.ts';
 import { ConsulBridgeClient } from './consul-bridge-client.ts';
 import { ConsulDataClient } from './consul-data-client.ts';
@@ -20,6 +21,7 @@ import { EtcdClient } from './etcd-client.ts';
 import { EtcdDataClient } from './etcd-data-client.ts';
 import { EtcdLockClient } from './etcd-lock-client.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
+import { PROTOCOLS } from './plain-connection.ts';
 import { OpenMembers, type ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 import { RedisClient } from './redis-client.ts';
 import { RedisLockClient } from './redis-lock-client.ts';
@@ -27,6 +29,7 @@ import { RedisDataClient, RedisScriptClient } from './redis-protocol-client.ts';
 import { RedisRepeatingClient } from './redis-repeating-client.ts';
 import { RedisSubscriber } from './redis-subscriber.ts';
 import { RedisSubscriberCounter } from './redis-subscriber-counter.ts';
+import { RenewingClient } from './renewing-client.ts';
 import { OpenSessions, ZooKeeperClient } from './zookeeper-client.ts';
 import { ZooKeeperLockClient } from './zookeeper-lock-client.ts';
 import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
@@ -142,6 +145,12 @@ export class Workload {
       clients.push(new ConsulWatcher(context(`cw${i}`)));
     }
     if (consul > 0) clients.push(new ConsulBridgeClient(context('cb')));
+    for (let i = 0; i < (settings.carelessClients ?? 0); i++) {
+      clients.push(new CarelessClient(context(`careless${i}`)));
+      for (const protocol of PROTOCOLS) {
+        clients.push(new RenewingClient(context(`${protocol}-renewer${i}`), protocol));
+      }
+    }
     return clients;
   }
 
@@ -155,7 +164,7 @@ export class Workload {
   #breakConnections(stream: Stream): void {
     this.#world.after(stream.exponential(3_000_000), undefined, 'reset', () => {
       if (this.#stopped) return;
-      this.#members.reset(stream);
+      if (!isCalm(this.#world, this.#settings)) this.#members.reset(stream);
       this.#breakConnections(stream);
     });
   }

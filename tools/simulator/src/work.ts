@@ -1,0 +1,49 @@
+import type { ApplySink, StateMachine } from '@lockstep/state-machine';
+import type { World } from './world.ts';
+
+/**
+ * Reading or changing a key with this word in its name takes long. One such request stands for a
+ * large listing or a long script, at a fraction of the real processor time.
+ */
+export const COSTLY = 'costly';
+
+const TRANSACTION_US = 20;
+const CHANGE_US = 10;
+const READ_US = 5;
+const COSTLY_CHANGE_US = 5000;
+const COSTLY_READ_US = 10_000;
+
+/** Makes a member's apply, and the reads of its requests, take virtual time. */
+export function chargeWork(world: World, machine: StateMachine): void {
+  const begin = machine.begin.bind(machine);
+  const get = machine.get.bind(machine);
+  const charging = (sink: ApplySink): ApplySink => ({
+    wanted: (...command) => sink.wanted(...command),
+    result: (...result) => sink.result(...result),
+    renewed: (group, alive) => sink.renewed(group, alive),
+    transaction(transaction) {
+      world.spend(TRANSACTION_US);
+      for (const event of transaction.events) {
+        if (event.kind !== 'change') continue;
+        world.spend(event.key.includes(COSTLY) ? COSTLY_CHANGE_US : CHANGE_US);
+      }
+      sink.transaction(transaction);
+    },
+  });
+  let isApplying = false;
+  const next = machine.next.bind(machine);
+  machine.begin = (index, term, entry, sink) => begin(index, term, entry, charging(sink));
+  machine.next = () => {
+    isApplying = true;
+    const hasMore = next();
+    isApplying = false;
+    return hasMore;
+  };
+  machine.get = (keyspace, key) => {
+    // Invariants read too, from the clients' events, and must take no time.
+    if (world.running !== undefined) {
+      world.spend(!isApplying && key.includes(COSTLY) ? COSTLY_READ_US : READ_US);
+    }
+    return get(keyspace, key);
+  };
+}
