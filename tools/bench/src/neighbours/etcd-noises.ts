@@ -73,12 +73,15 @@ export const ETCD_NOISES: readonly Noise[] = [
       const connection = new GrpcConnection(port);
       const put = putOf(name, Buffer.alloc(1_000_000, 'v'));
       let puts = 0;
+      let older = 1;
       return {
         async send() {
           const revision = (await call(connection, KV.put, put)).header!.revision;
           if (++puts % PUTS_PER_COMPACTION !== 0) return;
           // Without compaction the history would fill the quota. Another client may be ahead.
-          await call(connection, KV.compact, { revision, physical: false }).catch(() => undefined);
+          const request = { revision: older, physical: false };
+          older = revision;
+          await call(connection, KV.compact, request).catch(() => undefined);
         },
         close: () => connection.close(),
       };

@@ -1,0 +1,82 @@
+// Third-party clients keep short locks through a minute of every noise of bench:neighbours.
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { expect, it, onTestFinished } from 'vitest';
+import { CarelessClient, type Noise } from '../../../tools/bench/src/neighbours/noise.ts';
+import { NOISES } from '../../../tools/bench/src/neighbours/noises.ts';
+import { isLong } from '../../support/rounds.ts';
+import { TOOLS } from '../../support/tools.ts';
+import { Command } from '../consul/command.ts';
+import { CONSUL, ConsulCluster, clientEnvironment, testsWithFile } from '../consul/servers.ts';
+import { ETCDCTL_NEWEST } from '../etcd-targets.ts';
+
+const NOISE_MS = 60_000;
+/** Thousands of costly requests are still outstanding when the clients stop sending. */
+const FINISH_MS = 600_000;
+const HOLDER = fileURLToPath(new URL('./holder.py', import.meta.url));
+const python = (library: string): string => join(TOOLS, library, 'bin', 'python');
+const isInstalled = [CONSUL, python('kazoo'), python('redis-py'), ETCDCTL_NEWEST ?? ''].every(
+  testsWithFile,
+);
+
+it.runIf(isLong && isInstalled)(
+  'etcdctl, kazoo, redis-py and consul lock keep their locks through all noises together',
+  { timeout: 2 * FINISH_MS },
+  async () => {
+    const members = await ConsulCluster.start(3);
+    onTestFinished(() => members.stop());
+    const leader = await members.cluster.leader();
+    const follower = await members.cluster.follower();
+    const portOf = ({ protocol, at }: Noise): number => {
+      const member = at === 'follower' ? follower : leader;
+      if (protocol !== 'consul') return member.ports[protocol];
+      return Number(members.addressOf(member).split(':')[1]);
+    };
+    const term = async () => (await leader.status())?.self.term;
+
+    for (const noise of new Map(NOISES.map((one) => [one.prepare, one])).values()) {
+      await noise.prepare?.(portOf(noise));
+    }
+    const careless = new Map<string, CarelessClient>();
+    for (const noise of NOISES)
+      careless.set(noise.id, await CarelessClient.open(noise, portOf(noise)));
+    onTestFinished(() => {
+      for (const client of careless.values()) client.close();
+    });
+
+    // The holders use the member that has most of the noise. `consul lock` has a fixed TTL of 15 s.
+    const options = { stdio: 'pipe', env: clientEnvironment(members.addressOf(leader)) } as const;
+    const etcdctl = [ETCDCTL_NEWEST!, '--endpoints', `127.0.0.1:${leader.ports.etcd}`];
+    const etcdHolder = new Command([...etcdctl, 'lock', '--ttl', '5', 'kept'], options);
+    const others = [
+      [python('kazoo'), HOLDER, 'kazoo', `${leader.ports.zookeeper}`],
+      [python('redis-py'), HOLDER, 'redis-py', `${leader.ports.redis}`],
+      [CONSUL, 'lock', '-pass-stdin', '-child-exit-code', 'kept', 'echo held; cat'],
+    ].map((words) => new Command(words, options));
+    await Promise.all([etcdHolder.prints('kept/'), ...others.map((one) => one.prints('held'))]);
+    const termBefore = await term();
+    expect(termBefore).toBeGreaterThan(0);
+
+    for (const client of careless.values()) client.start();
+    await sleep(NOISE_MS);
+    const outcomes = await Promise.all(
+      [...careless].map(async ([id, client]) => {
+        const hasFinished = await client.finish(FINISH_MS);
+        return { id, hasFinished, isServed: client.answered > 0, error: client.firstError };
+      }),
+    );
+
+    for (const holder of [etcdHolder, ...others]) {
+      expect.soft(holder.process.exitCode, holder.output).toBe(null);
+    }
+    const keys = new Command([...etcdctl, 'get', '--prefix', '--keys-only', 'kept/'], options);
+    expect.soft((await keys.succeeds()).trim()).toBe(etcdHolder.stdout.split('\n')[0]);
+    etcdHolder.process.kill('SIGINT');
+    for (const holder of others) holder.process.stdin!.end();
+    for (const holder of [etcdHolder, ...others])
+      expect.soft(await holder.ended, holder.output).toBe(0);
+    expect.soft(await term()).toBe(termBefore);
+    expect(outcomes.filter((one) => !one.hasFinished || !one.isServed || one.error)).toEqual([]);
+  },
+);
