@@ -87,7 +87,7 @@ export class World {
     return this.at(this.nowUs + delayUs, owner, kind, run);
   }
 
-  /** The running event takes this long. All processes share one core, so every other event waits. */
+  /** The running event takes this long. All processes share one core, so other events wait. */
   spend(us: number): void {
     this.nowUs += us;
   }
