@@ -92,11 +92,17 @@ export class BodyReader {
   }
 }
 
+/** Sessions this long are meant to survive, so they ping when idle. Shorter ones stay silent. */
+const PINGS_FROM_MS = 20_000;
+
 /** One session over raw frames, so that order on the wire can be seen. */
 export class ZooKeeper {
   readonly #socket: Socket;
   #rest: Buffer = Buffer.alloc(0);
   #xid = 0;
+  #idle: NodeJS.Timeout | undefined;
+  /** Automatic pings without a reply yet. Tests see neither. */
+  #ownPings = 0;
   #connected: ((frame: Buffer) => void) | undefined;
   #waiting = new Map<number, { resolve: (f: Frame) => void; reject: (e: Error) => void }>();
   /** Every frame after the handshake, in the order received. */
@@ -116,6 +122,7 @@ export class ZooKeeper {
     socket.on('error', () => undefined);
     socket.on('close', () => {
       this.closed = true;
+      clearTimeout(this.#idle);
       for (const { reject } of this.#waiting.values()) reject(new Error('connection closed'));
       this.#waiting.clear();
       this.#connected?.(Buffer.alloc(0));
@@ -139,6 +146,7 @@ export class ZooKeeper {
           client.timeoutMs = frame.readInt32BE(4);
           client.sessionId = frame.readBigInt64BE(8);
           client.password = frame.subarray(20, 36);
+          if (client.timeoutMs >= PINGS_FROM_MS) client.#pingWhenIdle();
           resolve(client);
         };
         socket.write(handshake(timeoutMs, former));
@@ -172,6 +180,7 @@ export class ZooKeeper {
   }
 
   write(bytes: Buffer): void {
+    this.#idle?.refresh();
     this.#socket.write(bytes);
   }
 
@@ -209,8 +218,16 @@ export class ZooKeeper {
 
   /** The bare socket, for a client that stops reading; frames are no longer taken. */
   takeSocket(): Socket {
+    clearTimeout(this.#idle);
     this.#socket.removeAllListeners('data');
     return this.#socket;
+  }
+
+  #pingWhenIdle(): void {
+    this.#idle = setTimeout(() => {
+      this.#ownPings++;
+      this.write(this.encode(Op.ping, body.none()).frame);
+    }, this.timeoutMs / 4).unref();
   }
 
   #receive(chunk: Buffer): void {
@@ -232,6 +249,10 @@ export class ZooKeeper {
       error: bytes.readInt32BE(12),
       body: bytes.subarray(16),
     };
+    if (frame.xid === -2 && this.#ownPings > 0) {
+      this.#ownPings--;
+      return;
+    }
     if (frame.zxid > this.lastZxid) this.lastZxid = frame.zxid;
     this.frames.push(frame);
     if (frame.xid === -1) this.onEvent(frame);

@@ -133,22 +133,22 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
       NODE_OPTIONS: `--import=${new URL('../support/pretend.js', import.meta.url)}`,
       PRETEND_ADDRESSES: '127.0.0.1,127.0.0.2',
     };
-    const words = ['lock', '--redis', `members.test:${port}`, '--ttl', '8s', 'named', '--'];
+    const words = ['lock', '--redis', `members.test:${port}`, '--ttl', '20s', 'named', '--'];
     const job = ['sh', '-c', 'echo $LOCKSTEP_TOKEN; read line'];
     const run = watch(spawn(process.execPath, [MAIN, ...words, ...job], { env }));
     const [token] = await run.prints(/^(\d+)$/m);
     follower.signal('SIGSTOP');
-    await pass(8500);
+    await pass(20_500);
     expect(await redis.call('LOCK', 'TOKEN', 'named')).toBe(token);
     run.child.stdin!.end('\n');
     expect(await run.exit).toBe(0);
   });
 
   it('keeps the lock through another member when its own is paused', async () => {
-    const run = lock([follower, leader], '8s', 'failover', 'echo $LOCKSTEP_TOKEN; read line');
+    const run = lock([follower, leader], '20s', 'failover', 'echo $LOCKSTEP_TOKEN; read line');
     const [token] = await run.prints(/^(\d+)$/m);
     follower.signal('SIGSTOP');
-    await pass(8500);
+    await pass(20_500);
     expect(await redis.call('LOCK', 'TOKEN', 'failover')).toBe(token);
     run.child.stdin!.end('\n');
     expect(await run.exit).toBe(0);

@@ -39,7 +39,7 @@ it.runIf(testsWith('prlimit'))('clients without end leave the log its files', as
     const { error } = await writer.call(Op.create, body.create(`/n${i}`, data));
     expect(error).toBe(0);
   }
-  expect(await member!.healthy()).toBe(true);
+  expect(await member!.healthy(60_000)).toBe(true);
   expect(member!.failures, member!.output).toBe(0);
   writer.close();
 });

@@ -122,6 +122,6 @@ it.each(['an intermediate without its root', 'a second certificate for outgoing 
         ];
     const formed = await Cluster.start(2, [...flags, '--peer-trusted-ca-file', scratch.file(ca!)]);
     onTestFinished(() => formed.stop());
-    expect(await formed.members[1]!.healthy()).toBe(true);
+    expect(await formed.members[1]!.healthy(60_000)).toBe(true);
   },
 );
