@@ -9,6 +9,7 @@ import type { CertificateFiles } from '../../apps/lockstep/src/commands/certific
 import { SocketClient } from '../../packages/adapter-zookeeper/test/socket-client.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { JVM_FLAGS } from '../support/java.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -169,6 +170,7 @@ it.skipIf(skipUnless(netty.length > 0))("ZooKeeper's own client is served", asyn
   writeFileSync(store, readFileSync(ada.cert, 'utf8') + readFileSync(ada.key, 'utf8'));
   const answer = await run(
     'java',
+    ...JVM_FLAGS,
     '-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty',
     '-Dzookeeper.client.secure=true',
     `-Dzookeeper.ssl.keyStore.location=${store}`,

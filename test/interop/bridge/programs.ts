@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Cluster } from '../../support/cluster.ts';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { TOOLS } from '../../support/tools.ts';
 
 export const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -11,7 +12,7 @@ export const jars = (folder: string): string => join(TOOLS, folder, '*');
 
 /** These programs mostly wait, so the JVM is set to start with little work. */
 export const java = (classPath: readonly string[], main: string): string[] => [
-  ...['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx128m'],
+  ...['java', ...JVM_FLAGS, '-Xmx128m'],
   ...['-cp', classPath.join(':'), main],
 ];
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { type ClientProgram, runPastLeader } from '../../support/programs.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
@@ -47,7 +48,7 @@ const PROGRAMS: readonly EtcdProgram[] = [
   {
     library: 'jetcd',
     installed: join(TOOLS, 'jetcd'),
-    command: ['java', '-cp', join(TOOLS, 'jetcd', '*'), program('JetcdProgram.java')],
+    command: ['java', ...JVM_FLAGS, '-cp', join(TOOLS, 'jetcd', '*'), program('JetcdProgram.java')],
   },
   {
     library: 'npm etcd3',

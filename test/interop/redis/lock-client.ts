@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
@@ -57,15 +58,23 @@ const libraries = [
     redislock: {},
     rueidislock: { prefix: 'rueidislock:0:' },
   }),
-  ...programs(['java', '-cp', join(REDISSON, '*'), program('redisson/Locks.java')], REDISSON, {
-    Redisson: {},
-  }),
-  ...programs(['java', '-cp', join(JAVA, '*'), program('java/JavaLocks.java')], JAVA, {
-    Jedis: { long: true },
-    Lettuce: { long: true },
-    Spring: { prefix: 'spring:', long: true },
-    ShedLock: { prefix: 'job-lock:test:', long: true },
-  }),
+  ...programs(
+    ['java', ...JVM_FLAGS, '-cp', join(REDISSON, '*'), program('redisson/Locks.java')],
+    REDISSON,
+    {
+      Redisson: {},
+    },
+  ),
+  ...programs(
+    ['java', ...JVM_FLAGS, '-cp', join(JAVA, '*'), program('java/JavaLocks.java')],
+    JAVA,
+    {
+      Jedis: { long: true },
+      Lettuce: { long: true },
+      Spring: { prefix: 'spring:', long: true },
+      ShedLock: { prefix: 'job-lock:test:', long: true },
+    },
+  ),
   ...programs(
     ['ruby', program('ruby_locks.rb')],
     '/usr/share/rubygems-integration/all/gems/redis-4.8.0',

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { checkLocks, type Operation, tell } from '../../../tools/checker/src/index.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { type ClientProgram, runPastLeader } from '../../support/programs.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
@@ -32,7 +33,7 @@ const PROGRAMS: readonly (ClientProgram & { readonly hasNoLock?: true })[] = [
   {
     library: 'Curator and its recipes',
     installed: join(TOOLS, 'zookeeper-java'),
-    command: ['java', '-cp', JAVA_CLIENTS, program('CuratorProgram.java')],
+    command: ['java', ...JVM_FLAGS, '-cp', JAVA_CLIENTS, program('CuratorProgram.java')],
   },
   {
     library: 'kazoo',
@@ -58,7 +59,7 @@ const BUSY_PROGRAMS: readonly ClientProgram[] = [
   {
     library: 'Curator',
     installed: join(TOOLS, 'zookeeper-java'),
-    command: ['java', '-cp', JAVA_CLIENTS, program('BusyCurator.java')],
+    command: ['java', ...JVM_FLAGS, '-cp', JAVA_CLIENTS, program('BusyCurator.java')],
   },
   { library: 'kazoo', installed: NEWEST_KAZOO, command: [NEWEST_KAZOO, program('busy_kazoo.py')] },
 ];

@@ -3,8 +3,10 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { freePort, freePorts } from '../../support/ports.ts';
 import { spawnTied } from '../../support/processes.ts';
+import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 
 /** Where Debian's `zookeeper` package puts the server, and `.ci/install-clients` the newer one. */
@@ -17,7 +19,13 @@ export type ZooKeeperVersion = keyof typeof CLASS_PATHS;
 /** Jars of ZooKeeper 3.9 and Curator, as a class path. */
 export const JAVA_CLIENTS = CLASS_PATHS['3.9'];
 export const ZKCLI = '/usr/share/zookeeper/bin/zkCli.sh';
-export const ZKCLI_39 = ['java', '-cp', JAVA_CLIENTS, 'org.apache.zookeeper.ZooKeeperMain'];
+export const ZKCLI_39 = [
+  'java',
+  ...JVM_FLAGS,
+  '-cp',
+  JAVA_CLIENTS,
+  'org.apache.zookeeper.ZooKeeperMain',
+];
 /** The Python that has `python3-kazoo`. */
 export const PYTHON = '/usr/bin/python3';
 /** The one that has the newest kazoo. */
@@ -34,7 +42,7 @@ export const hasKazoo = existsSync('/usr/lib/python3/dist-packages/kazoo');
 
 /** Debian's, and the newer one that has no script of its own here. */
 export const COMMAND_LINES = [
-  { version: '3.8', isThere: hasZkCli, command: [ZKCLI] },
+  { version: '3.8', isThere: hasZkCli, command: ['env', `JVMFLAGS=${JVM_FLAGS.join(' ')}`, ZKCLI] },
   { version: '3.9', isThere: hasJavaClients, command: ZKCLI_39 },
 ];
 
@@ -108,7 +116,8 @@ export class RealZooKeeper {
     writeFileSync(configuration, `${lines.join('\n')}\n`);
     const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
     const jvm = [`-Xmx${heap}`, `-Dzookeeper.log.dir=${directory}`, ...(options.jvmOptions ?? [])];
-    const args = [...jvm, '-cp'];
+    // Long runs compare memory and speed, so there the JVM keeps its defaults.
+    const args = [...(isLong ? [] : JVM_FLAGS), ...jvm, '-cp'];
     const classPath = [options.jars ?? [], CLASS_PATHS[version]].flat().join(':');
     const what = [classPath, main, configuration];
     const server = new RealZooKeeper(`127.0.0.1:${port}`, directory, [...args, ...what]);

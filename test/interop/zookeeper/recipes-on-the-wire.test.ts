@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { openServer } from '../../../packages/adapter-zookeeper/test/open-server.ts';
+import { JVM_FLAGS } from '../../support/java.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { runProgram } from './program.ts';
@@ -80,7 +81,11 @@ const COMMANDS: Readonly<Record<string, RegExp>> = {
 };
 
 const PROGRAMS: readonly [library: string, command: string[], recipes: Recipes][] = [
-  ['Curator', ['java', '-cp', JAVA_CLIENTS, file('./clients/CuratorProgram.java')], CURATOR],
+  [
+    'Curator',
+    ['java', ...JVM_FLAGS, '-cp', JAVA_CLIENTS, file('./clients/CuratorProgram.java')],
+    CURATOR,
+  ],
   ['kazoo', [NEWEST_KAZOO, file('./recipes.py')], KAZOO],
   [
     'go-zookeeper',
