@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { basename } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
+import { freePorts } from '../support/ports.ts';
 import { ETCD, type EtcdTarget, etcdctls, startReference } from './etcd-targets.ts';
 
 /**
@@ -83,20 +84,21 @@ describe.runIf(available || process.env.CI !== undefined)('etcdctl member', () =
     it(`says the same of both (${basename(etcdctl)})`, async () => {
       const endpoint = `127.0.0.1:${ours.members[0]?.ports.etcd}`;
       const sessions = [reference.endpoints, endpoint].map((at) => new MemberSession(etcdctl, at));
+      const closed = await freePorts(4);
       for (const line of [
         'list',
         'list -w table',
-        'add n2 --learner --peer-urls=http://127.0.0.1:9',
-        'add n3 --learner --peer-urls=http://127.0.0.1:10',
+        `add n2 --learner --peer-urls=http://127.0.0.1:${closed[0]}`,
+        `add n3 --learner --peer-urls=http://127.0.0.1:${closed[1]}`,
         'add n3 --peer-urls=http://<peer>',
-        'add n3 --peer-urls=127.0.0.1:10',
-        'add n3 --peer-urls=http://127.0.0.1:10/path',
+        `add n3 --peer-urls=127.0.0.1:${closed[1]}`,
+        `add n3 --peer-urls=http://127.0.0.1:${closed[1]}/path`,
         'list',
         'promote #2',
         'promote #1',
         'promote 1234',
-        'update #2 --peer-urls=http://127.0.0.1:11',
-        'update 1234 --peer-urls=http://127.0.0.1:12',
+        `update #2 --peer-urls=http://127.0.0.1:${closed[2]}`,
+        `update 1234 --peer-urls=http://127.0.0.1:${closed[3]}`,
         // No list here: etcd's update makes a voter of the learner (its issue 21694).
         'remove #2',
         'remove #2',

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN } from '../support/cluster.ts';
+import { closedAddress } from '../support/ports.ts';
 import {
   REDIS_SERVER,
   type RedisTarget,
@@ -250,8 +251,9 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
     await from.config('SET', 'requirepass', 'secret');
     expect((await run()).stdout).toMatch(/NOAUTH .*--source-password/);
     expect((await run('--source-password', 'secret')).code).toBe(0);
-    const args = [MAIN, 'import', 'redis', '127.0.0.1:1'];
+    const closed = await closedAddress();
+    const args = [MAIN, 'import', 'redis', closed];
     const failure = promisify(execFile)(process.execPath, args);
-    await expect(failure).rejects.toThrow(/no Redis answers at 127\.0\.0\.1:1/);
+    await expect(failure).rejects.toThrow(`no Redis answers at ${closed}`);
   });
 });

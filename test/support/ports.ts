@@ -38,6 +38,17 @@ export async function freePort(): Promise<number> {
   return port!;
 }
 
+/** A loopback address that refuses connections: this process has opened and closed its port. */
+export async function closedAddress(): Promise<string> {
+  return `127.0.0.1:${await freePort()}`;
+}
+
+/** ZooKeeper's line for a server that does not run. */
+export async function closedObserver(): Promise<string> {
+  const [peer, election, client] = await freePorts(3);
+  return `server.9=127.0.0.1:${peer}:${election}:observer;${client}`;
+}
+
 /** The first of so many free ports in a row. */
 export async function freePortRange(count: number): Promise<number> {
   for (;;) {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
-import { freePort } from '../support/ports.ts';
+import { closedAddress, closedObserver, freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 import { ZooKeeper } from '../support/zookeeper.ts';
@@ -99,7 +99,7 @@ describe.each(['builtin', 'grpc-js'])('with only a Redis password, over %s gRPC'
     }
     const activate = [0x08, 1, 0x18, 1];
     expect(await grpc(target, 'Maintenance/Alarm', activate)).toBe(status.PERMISSION_DENIED);
-    const peer = { peerURLs: ['http://127.0.0.1:1'], isLearner: true };
+    const peer = { peerURLs: [`http://${await closedAddress()}`], isLearner: true };
     expect(await post({ port: member.ports.etcd }, '/v3/cluster/member/add', peer)).toBe(403);
   });
 
@@ -117,7 +117,7 @@ describe.each(['builtin', 'grpc-js'])('with only a Redis password, over %s gRPC'
 
   it('a remote ZooKeeper client cannot reconfigure, even with skipACL', async () => {
     const zookeeper = await ZooKeeper.attach(member.ports.zookeeper);
-    const joining = Buffer.from('server.9=127.0.0.1:1:2:observer;3');
+    const joining = Buffer.from(await closedObserver());
     const body = Buffer.concat([
       Buffer.from([0, 0, 0, joining.length]),
       joining,

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
-import { freePorts } from '../support/ports.ts';
+import { closedAddress, freePorts } from '../support/ports.ts';
 
 const lockstep = (...args: string[]) =>
   spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: 60_000 });
@@ -123,8 +123,8 @@ describe('lockstep lock', () => {
     expect(status).toBe(1);
   });
 
-  it('goes on to the next door when one does not answer', () => {
-    const doors = `127.0.0.1:1,${door}`;
+  it('goes on to the next door when one does not answer', async () => {
+    const doors = `${await closedAddress()},${door}`;
     const show = [process.execPath, '-p', 'process.env.LOCKSTEP_TOKEN'];
     const { status, stdout } = lockstep('lock', '--redis', doors, 'a', '--', ...show);
     expect(stdout).toMatch(/^\d+\n$/);

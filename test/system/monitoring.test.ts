@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { DASHBOARD_QUERIES, RULE_TESTS_FILE, RULES } from '../support/monitoring-files.ts';
+import { closedAddress, closedObserver } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
@@ -139,8 +140,8 @@ describe('three members', () => {
   });
 
   it('audit changes through etcd and ZooKeeper, and all log the new membership', async () => {
-    expect(await reconfig(first, 'server.9=127.0.0.1:1:2:observer;3')).toBe(0);
-    await logged(first, /Audit: add learner "127.0.0.1:\d" by zookeeper client at 127.0.0.1;/);
+    expect(await reconfig(first, await closedObserver())).toBe(0);
+    await logged(first, /Audit: add learner "127.0.0.1:\d+" by zookeeper client at 127.0.0.1;/);
     const { members } = await (await post(first.ports.etcd, '/v3/cluster/member/list', {})).json();
     const { ID } = members.find(({ isLearner }) => isLearner);
     expect((await post(first.ports.etcd, '/v3/cluster/member/remove', { ID })).status).toBe(200);
@@ -187,10 +188,10 @@ it('with an admin token, local clients of the other ports cannot administer', as
   expect((await get(member, '/api/cluster', { authorization: `Bearer ${token}` })).status).toBe(
     200,
   );
-  const add = { peerURLs: ['http://127.0.0.1:1'], isLearner: true };
+  const add = { peerURLs: [`http://${await closedAddress()}`], isLearner: true };
   expect((await post(member.ports.etcd, '/v3/cluster/member/add', add)).status).toBe(403);
   expect((await post(member.ports.etcd, '/v3/kv/put', { key: 'YQ==' })).status).toBe(200);
-  expect(await reconfig(member, 'server.9=127.0.0.1:1:2:observer;3')).toBe(-102);
+  expect(await reconfig(member, await closedObserver())).toBe(-102);
   const redis = await Redis.open(member.ports.redis);
   const library = `#!lua name=l\nredis.register_function('f', function() ${DELAY} end)`;
   await redis.call('FUNCTION', 'LOAD', library);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { afterAll, describe, expect, it } from 'vitest';
 import { BoltWriter } from '../../../packages/adapter-etcd/src/backup/bolt-writer.ts';
+import { closedAddress } from '../../../test/support/ports.ts';
 import { askStatus, trustMembers } from '../src/client/admin-client.ts';
 import { RedisMember } from '../src/client/redis-member.ts';
 import { issueCertificate, openAuthority } from '../src/commands/certificates.ts';
@@ -69,7 +70,7 @@ describe('a command that cannot connect names the next step', () => {
     [`127.0.0.1:${redisPort}`, {}, 'not a Lockstep admin port'],
   ])('admin case %#', async (address, files, expected) => {
     trustMembers(files);
-    const { message } = await askStatus(['127.0.0.1:1', address]).catch((error) => error);
+    const { message } = await askStatus([await closedAddress(), address]).catch((error) => error);
     expect(message).toContain(expected);
     expect(message).not.toMatch(/no member answered|start one/);
   });

@@ -2,6 +2,7 @@
  * Who may ask for what while authentication is on, as requests of the JSON gateway. Run against our
  * server here, and against etcd itself in `test/interop`.
  */
+import { closedAddress } from '../../../test/support/ports.ts';
 
 /** Bytes as the gateway takes them. */
 const k = (text: string): string => Buffer.from(text).toString('base64');
@@ -163,8 +164,16 @@ const LEASES: readonly Row[] = [
 
 const OPERATORS: readonly Row[] = [
   ['cluster/member/list', {}, ...byAnyUser],
-  ['cluster/member/add', { peerURLs: ['http://127.0.0.1:9'], isLearner: true }, ...byRoot],
-  ['cluster/member/update', { ID: 1, peerURLs: ['http://127.0.0.1:8'] }, ...rootIsHeard],
+  [
+    'cluster/member/add',
+    { peerURLs: [`http://${await closedAddress()}`], isLearner: true },
+    ...byRoot,
+  ],
+  [
+    'cluster/member/update',
+    { ID: 1, peerURLs: [`http://${await closedAddress()}`] },
+    ...rootIsHeard,
+  ],
   ['cluster/member/promote', { ID: 1 }, ...rootIsHeard],
   ['cluster/member/remove', { ID: 1 }, ...rootIsHeard],
   ['maintenance/status', {}, ...byAnyUser],

@@ -1,9 +1,12 @@
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
+import { closedAddress } from '../../../test/support/ports.ts';
 import { encodeHandshake, type Handshake } from '../src/handshake.ts';
 import { type Mesh, openMesh } from '../src/index.ts';
 import { probe } from './network-suite.ts';
+
+const CLOSED = await closedAddress();
 
 const CLUSTER = '00000000000000aa';
 const opened: Mesh[] = [];
@@ -15,7 +18,7 @@ async function openMember() {
   const mesh = await openListening();
   const handled = probe(mesh);
   mesh.start(handled.handler);
-  mesh.setPeers([{ id: 1, address: '127.0.0.1:1' }]);
+  mesh.setPeers([{ id: 1, address: CLOSED }]);
   return { mesh, handled };
 }
 

@@ -1,6 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { closedAddress } from '../../../test/support/ports.ts';
 import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
 import { type Probe, probe } from './network-suite.ts';
+
+const CLOSED = await closedAddress();
 
 const opened: Mesh[] = [];
 
@@ -94,7 +97,7 @@ describe('of two members that know each other', () => {
   it('the larger id dials when the smaller cannot reach it', async () => {
     const one = await start(1);
     const two = await start(2);
-    one.mesh.setPeers([{ id: 2, address: '127.0.0.1:1' }]);
+    one.mesh.setPeers([{ id: 2, address: CLOSED }]);
     two.mesh.setPeers(at(1, one));
     await expect.poll(() => [one.told, two.told]).toEqual([['up 2/1'], ['up 1/1']]);
   });

@@ -2,8 +2,11 @@ import { get } from 'node:https';
 import { type CredentialOptions, Credentials } from '@lockstep/listener';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { DAY_MS, type Issued, issue, Scratch, type Shape } from '../../../test/support/pki.ts';
+import { closedAddress } from '../../../test/support/ports.ts';
 import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
 import { probe } from './network-suite.ts';
+
+const CLOSED = await closedAddress();
 
 const scratch = new Scratch();
 const opened: Mesh[] = [];
@@ -116,7 +119,7 @@ describe('where the peer CA also signs clients', () => {
     const naming = (host: string) => issue('guest', { issuer: root, hosts: [host] });
     expect(await claim(first, await naming('n4.example'), 4)).toBe(true);
     expect(await claim(first, await naming('localhost'), 5)).toBe(true);
-    first.mesh.setPeers([TWO, { id: 5, address: '127.0.0.1:1' }]);
+    first.mesh.setPeers([TWO, { id: 5, address: CLOSED }]);
     expect(first.told.at(-1)).toBe('down 5/1');
     expect(await claim(await startFirst(), await naming('n6.example'), 6)).toBe(false);
     expect(await claim(await startFirst({}, { addresses }), await naming('localhost'), 4)).toBe(

@@ -4,9 +4,11 @@ import { type LockstepError, utf8Text } from '@lockstep/model';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
 import { TestAuthority } from '../../../test/support/certificates.ts';
-import { freePort } from '../../../test/support/ports.ts';
+import { closedAddress, freePort } from '../../../test/support/ports.ts';
 import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
 import { type NetworkWorld, networkSuite, probe } from './network-suite.ts';
+
+const CLOSED = await closedAddress();
 
 const opened: Mesh[] = [];
 
@@ -56,7 +58,7 @@ const meshWorld = (credentials?: Credentials): NetworkWorld => {
       addresses.set(member, listen);
       const result = probe(mesh);
       mesh.start(result.handler);
-      if (member === 2) result.network.setPeers([{ id: 1, address: '127.0.0.1:1' }]);
+      if (member === 2) result.network.setPeers([{ id: 1, address: CLOSED }]);
       const dials = opened[0]!;
       if (member === 2) dials.setPeers([{ id: 2, address: mesh.address }]);
       return result;
@@ -132,7 +134,7 @@ describe('a mesh', () => {
     const a = await open({ member: 2, credentials: member });
     const known = probe(a);
     a.start(known.handler);
-    a.setPeers([{ id: 1, address: '127.0.0.1:1' }]);
+    a.setPeers([{ id: 1, address: CLOSED }]);
     for (const [credentials, why] of others) {
       // The smaller id dials.
       const b = await open({ member: 1, credentials });

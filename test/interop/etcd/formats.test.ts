@@ -1,5 +1,6 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../support/ports.ts';
 import { isLong } from '../../support/rounds.ts';
 import { until } from '../../support/until.ts';
 import { ETCD_NEWEST, ETCDCTL_NEWEST } from '../etcd-targets.ts';
@@ -105,7 +106,7 @@ const OF_CLUSTERS = [
   'snapshot save <file> --endpoints <all>',
   'move-leader <n2> ; endpoint health --cluster ; endpoint status --endpoints <all> ; move-leader <n3> ; move-leader <n1> --endpoints <all> ; endpoint health --cluster',
   'member promote <n2>',
-  'member add new --peer-urls http://127.0.0.1:<port> ; member update <member> --peer-urls http://127.0.0.1:8 ; member list ; member remove <member>',
+  'member add new --peer-urls http://127.0.0.1:<port> ; member update <member> --peer-urls http://<elsewhere> ; member list ; member remove <member>',
 ];
 
 describe.runIf(canRun && isLong)('etcdctl at three members', () => {
@@ -122,8 +123,8 @@ describe.runIf(canRun && isLong)('etcdctl at three members', () => {
   for (const line of OF_CLUSTERS) {
     it(line, async () => {
       // etcd makes a member's id of its address and the second: one that has left cannot return.
-      for (const [i, format] of FORMATS.entries()) {
-        await compare(sides, format, playing(line.replace('<port>', `${10 + i}`)));
+      for (const format of FORMATS) {
+        await compare(sides, format, playing(line.replace('<port>', `${await freePort()}`)));
       }
     });
   }

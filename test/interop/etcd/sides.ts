@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { Cluster } from '../../support/cluster.ts';
-import { freePort, freePorts } from '../../support/ports.ts';
+import { closedAddress, freePort, freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
 import { ETCD_NEWEST, startReference } from '../etcd-targets.ts';
 import { Etcdctl } from './etcdctl.ts';
@@ -100,9 +100,14 @@ export async function startSides(count: number, flags: readonly string[]): Promi
     startTheirs(count, flags),
     startAgreed(count, flags),
   ]);
+  const unused = { closed: await closedAddress(), elsewhere: await closedAddress() };
   const sideOf = async (servers: Servers): Promise<Side> => {
     const first = servers.endpoints[0]!;
-    const names = { file: join(cluster.directory, first), all: servers.endpoints.join() };
+    const names = {
+      file: join(cluster.directory, first),
+      all: servers.endpoints.join(),
+      ...unused,
+    };
     const etcdctl = new Etcdctl(first, names);
     await etcdctl.nameMembers();
     return { ...servers, etcdctl };
