@@ -2,14 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdExtension, startEtcdServer } from '@lockstep/adapter-etcd';
-import { createLocalReplica, LocalImage } from '@lockstep/replica';
-import { createStateMachine, encodeHello, FEATURE_LEVEL } from '@lockstep/state-machine';
-import {
-  nodeClock as clock,
-  nodeRandom as random,
-  nodeScheduler as scheduler,
-} from '../../apps/lockstep/src/member/node-ports.ts';
+import { FEATURE_LEVEL } from '../../packages/state-machine/src/store/feature-level.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
@@ -92,48 +85,6 @@ async function healthy(child: ChildProcess, url: string): Promise<void> {
   throw new Error(`etcd ended: ${log}`);
 }
 
-/** Our door over a member without a log, in this process. */
-export async function startLocalDoor(): Promise<EtcdTarget> {
-  const address = `127.0.0.1:${await freePort()}`;
-  const image = new LocalImage();
-  const stateMachine = createStateMachine({
-    extensions: [etcdExtension],
-    image,
-    bootstrap: {
-      clusterId: 0x70c4_57e9_1234_5678n,
-      members: [
-        { id: 1, name: 'n1', etcdId: 0x1cee_d5a1_7b2c_0d3en, peerAddress: '127.0.0.1:2380' },
-      ],
-      options: {},
-      electionTimeoutMs: 1000,
-    },
-  });
-  const hello = encodeHello({
-    member: 1,
-    incarnation: 1,
-    name: 'n1',
-    version: '0.1.0',
-    featureLevel: 1,
-    dataDirectory: '00000000-0000-4000-8000-000000000001',
-    addresses: { etcd: address },
-  });
-  const replica = createLocalReplica({ stateMachine, image, hello, clock, scheduler });
-  const ports = { clock, random, scheduler };
-  const handle = await new Promise<{ close(done: () => void): void }>((resolve, reject) => {
-    startEtcdServer({ replica, ports, address }, (error, started) => {
-      if (error !== undefined) reject(error);
-      else resolve(started!);
-    });
-  });
-  return {
-    endpoints: address,
-    async close() {
-      await new Promise<void>((resolve) => handle.close(resolve));
-      replica.close();
-    },
-  };
-}
-
 /** A fresh cluster of three real members, asked through one that does, or does not, lead. */
 async function startCluster(asked: Asked): Promise<EtcdTarget> {
   const cluster = await Cluster.start();
@@ -158,6 +109,8 @@ export type Asked = (typeof MEMBERS)[number];
 export async function startOurs(asked: Asked = 'follower'): Promise<EtcdTarget> {
   const endpoints = process.env.LOCKSTEP_ETCD_ENDPOINTS;
   if (endpoints !== undefined) return { endpoints, close: () => Promise.resolve() };
-  if (process.env.LOCKSTEP_ETCD === 'local') return await startLocalDoor();
+  // Imported only when needed: it loads hundreds of modules.
+  if (process.env.LOCKSTEP_ETCD === 'local')
+    return (await import('./etcd-local.ts')).startLocalServer();
   return await startCluster(asked);
 }

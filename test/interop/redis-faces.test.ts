@@ -4,14 +4,14 @@ import { promisify } from 'node:util';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { createCluster, createSentinel } from 'redis';
 import { describe, expect, it } from 'vitest';
+import { interopPorts } from '../support/interop-cluster.ts';
 import { PYTHON } from './redis/lock-client.ts';
 
 /** Clients configured for Sentinels or for Redis Cluster, unchanged but for the addresses. */
 
-const nodes = (ports: string | undefined) =>
-  (ports ?? '').split(',').map((port) => ({ host: '127.0.0.1', port: Number(port) }));
-const sentinels = nodes(process.env.LOCKSTEP_SENTINEL_PORTS);
-const members = nodes(process.env.LOCKSTEP_CLUSTER_PORTS);
+const nodes = (ports: readonly number[]) => ports.map((port) => ({ host: '127.0.0.1', port }));
+const sentinels = nodes((await interopPorts()).sentinel);
+const members = nodes((await interopPorts()).redisCluster);
 
 describe('ports that look like a Sentinel and like Redis Cluster', () => {
   it('serve ioredis', async () => {

@@ -9,6 +9,7 @@ import { Redis, type RedisOptions } from 'ioredis';
 import sqlite from 'node-sqlite3-wasm';
 import Redlock from 'redlock';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { interopAddresses, interopPorts } from '../support/interop-cluster.ts';
 import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -20,7 +21,7 @@ import { startReference } from './redis-targets.ts';
 /** Runs the snippets of docs/guides/from-redis-locks.md, as they are written there. */
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const PORT = Number(process.env.LOCKSTEP_REDIS!.split(',')[0]!.split(':').at(-1));
+const PORT = Number((await interopAddresses('redis'))[0]!.split(':').at(-1));
 const run = promisify(execFile);
 const isInstalled = (file: string) => existsSync(file) || process.env.CI !== undefined;
 const isTested = (each: TokenProgram) => (isLong || !each.isLong) && isInstalled(each.installed);
@@ -125,7 +126,7 @@ describe('Redlock with several servers', () => {
   const LEASE_MS = 60_000;
 
   async function setUp(key: string) {
-    const ports = process.env.LOCKSTEP_REDLOCK_PORTS!.split(',').map(Number);
+    const ports = (await interopPorts()).redlock;
     const servers = ports.map((port) => connect(port));
     const rule = await evaluate(`${snippet('Redlock with several servers')}\nreturn redlockToken`);
     return {

@@ -1,11 +1,13 @@
 import { Redis } from 'ioredis';
 import Redlock from 'redlock';
 import { afterAll, describe, expect, it } from 'vitest';
+import { interopPorts } from '../support/interop-cluster.ts';
 import { until } from '../support/until.ts';
 import { startOurs } from './redis-targets.ts';
 
 /** Redlock over several servers that are members of one cluster. */
 
+const { redlock: instances } = await interopPorts();
 const clients: Redis[] = [];
 
 function redlockOver(ports: readonly number[]): Redlock {
@@ -19,8 +21,6 @@ afterAll(() => {
 });
 
 describe('Redlock over three members', () => {
-  const instances = (process.env.LOCKSTEP_REDLOCK_PORTS ?? '').split(',').map(Number);
-
   it('works at ports that are instances of their own', async () => {
     const [one, other] = [redlockOver(instances), redlockOver(instances)];
     const lock = await one.lock('redlock:job', 60_000);

@@ -1,12 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { interopAddresses } from '../support/interop-cluster.ts';
 import { testsWith } from '../support/tools.ts';
 
 /** The rungs to a fencing token, from no change at all to one word, as somebody tries them. */
 
-const ports = (process.env.LOCKSTEP_REDIS ?? '')
-  .split(',')
-  .map((address) => address.split(':').at(-1)!);
+const ports = (await interopAddresses('redis')).map((address) => address.split(':').at(-1)!);
 
 /** One redis-cli; each command is shown above its answer. */
 function type(port: string, ...commands: string[]): string {

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type OpenServer, openServer } from '../../packages/adapter-zookeeper/test/open-server.ts';
+import { openServer } from '../../packages/adapter-zookeeper/test/open-server.ts';
+import { interopAddresses } from '../support/interop-cluster.ts';
 import { isLong } from '../support/rounds.ts';
 import { type Comparison, compareRuns, summaryOf } from './zookeeper/differences.ts';
 import { runProgram } from './zookeeper/program.ts';
@@ -24,23 +25,10 @@ import type { Operation } from './zookeeper/transcript.ts';
 /** Where installed clients are missing these tests are skipped, but never on CI. */
 const skipUnless = (present: boolean) => !present && process.env.CI === undefined;
 
-/** Members to test, `host:port` with commas between; a door in this process when not given. */
-const MEMBERS = process.env.LOCKSTEP_ZOOKEEPER;
+const addresses = await interopAddresses('zookeeper');
 
 /** Names the nodes of this run, so that it may be repeated on one cluster. */
 const TAG = `interop-${Date.now().toString(36)}`;
-
-let door: OpenServer | undefined;
-let addresses: string[];
-
-beforeAll(async () => {
-  if (MEMBERS === undefined) door = await openServer();
-  addresses = door === undefined ? (MEMBERS ?? '').split(',') : [door.address];
-});
-
-afterAll(async () => {
-  await door?.close();
-});
 
 describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
   const isMissing = skipUnless(hasZooKeeper[version]);
@@ -80,7 +68,7 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
 });
 
 /** Places in `addresses`: the long run takes each member in turn. */
-const IN_TURN = isLong ? [...(MEMBERS ?? '').split(',').keys()] : [0];
+const IN_TURN = isLong ? [...addresses.keys()] : [0];
 
 const KAZOOS = [
   { name: 'the newest, at all members', python: NEWEST_KAZOO, at: undefined },

@@ -1,38 +1,61 @@
+// Three real members for the test file that imports this module. They start at the first use.
+import { afterAll } from 'vitest';
 import { Cluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 import { until } from './until.ts';
 
-/**
- * Runs once before the tests with foreign clients: three real members, whose addresses the tests
- * find in the variables that also let them run against a cluster started by hand.
- */
-export default async function setUp(): Promise<() => Promise<void>> {
+export interface InteropPorts {
+  readonly redis: readonly number[];
+  readonly zookeeper: readonly number[];
+  readonly sentinel: readonly number[];
+  readonly redisCluster: readonly number[];
+  /** The first instance at the first member, the second at the second, and so on. */
+  readonly redlock: readonly number[];
+}
+
+let cluster: Cluster | undefined;
+let started: Promise<InteropPorts> | undefined;
+
+afterAll(() => cluster?.stop());
+
+export function interopPorts(): Promise<InteropPorts> {
+  started ??= start();
+  return started;
+}
+
+/** `host:port` of each member. LOCKSTEP_REDIS and LOCKSTEP_ZOOKEEPER name a running cluster instead. */
+export async function interopAddresses(protocol: 'redis' | 'zookeeper'): Promise<string[]> {
+  const given = process.env[`LOCKSTEP_${protocol.toUpperCase()}`];
+  return given?.split(',') ?? (await interopPorts())[protocol].map((port) => `127.0.0.1:${port}`);
+}
+
+async function start(): Promise<InteropPorts> {
   const ports = await freePorts(15);
-  const facePorts = { sentinel: ports.slice(0, 3), cluster: ports.slice(3, 6) };
+  const [sentinel, redisCluster] = [ports.slice(0, 3), ports.slice(3, 6)];
   // Three instances for Redlock at each of the members.
   const redlockPorts = (member: number) => ports.slice(6 + 3 * member, 9 + 3 * member);
-  const cluster = await Cluster.start(3, [], {
+  cluster = await Cluster.start(3, [], {
     env: (name) => {
       const i = Number(name.slice(1)) - 1;
       return {
-        LOCKSTEP_LISTEN_REDIS_SENTINEL: `127.0.0.1:${facePorts.sentinel[i]}`,
-        LOCKSTEP_LISTEN_REDIS_CLUSTER: `127.0.0.1:${facePorts.cluster[i]}`,
+        LOCKSTEP_LISTEN_REDIS_SENTINEL: `127.0.0.1:${sentinel[i]}`,
+        LOCKSTEP_LISTEN_REDIS_CLUSTER: `127.0.0.1:${redisCluster[i]}`,
         LOCKSTEP_LISTEN_REDIS_REDLOCK: redlockPorts(i)
           .map((port) => `127.0.0.1:${port}`)
           .join(),
       };
     },
   });
-  process.env.LOCKSTEP_SENTINEL_PORTS = facePorts.sentinel.join();
-  process.env.LOCKSTEP_CLUSTER_PORTS = facePorts.cluster.join();
-  // The first instance at the first member, the second at the second …
-  process.env.LOCKSTEP_REDLOCK_PORTS = [0, 1, 2].map((i) => redlockPorts(i)[i]).join();
   await enforceQuotas(cluster);
-  const addresses = (door: 'redis' | 'zookeeper'): string =>
-    cluster.members.map(({ ports }) => `127.0.0.1:${ports[door]}`).join(',');
-  process.env.LOCKSTEP_REDIS ??= addresses('redis');
-  process.env.LOCKSTEP_ZOOKEEPER ??= addresses('zookeeper');
-  return () => cluster.stop();
+  // A member that has applied the option has also applied the feature level.
+  await cluster.stateHashes();
+  return {
+    redis: cluster.members.map((member) => member.ports.redis),
+    zookeeper: cluster.members.map((member) => member.ports.zookeeper),
+    sentinel,
+    redisCluster,
+    redlock: [0, 1, 2].map((i) => redlockPorts(i)[i]!),
+  };
 }
 
 /** As the real ZooKeepers that the cluster is compared with; possible once the members have agreed

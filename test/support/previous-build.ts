@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { registryEnvironment } from './processes.ts';
 import { isLong } from './rounds.ts';
 import { TOOLS } from './tools.ts';
 
@@ -65,8 +66,9 @@ export function previousBuild(release: Release = LATEST): PreviousBuild {
 
 function build(commit: string, directory: string): void {
   mkdirSync(directory, { recursive: true });
+  const env = { ...process.env, ...registryEnvironment() };
   const run = (command: string, ...args: string[]): void =>
-    void execFileSync(command, args, { cwd: directory, stdio: 'pipe', timeout: 300_000 });
+    void execFileSync(command, args, { cwd: directory, env, stdio: 'pipe', timeout: 300_000 });
   const archive = execFileSync('git', ['archive', commit], {
     cwd: ROOT,
     maxBuffer: 64 * 1024 * 1024,

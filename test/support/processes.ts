@@ -25,3 +25,9 @@ const OF_TESTS = /^LOCKSTEP_(?!ETCD_GRPC$)/;
 export function memberEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name)));
 }
+
+/** The CAs that npm may need to reach its registry. bundle.ts hides them from other programs. */
+export function registryEnvironment(): NodeJS.ProcessEnv {
+  const file = process.env.TEST_EXTRA_CA_CERTS;
+  return file === undefined ? {} : { NODE_EXTRA_CA_CERTS: file };
+}

@@ -15,14 +15,13 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MAIN } from './cluster.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
 import { ROOT } from './tarballs.ts';
 import { until } from './until.ts';
 
 const UID = 61_234;
 const AS_SERVICE = ['--reuid', `${UID}`, '--regid', `${UID}`, '--clear-groups'];
-/** The bundle that other tests start is in a directory that only its owner can enter. */
-const MAIN = join(ROOT, 'apps/lockstep/dist/main.js');
 const UNIT = readFileSync(join(ROOT, 'deploy/lockstep.service'), 'utf8');
 
 /** It takes root, and a checkout and a Node.js that other users can read. */

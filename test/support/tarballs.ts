@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { memberEnvironment } from './processes.ts';
+import { memberEnvironment, registryEnvironment } from './processes.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -11,7 +11,9 @@ export function userEnvironment(): NodeJS.ProcessEnv {
   const ofThisRun =
     /^(npm_(?!config_(registry|cache|userconfig)$)|INIT_CWD$|NODE_(ENV|PATH)$|FORCE_COLOR$)/;
   return Object.fromEntries(
-    Object.entries(memberEnvironment()).filter(([name]) => !ofThisRun.test(name)),
+    Object.entries({ ...memberEnvironment(), ...registryEnvironment() }).filter(
+      ([name]) => !ofThisRun.test(name),
+    ),
   );
 }
 

@@ -11,7 +11,7 @@ const STEPS = 1500;
 const IGNORED = { wanted: () => false, transaction() {}, result() {}, renewed() {} };
 
 const load = (name: string) =>
-  import(pathToFileURL(join(main!, `../../../../packages/${name}/src/index.ts`)).href);
+  import(pathToFileURL(join(main!, `../../../../packages/${name}/dist/index.js`)).href);
 
 /** `OWNER` stands for one of a few owners. Each script stores what it has read. */
 const COMMANDS = [

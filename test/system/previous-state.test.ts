@@ -131,13 +131,13 @@ for (const release of RUN_RELEASES) {
     `random Redis commands leave the state that they left in ${release.version}`,
     async () => {
       const table = await previousModule<Table>(
-        `adapter-redis/src/${release.featureLevel < 3 ? '' : 'commands/'}command-table.ts`,
+        `adapter-redis/dist/${release.featureLevel < 3 ? '' : 'commands/'}command-table.js`,
       );
       const before = open(
         {
-          redis: await previousModule('adapter-redis/src/index.ts'),
-          replica: await previousModule('replica/src/index.ts'),
-          stateMachine: await previousModule('state-machine/src/index.ts'),
+          redis: await previousModule('adapter-redis/dist/index.js'),
+          replica: await previousModule('replica/dist/index.js'),
+          stateMachine: await previousModule('state-machine/dist/index.js'),
         },
         release,
       );
