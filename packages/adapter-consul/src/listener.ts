@@ -1,6 +1,6 @@
 import type { ServerOptions } from 'node:http';
 import { bind, type Credentials, createHttpServer, keepFilesFree } from '@lockstep/listener';
-import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
+import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
 import { ConsulApi, type ConsulApiOptions } from './session/api.ts';
 import { HttpFront } from './session/http.ts';
@@ -38,11 +38,16 @@ export function openConsul(
   done: (error: Error | undefined, open?: OpenConsul) => void,
 ): void {
   const api = new ConsulApi(options);
-  const front = new HttpFront(api, new Access(options), options.meter);
+  const { replica, clock, meter } = options;
+  const clients = clientsOf(replica, options);
+  const front = new HttpFront({ api, access: new Access(options), clients, clock, meter });
   const server = createHttpServer(
     serverOptions(options),
     options.credentials,
     (request, response) => front.serve(request, response),
+  );
+  server.on(options.credentials ? 'secureConnection' : 'connection', (socket) =>
+    front.accept(socket),
   );
   keepFilesFree(server);
   bind(server, { address: options.address, flag: '--listen-consul' }, (error, listener) => {
@@ -54,6 +59,7 @@ export function openConsul(
     done(undefined, {
       port: listener.port,
       counts: () => ({ connections: front.connections, watches: api.queries.size }),
+      awaitedLocks: () => api.queries.awaitedKeys(),
       drain(drained) {
         front.isDraining = true;
         api.queries.drain();

@@ -125,6 +125,7 @@ describe('a blocking query', () => {
       const read = { keyspace: ENTRIES, key, isPrefix: i % 2 === 0, indexes, answer: () => TRUE };
       queries.serve(call, { consistency: 'stale', index: 1, waitMs: 60_000 }, read);
     }
+    await expect.poll(() => queries.size, { timeout: 60_000 }).toBe(10_000);
     looked.length = 0;
     await apply(replica, all('set', ['k7/', 'k8/', 'k9/x']));
     await expect.poll(() => answered).toEqual(['k7/', 'k8/']);

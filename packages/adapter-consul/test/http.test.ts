@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { describe, expect, it } from 'vitest';
-import { REQUESTS_BYTES_MAX } from '../src/session/http.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { REQUESTS_BYTES_MAX, UPLOAD_HOLD_MS } from '../src/session/http.ts';
 import { UNREAD_BYTES_MAX } from '../src/session/send.ts';
 import { openPort } from './open-port.ts';
 
@@ -106,10 +106,13 @@ describe('memory', () => {
   });
 
   it('is bounded for unfinished bodies, which do not keep locks from passing', async () => {
-    const { ask, raw, session, text } = await openPort();
+    const { ask, clock, raw, session, text } = await openPort();
     const unfinished = Buffer.from(head(VALUE_BYTES_MAX) + 'v'.repeat(VALUE_BYTES_MAX - 1));
     const count = REQUESTS_BYTES_MAX / VALUE_BYTES_MAX + 8;
     const sockets = Array.from({ length: count }, () => raw(unfinished));
+    // Only as senders stall are further bodies read.
+    const time = setInterval(() => clock.advance(UPLOAD_HOLD_MS), 10);
+    onTestFinished(() => clearInterval(time));
     const [refusal] = await Promise.race(sockets.map((socket) => once(socket, 'data')));
     expect(String(refusal)).toContain('429');
     expect(await text(`PUT kv/l?acquire=${await session()}`, 'me')).toBe('true');

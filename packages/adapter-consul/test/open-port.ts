@@ -15,11 +15,16 @@ export const random = {
   fill: (bytes: Uint8Array) => void randomFillSync(bytes),
 };
 
-/** Time passes only in `advance`. */
+/** Timers run only in `advance`. */
 export class ManualClock implements Clock {
+  /** Added at each reading, so that the scheduler finds that work takes time. */
+  readingMs = 0;
   #nowMs = 0;
   readonly #timers = new Set<{ atMs: number; callback: () => void }>();
-  monotonicMs = () => this.#nowMs;
+  monotonicMs = () => {
+    this.#nowMs += this.readingMs;
+    return this.#nowMs;
+  };
   wallMs = () => 1_800_000_000_000 + this.#nowMs;
 
   setTimer(delayMs: number, callback: () => void) {

@@ -1,6 +1,12 @@
-import { TimeSlicer } from '@lockstep/listener';
-import type { Clock, LockstepError, Random, Scheduler, Sliced, Timer } from '@lockstep/model';
-import { hasJoined, type Replica, readIndex } from '@lockstep/replica';
+import type { ByteString, Clock, LockstepError, Random, Scheduler, Timer } from '@lockstep/model';
+import {
+  type Clients,
+  clientsOf,
+  type Flow,
+  hasJoined,
+  type Replica,
+  readIndex,
+} from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
@@ -8,12 +14,15 @@ import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
 import { LeaderContact } from './leader-contact.ts';
+import { type Listing, PrefixScans, type ScanRequest } from './prefix-scans.ts';
 import { type Watch, WatchIndex } from './watch-index.ts';
 
 export const QUERIES_MAX = 50_000;
 const QUORUM_CHECK_MS = 1000;
 /** Spreads the timeouts of clients that began together. */
 const JITTER = 1 / 16;
+/** So many woken queries are handed to their flows in one iteration of the event loop. */
+const WAKE_BATCH = 1024;
 
 const TOO_MANY = textReply(
   429,
@@ -30,8 +39,10 @@ export interface Ports {
 export interface Read extends Watch {
   /** ENTRIES or SESSIONS. */
   readonly keyspace: AnyKeyspace;
-  indexes(state: StateView): Indexes;
-  answer(state: StateView, headers: readonly string[]): Reply;
+  /** The prefixes whose listings `indexes` and `answer` get. Default: none. */
+  prefixes?(state: StateView): readonly ByteString[];
+  indexes(state: StateView, listings: readonly Listing[]): Indexes;
+  answer(state: StateView, headers: readonly string[], listings: readonly Listing[]): Reply;
   /** Called each time the read begins to wait. */
   waits?(): void;
 }
@@ -40,15 +51,19 @@ interface Waiting extends Watch {
   readonly call: Call;
   readonly read: Read;
   readonly options: ReadOptions;
+  readonly endsAtMs: number;
   readonly timer: Timer;
 }
+
+const NO_LISTINGS: readonly Listing[] = [];
 
 /** Answers reads, at once or when their result has changed. */
 export class BlockingQueries {
   readonly contact: LeaderContact;
   readonly #replica: Replica;
   readonly #ports: Ports;
-  readonly #slicer: TimeSlicer;
+  readonly #clients: Clients;
+  readonly #scans: PrefixScans;
   readonly #open = new Set<Waiting>();
   /** The queries in `#open` that no change has woken. */
   readonly #asleep = new Map<AnyKeyspace, WatchIndex<Waiting>>([
@@ -57,6 +72,7 @@ export class BlockingQueries {
   ]);
   readonly #woken = new Set<Waiting>();
   readonly #unsubscribe: () => void;
+  #sharedFlow: Flow | undefined;
   #isWaking = false;
   #isCheckingQuorum = false;
   #quorumTimer: Timer | undefined;
@@ -65,7 +81,8 @@ export class BlockingQueries {
   constructor(replica: Replica, ports: Ports) {
     this.#replica = replica;
     this.#ports = ports;
-    this.#slicer = new TimeSlicer(ports);
+    this.#clients = clientsOf(replica, ports);
+    this.#scans = new PrefixScans(replica);
     this.contact = new LeaderContact(replica, ports.clock);
     const open = this.#open;
     this.#unsubscribe = replica.subscribe({
@@ -73,7 +90,10 @@ export class BlockingQueries {
         return open.size === 0;
       },
       transaction: (transaction) => this.#applied(transaction),
-      skipped: () => this.#open.forEach(this.#wake),
+      skipped: () => {
+        this.#scans.skipped();
+        this.#open.forEach(this.#wake);
+      },
       changed: () => this.contact.update(),
     });
   }
@@ -82,23 +102,36 @@ export class BlockingQueries {
     return this.#open.size;
   }
 
-  /** Calls `then` once the state is new enough for the read, or fails the call. */
+  /** The keys for which a client waits. The holder of a Go lock watches with consistent reads. */
+  *awaitedKeys(): Iterable<ByteString> {
+    for (const { read, options } of this.#open) {
+      const isKey = read.keyspace === ENTRIES && !read.isPrefix;
+      if (isKey && options.consistency !== 'consistent') yield read.key;
+    }
+  }
+
+  flowOf(call: Call): Flow {
+    if (call.flow !== undefined) return call.flow;
+    const connection = { protocol: 'consul', host: 'embedded', describe: () => ({}), close() {} };
+    this.#sharedFlow ??= this.#clients.connect(connection).newFlow();
+    return this.#sharedFlow;
+  }
+
+  /** Runs `then` in the call's flow once the state is new enough, or fails the call. */
   whenCurrent(call: Call, { consistency }: ReadOptions, then: () => void): void {
+    const reached = (): void => this.flowOf(call).run(then);
     if (consistency === 'stale') this.#replica.attend?.();
-    if (consistency === 'stale' && hasJoined(this.#replica)) then();
-    else
-      readIndex(this.#replica, { reached: then, failed: (why) => call.reply(failureReply(why)) });
+    if (consistency === 'stale' && hasJoined(this.#replica)) reached();
+    else readIndex(this.#replica, { reached, failed: (why) => this.#fail(call, why) });
+  }
+
+  scan(call: Call, request: ScanRequest, done: (listings: readonly Listing[]) => void): void {
+    if (request.prefixes.length === 0) done(NO_LISTINGS);
+    else this.#scans.read(call, this.flowOf(call), request, done);
   }
 
   serve(call: Call, options: ReadOptions, read: Read): void {
-    this.whenCurrent(call, options, () => {
-      if (call.isAbandoned) return;
-      const indexes = read.indexes(this.#replica.state);
-      if (this.#isDraining || isNews(this.#replica.state, indexes, options))
-        this.#answer(call, read, options, indexes);
-      else if (this.#open.size >= QUERIES_MAX) call.reply(TOO_MANY);
-      else this.#begin(call, options, read);
-    });
+    this.whenCurrent(call, options, () => this.#look(call, options, read));
   }
 
   /** Answers every query now. An early answer is allowed, and its client asks again. */
@@ -111,78 +144,92 @@ export class BlockingQueries {
     this.#unsubscribe();
     this.#quorumTimer?.cancel();
     for (const query of this.#open) this.#end(query);
+    this.#sharedFlow?.client.end();
   }
 
-  #answer(call: Call, read: Read, { consistency }: ReadOptions, { index }: Indexes): void {
-    const headers = ['X-Consul-Index', String(index), ...this.contact.headers(consistency)];
-    call.reply(read.answer(this.#replica.state, headers));
+  #fail(call: Call, error: LockstepError): void {
+    this.flowOf(call).run(() => call.reply(failureReply(error)));
   }
 
-  #begin(call: Call, options: ReadOptions, read: Read): void {
+  /** Answers or waits. A query that has waited before passes `endsAtMs`, or 0 if it has ended. */
+  #look(call: Call, options: ReadOptions, read: Read, endsAtMs?: number): void {
+    if (call.isAbandoned) return;
+    const prefixes = read.prefixes?.(this.#replica.state) ?? [];
+    this.scan(call, { keyspace: read.keyspace, prefixes }, (listings) => {
+      const { state } = this.#replica;
+      const indexes = read.indexes(state, listings);
+      if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options)) {
+        const contact = this.contact.headers(options.consistency);
+        call.reply(
+          read.answer(state, ['X-Consul-Index', String(indexes.index), ...contact], listings),
+        );
+      } else if (endsAtMs === undefined && this.#open.size >= QUERIES_MAX) call.reply(TOO_MANY);
+      else this.#begin(call, options, read, endsAtMs);
+    });
+  }
+
+  #begin(call: Call, options: ReadOptions, read: Read, formerEndMs: number | undefined): void {
     const { clock, random } = this.#ports;
-    const waitMs = options.waitMs * (1 + (JITTER * random.u32()) / 2 ** 32);
-    const timer = clock.setTimer(waitMs, () => this.#timeOut(query));
-    const query: Waiting = { key: read.key, isPrefix: read.isPrefix, call, read, options, timer };
+    const nowMs = clock.monotonicMs();
+    const endsAtMs =
+      formerEndMs ?? nowMs + options.waitMs * (1 + (JITTER * random.u32()) / 2 ** 32);
+    const timer = clock.setTimer(Math.max(0, endsAtMs - nowMs), () => this.#timeOut(query));
+    const { key, isPrefix } = read;
+    const query: Waiting = { key, isPrefix, call, read, options, endsAtMs, timer };
+    if (read.prefixes !== undefined) call.slot?.leave();
     call.onAbandoned = () => this.#end(query);
+    this.flowOf(call).client.watches++;
     this.#open.add(query);
-    this.#sleep(query);
+    this.#asleep.get(read.keyspace)!.add(query);
+    read.waits?.();
     this.#checkQuorumLater();
   }
 
-  #sleep(query: Waiting): void {
-    this.#asleep.get(query.read.keyspace)!.add(query);
-    query.read.waits?.();
-  }
-
   #end(query: Waiting): void {
+    if (!this.#open.delete(query)) return;
     query.timer.cancel();
-    this.#open.delete(query);
+    this.flowOf(query.call).client.watches--;
     this.#woken.delete(query);
     this.#asleep.get(query.read.keyspace)!.delete(query);
   }
 
   /** A timeout needs a quorum too, or a client with short waits would never notice its loss. */
   #timeOut(query: Waiting): void {
+    const { call, options, read } = query;
     this.#end(query);
-    const answer = (): void => this.#slicer.run(this.#answerNow(query), () => {});
-    if (this.#isDraining) answer();
-    else this.whenCurrent(query.call, query.options, answer);
-  }
-
-  *#answerNow({ call, read, options }: Waiting): Sliced<void> {
-    yield;
-    if (!call.isAbandoned) this.#answer(call, read, options, read.indexes(this.#replica.state));
+    const answer = (): void => this.#look(call, options, read, 0);
+    if (this.#isDraining) this.flowOf(call).run(answer);
+    else this.whenCurrent(call, options, answer);
   }
 
   #applied({ events }: AppliedTransaction): void {
-    if (this.#open.size === 0) return;
+    if (this.#open.size === 0 && this.#scans.isIdle) return;
     for (const event of events) {
-      if (event.kind === 'change') this.#asleep.get(event.keyspace)?.each(event.key, this.#wake);
+      if (event.kind !== 'change') continue;
+      this.#scans.changed(event);
+      this.#asleep.get(event.keyspace)?.each(event.key, this.#wake);
     }
   }
 
-  /** Replies are sent later, so that apply does not wait for them. */
+  /** The reply is made later, in the flow of the query's client, so that apply does not wait. */
   readonly #wake = (query: Waiting): void => {
     this.#asleep.get(query.read.keyspace)!.delete(query);
     this.#woken.add(query);
-    if (this.#isWaking) return;
+    if (!this.#isWaking) this.#ports.scheduler.post(this.#resumeWoken);
     this.#isWaking = true;
-    this.#ports.scheduler.post(() => this.#slicer.run(this.#answerWoken(), () => {}));
   };
 
-  *#answerWoken(): Sliced<void> {
-    this.#isWaking = false;
-    for (const query of [...this.#woken]) {
-      if (!this.#woken.delete(query)) continue;
-      const { call, read, options } = query;
-      const indexes = read.indexes(this.#replica.state);
-      if (isNews(this.#replica.state, indexes, options)) {
-        this.#end(query);
-        this.#answer(call, read, options, indexes);
-      } else this.#sleep(query);
-      yield;
+  readonly #resumeWoken = (): void => {
+    let left = WAKE_BATCH;
+    for (const query of this.#woken) {
+      if (left-- === 0) break;
+      const { call, options, read, endsAtMs } = query;
+      this.#end(query);
+      this.flowOf(call).run(() => this.#look(call, options, read, endsAtMs));
     }
-  }
+    this.#isWaking = this.#woken.size > 0;
+    if (this.#isWaking) this.#ports.scheduler.post(this.#resumeWoken);
+  };
 
   /** The holder of a Go lock learns only from its open query that it may have lost the lock. */
   #checkQuorumLater(): void {
@@ -190,7 +237,7 @@ export class BlockingQueries {
     this.#isCheckingQuorum = true;
     const checked = (error?: LockstepError): void => {
       this.#isCheckingQuorum = false;
-      if (error !== undefined) this.#failUnlessStale(failureReply(error));
+      if (error !== undefined) this.#failUnlessStale(error);
       this.#checkQuorumLater();
     };
     this.#quorumTimer = this.#ports.clock.setTimer(QUORUM_CHECK_MS, () =>
@@ -198,11 +245,11 @@ export class BlockingQueries {
     );
   }
 
-  #failUnlessStale(reply: Reply): void {
+  #failUnlessStale(error: LockstepError): void {
     for (const query of this.#open) {
       if (query.options.consistency === 'stale') continue;
       this.#end(query);
-      query.call.reply(reply);
+      this.#fail(query.call, error);
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import type { Flow, Replica } from '@lockstep/replica';
 import {
   BridgeRole,
   contendersOf,
@@ -34,11 +34,14 @@ export class TurnRequests {
   }
 
   /** A query has begun to wait for this key. */
-  waits(key: ByteString, options: ReadOptions): void {
+  waits(flow: Flow, key: ByteString, options: ReadOptions): void {
     if (this.#asked.has(key) || !this.#needsTurn(key, options)) return;
-    this.#asked.add(key);
-    const done = (): void => void this.#asked.delete(key);
-    this.#replica.submit(encodeAskForTurn(key), { applied: done, failed: done });
+    flow.write('consul.turn', key.length, () => {
+      if (this.#asked.has(key)) return;
+      this.#asked.add(key);
+      const done = (): void => void this.#asked.delete(key);
+      flow.submit(encodeAskForTurn(key), { applied: done, failed: done });
+    });
   }
 
   #needsTurn(key: ByteString, { consistency }: ReadOptions): boolean {

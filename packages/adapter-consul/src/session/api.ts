@@ -27,13 +27,15 @@ interface Route {
   readonly methods: Readonly<Record<string, Endpoint>>;
   /** The route uses no keys or sessions, so it works at any feature level. */
   readonly isStatus?: true;
+  /** The route is cheap and must never wait for the scheduler. */
+  readonly isUrgent?: true;
 }
 
 const ROUTES: readonly Route[] = [
   { path: '/v1/kv/', methods: { GET: getKv, PUT: putKv, DELETE: deleteKv } },
   { path: '/v1/txn', methods: { PUT: putTxn } },
   { path: '/v1/session/create', methods: { PUT: createSession } },
-  { path: '/v1/session/renew/', methods: { PUT: renewSession } },
+  { path: '/v1/session/renew/', methods: { PUT: renewSession }, isUrgent: true },
   { path: '/v1/session/destroy/', methods: { PUT: destroySession } },
   { path: '/v1/session/info/', methods: { GET: getSession } },
   { path: '/v1/session/list', methods: { GET: listSessions } },
@@ -86,10 +88,16 @@ export class ConsulApi {
   }
 
   handle(call: Call): void {
-    const { path, method, query } = call;
+    const { path } = call;
     const route = ROUTES.find((one) =>
       one.path.endsWith('/') ? path.startsWith(one.path) : path === one.path,
     );
+    if (route?.isUrgent) this.#route(route, call);
+    else this.queries.flowOf(call).run(() => this.#route(route, call));
+  }
+
+  #route(route: Route | undefined, call: Call): void {
+    const { method, query } = call;
     if (route === undefined) call.reply(unrouted(call));
     else if (!Object.hasOwn(route.methods, method)) call.reply(wrongMethod(route, method));
     else if ((query.get('dc') || this.#context.datacenter) !== this.#context.datacenter) {
@@ -111,7 +119,8 @@ export class ConsulApi {
       }
     } else if (waits > 0) {
       ports.clock.setTimer(LEVEL_WAIT_MS, () => {
-        if (!call.isAbandoned) this.#run(route, call, waits - 1);
+        if (call.isAbandoned) return;
+        this.queries.flowOf(call).run(() => this.#run(route, call, waits - 1));
       });
     } else if (!replica.inContact) call.reply(failureReply(new LockstepError('NO_LEADER')));
     else call.reply(failureReply(new LockstepError('FEATURE_LEVEL', CONSUL_LEVEL, featureLevel)));

@@ -1,14 +1,16 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { EMPTY_BYTES } from '@lockstep/model';
-import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
-import { type Call, type Query, type Reply, textReply } from '../wire/call.ts';
+import { type Clock, EMPTY_BYTES } from '@lockstep/model';
+import { type Clients, NOT_TIMED, type RequestMeter } from '@lockstep/replica';
+import { type Call, type Reply, type Slot, textReply } from '../wire/call.ts';
 import { BODY_BYTES_MAX, NO_NAMESPACES, RequestError, tooLarge } from '../wire/errors.ts';
 import { pretty } from '../wire/pretty.ts';
-import { NO_QUERY, parseTarget } from '../wire/target.ts';
+import { parseTarget } from '../wire/target.ts';
 import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
+import { type CallHost, HttpCall, HttpConnection } from './connection.ts';
 import { Sender } from './send.ts';
+import { Slots } from './slots.ts';
 
 /** For the headers and bodies of all requests that are not answered yet. */
 export const REQUESTS_BYTES_MAX = 64 * 1024 * 1024;
@@ -18,77 +20,92 @@ const SMALL_BYTES = 4096;
 const CHUNK_BYTES = 256;
 /** Pipelined requests of one connection whose replies are not sent yet. */
 const PIPELINED_MAX = 128;
+/** While larger requests of this size in all are under way, further ones are not read. */
+export const UPLOADS_BYTES_MAX = 8 * 1024 * 1024;
+export const UPLOAD_HOLD_MS = 2000;
+/** So many long lists are scanned and sent at a time. */
+export const LISTINGS_MAX = 8;
+const LISTING_HOLD_MS = 10_000;
 
 const BUSY = textReply(429, 'This member is receiving too many large requests. Retry later.');
 
-class HttpCall implements Call {
-  readonly method: string;
-  path = '';
-  query: Query = NO_QUERY;
-  body = EMPTY_BYTES;
-  onAbandoned: (() => void) | undefined = undefined;
-  /** This call's share of REQUESTS_BYTES_MAX. */
-  heldBytes = 0;
-  begun = NOT_TIMED;
-  isAnswered = false;
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly #front: HttpFront;
-
-  constructor(front: HttpFront, request: IncomingMessage, response: ServerResponse) {
-    this.#front = front;
-    this.method = request.method ?? '';
-    this.request = request;
-    this.response = response;
-  }
-
-  get isAbandoned(): boolean {
-    return !this.request.socket.writable;
-  }
-
-  reply(reply: Reply): void {
-    this.#front.answer(this, reply);
-  }
+export interface FrontOptions {
+  readonly api: ConsulApi;
+  readonly access: Access;
+  readonly clients: Clients;
+  readonly clock: Clock;
+  readonly meter: RequestMeter | undefined;
 }
 
 /** Turns the requests of a Node.js server into calls, within bounds. */
-export class HttpFront {
+export class HttpFront implements CallHost {
   /** While draining, each reply closes its connection. */
   isDraining = false;
   readonly #api: ConsulApi;
   readonly #access: Access;
   readonly #meter: RequestMeter | undefined;
-  /** The calls of each connection that has sent a request, until their replies are sent. */
-  readonly #connections = new Map<Socket, Set<HttpCall>>();
+  readonly #clients: Clients;
+  readonly #connections = new Map<Socket, HttpConnection>();
   readonly #sender = new Sender();
+  readonly #uploads: Slots;
+  readonly #listings: Slots;
   #heldBytes = 0;
 
-  constructor(api: ConsulApi, access: Access, meter: RequestMeter | undefined) {
+  constructor({ api, access, clients, clock, meter }: FrontOptions) {
     this.#api = api;
     this.#access = access;
     this.#meter = meter;
+    this.#clients = clients;
+    this.#uploads = new Slots(clock, UPLOADS_BYTES_MAX, UPLOAD_HOLD_MS);
+    this.#listings = new Slots(clock, LISTINGS_MAX, LISTING_HOLD_MS);
   }
 
   get connections(): number {
     return this.#connections.size;
   }
 
+  accept(socket: Socket): void {
+    if (socket.destroyed) return;
+    const connection = new HttpConnection(socket, this.#clients);
+    this.#connections.set(socket, connection);
+    socket.once('close', () => {
+      this.#connections.delete(socket);
+      this.#sender.forget(socket);
+      for (const call of connection.calls) {
+        call.onAbandoned?.();
+        call.listingSlot?.leave();
+        this.#release(call);
+      }
+      connection.client.end();
+    });
+  }
+
   serve(request: IncomingMessage, response: ServerResponse): void {
-    const calls = this.#callsOf(request.socket);
+    const { socket } = request;
+    const connection = this.#connections.get(socket);
+    if (connection === undefined || socket.destroyed) return;
+    const { calls, client } = connection;
     for (const earlier of calls) if (earlier.response.writableFinished) calls.delete(earlier);
     if (calls.size >= PIPELINED_MAX) {
-      request.socket.destroy();
+      socket.destroy();
       return;
     }
-    const call = new HttpCall(this, request, response);
+    const call = new HttpCall(this, connection, response);
     calls.add(call);
+    client.requests++;
+    client.bytesIn = socket.bytesRead;
+    connection.userAgent = request.headers['user-agent'];
     const refusal = this.#admit(call);
     if (call.query.has('index')) this.#meter?.count();
     else call.begun = this.#meter?.begin() ?? NOT_TIMED;
     // Node.js discards a body that nobody reads.
-    if (refusal !== undefined) call.reply(refusal);
-    else if (call.method === 'PUT') this.#receive(call);
-    else this.#api.handle(call);
+    if (refusal !== undefined) {
+      call.flow.run(() => call.reply(refusal));
+      return;
+    }
+    connection.unstarted.push(call);
+    if (call.method === 'PUT') this.#receive(call);
+    else this.#received(call);
   }
 
   answer(call: HttpCall, reply: Reply): void {
@@ -98,24 +115,23 @@ export class HttpFront {
     if (call.isAbandoned) return;
     if (this.isDraining) call.response.shouldKeepAlive = false;
     const laidOut = call.query.has('pretty') ? pretty(reply) : reply;
-    this.#sender.send(call.response, laidOut, this.#access.corsHeaders(call.request));
+    this.#sender.send(call.response, call.flow, laidOut, this.#access.corsHeaders(call.request));
   }
 
-  #callsOf(socket: Socket): Set<HttpCall> {
-    const known = this.#connections.get(socket);
-    if (known !== undefined) return known;
-    const calls = new Set<HttpCall>();
-    if (socket.destroyed) return calls;
-    this.#connections.set(socket, calls);
-    socket.once('close', () => {
-      this.#connections.delete(socket);
-      this.#sender.forget(socket);
-      for (const call of calls) {
-        call.onAbandoned?.();
-        this.#release(call);
-      }
-    });
-    return calls;
+  listingSlot({ connection, response }: HttpCall): Slot {
+    const slot = this.#listings.slotFor(connection.client);
+    response.once('finish', slot.leave);
+    return slot;
+  }
+
+  #received(call: HttpCall): void {
+    const { unstarted, client } = call.connection;
+    call.isReceived = true;
+    client.bytesIn = call.request.socket.bytesRead;
+    while (unstarted[0]?.isReceived) {
+      const next = unstarted.shift()!;
+      if (!next.isAnswered) this.#api.handle(next);
+    }
   }
 
   /** False if there is no room for the call. */
@@ -131,6 +147,7 @@ export class HttpFront {
     call.body = EMPTY_BYTES;
     call.onAbandoned = undefined;
     call.isAnswered = true;
+    call.uploadSlot?.leave();
   }
 
   #admit(call: HttpCall): Reply | undefined {
@@ -152,22 +169,30 @@ export class HttpFront {
   }
 
   #receive(call: HttpCall): void {
+    const { request, connection } = call;
     const chunks: Buffer[] = [];
     let length = 0;
-    call.request.on('data', (chunk: Buffer) => {
+    const awaitSlot = (bytes: number): void => {
+      request.pause();
+      call.uploadSlot = this.#uploads.slotFor(connection.client, bytes);
+      call.uploadSlot.take(() => request.resume());
+    };
+    request.on('data', (chunk: Buffer) => {
       if (call.isAnswered) return;
       chunks.push(chunk);
       length += chunk.length;
       if (length > BODY_BYTES_MAX) call.reply(tooLarge(length, isTxn(call)));
       else if (!this.#hold(call, chunk.length + CHUNK_BYTES)) call.reply(BUSY);
+      else if (length > SMALL_BYTES && call.uploadSlot === undefined) awaitSlot(BODY_BYTES_MAX);
       if (call.isAnswered) chunks.length = 0;
     });
-    call.request.on('end', () => {
-      if (call.isAnswered) return;
-      call.body = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
+    request.on('end', () => {
+      if (!call.isAnswered) call.body = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
       chunks.length = 0;
-      this.#api.handle(call);
+      this.#received(call);
     });
+    const declared = Number(request.headers['content-length'] ?? 0);
+    if (declared > SMALL_BYTES) awaitSlot(declared);
   }
 }
 

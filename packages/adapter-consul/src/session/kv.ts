@@ -1,8 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { Read } from '../local/blocking-queries.ts';
-import { keyIndexes, pairsUnder, prefixIndexes } from '../state/indexes.ts';
-import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import type { Listing } from '../local/prefix-scans.ts';
+import { keyIndexes, prefixIndexes } from '../state/indexes.ts';
+import { ENTRIES, type Entry, KEY_BYTES_MAX, type Pair } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
@@ -45,54 +46,65 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
   const options = readOptionsOf(query);
   const isPrefix = query.has('keys') || query.has('recurse');
   checkKey(key, isPrefix);
-  const answer = query.has('keys') ? answerNames : isPrefix ? answerTree : answerKey;
-  const read: Read = {
+  if (isPrefix) {
+    context.queries.serve(call, options, prefixRead(key, query));
+    return;
+  }
+  const { queries, turns } = context;
+  const waitMs = Math.min(options.waitMs, turns.waitMsMax(key));
+  queries.serve(call, waitMs < options.waitMs ? { ...options, waitMs } : options, {
     keyspace: ENTRIES,
     key,
     isPrefix,
-    indexes: (state) => (isPrefix ? prefixIndexes : keyIndexes)(state, key),
-    answer: (state, headers) => answer(state, key, headers, query),
-    waits: () => isPrefix || context.turns.waits(key, options),
-  };
-  const waitMs = isPrefix ? options.waitMs : Math.min(options.waitMs, context.turns.waitMsMax(key));
-  context.queries.serve(call, waitMs < options.waitMs ? { ...options, waitMs } : options, read);
+    indexes: (state) => keyIndexes(state, key),
+    answer: (state, headers) => answerKey(state, key, headers, query),
+    waits: () => turns.waits(queries.flowOf(call), key, options),
+  });
 }
 
-type Answer = (
+function answerKey(
   state: StateView,
   key: ByteString,
-  headers: readonly string[],
+  common: readonly string[],
   query: Query,
-) => Reply;
-
-const answerKey: Answer = (state, key, common, query) => {
+): Reply {
   const record = state.get(ENTRIES, key);
   if (record === undefined) return notFound(common);
   const { session, value } = record.value;
   const headers = session === '' ? common : [...common, ...tokenHeader(state, key)];
   if (query.has('raw')) return { status: 200, headers: [...TEXT_TYPE, ...headers], body: value };
   return jsonReply(`[${entryJson([key, record])}]`, headers);
-};
+}
 
-const answerTree: Answer = (state, prefix, headers) => {
-  const pairs = pairsUnder(state, prefix);
-  return pairs.length === 0 ? notFound(headers) : listReply(pairs, entryJson, headers);
-};
+function prefixRead(prefix: ByteString, query: Query): Read {
+  return {
+    keyspace: ENTRIES,
+    key: prefix,
+    isPrefix: true,
+    prefixes: () => [prefix],
+    indexes: (state, [listing]) => prefixIndexes(state, prefix, listing!.newest),
+    answer(_, headers, listings) {
+      const isEmpty = listings.every((listing) => listing[Symbol.iterator]().next().done);
+      if (isEmpty && !(query.has('keys') && prefix === '')) return notFound(headers);
+      const json = query.has('keys') ? distinctNames(prefix, query) : entryJson;
+      return listReply<Pair>(listings as Listing<Entry>[], json, headers);
+    },
+  };
+}
 
-const answerNames: Answer = (state, prefix, headers, query) => {
+/** Cuts each key after its first separator, and leaves out a name that repeats the previous one. */
+function distinctNames(prefix: ByteString, query: Query): (pair: Pair) => string | undefined {
   // Consul still accepts the misspelling of its first releases.
   const separator = query.get('separator') ?? query.get('seperator') ?? '';
-  const names: ByteString[] = [];
-  state.range(ENTRIES, prefix, undefined, (key) => {
-    if (!key.startsWith(prefix)) return false;
+  let previous: ByteString | undefined;
+  return ([key]) => {
     const cut = separator === '' ? -1 : key.indexOf(separator, prefix.length);
     const name = cut < 0 ? key : key.slice(0, cut + separator.length);
-    if (name !== names.at(-1)) names.push(name);
-    return true;
-  });
-  if (names.length === 0 && prefix !== '') return notFound(headers);
-  return listReply(names, jsonString, headers);
-};
+    if (name === previous) return undefined;
+    previous = name;
+    return jsonString(name);
+  };
+}
 
 function refuseTogether(query: Query, names: readonly string[]): void {
   const given = names.filter((name) => query.has(name));

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
-import { chunksOf } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
 import type { Reply } from '../wire/call.ts';
 
 /** A client that reads nothing of a reply for this long is disconnected. */
@@ -11,45 +11,58 @@ export const UNREAD_BYTES_MAX = 256 * 1024 * 1024;
 /** A socket's own buffer takes a shorter reply at once. */
 const SHORT_BYTES = 16 * 1024;
 /** The memory of a listed key until its piece of the reply is encoded. */
-const ITEM_BYTES = 80;
+const ITEM_BYTES = 24;
+/** A long reply is written in chunks of about this length. */
+const CHUNK_CHARACTERS = 64 * 1024;
+/** A step encodes no more pieces than this. */
+const STEP_PIECES = 256;
 
 /** Sends replies, and bounds the memory of those that clients have not read yet. */
 export class Sender {
   readonly #unread = new MemoryBudget(UNREAD_BYTES_MAX);
   readonly #holders = new WeakMap<Socket, BudgetHolder>();
 
-  /** A long reply keeps only its next chunks in memory, and other work runs between them. */
-  send(response: ServerResponse, reply: Reply, more: readonly string[]): void {
+  /** A long reply is encoded and written in the client's flow, one chunk ahead of the client. */
+  send(response: ServerResponse, flow: Flow, reply: Reply, more: readonly string[]): void {
     const { status, body, items = 0 } = reply;
     const headers = [...reply.headers, ...more];
+    const { socket } = response.req;
     const sendWhole = (whole: string | Uint8Array): void => {
       const length = Buffer.byteLength(whole);
       if (length > SHORT_BYTES) this.#hold(response, length);
       headers.push('Content-Length', String(length));
       response.writeHead(status, headers).end(whole);
+      flow.client.bytesOut = socket.bytesWritten;
     };
     if (typeof body === 'string' || body instanceof Uint8Array) {
-      sendWhole(body);
+      if (body.length <= SHORT_BYTES) sendWhole(body);
+      else flow.run(() => sendWhole(body));
       return;
     }
-    const chunks = chunksOf(body);
-    const first = chunks.next().value ?? '';
-    let next = chunks.next().value;
-    if (next === undefined) {
-      sendWhole(first);
-      return;
-    }
-    const write = (chunk: string): void => {
-      response.write(chunk, (error) => error || setImmediate(goOn));
+    const pieces = body[Symbol.iterator]();
+    let chunk = '';
+    const step = (): boolean => {
+      for (let left = STEP_PIECES; chunk.length < CHUNK_CHARACTERS; left--) {
+        if (left === 0) return true;
+        const piece = pieces.next();
+        if (piece.done !== true) chunk += piece.value;
+        else {
+          if (response.headersSent) response.end(chunk);
+          else sendWhole(chunk);
+          flow.client.bytesOut = socket.bytesWritten;
+          return false;
+        }
+      }
+      if (!response.headersSent) {
+        this.#hold(response, chunk.length + items * ITEM_BYTES);
+        response.writeHead(status, headers);
+      }
+      response.write(chunk, (error) => error || flow.run(step));
+      flow.client.bytesOut = socket.bytesWritten;
+      chunk = '';
+      return false;
     };
-    const goOn = (): void => {
-      if (next === undefined) response.end();
-      else write(next);
-      next = chunks.next().value;
-    };
-    this.#hold(response, first.length + next.length + items * ITEM_BYTES);
-    response.writeHead(status, headers);
-    write(first);
+    flow.run(step);
   }
 
   forget(socket: Socket): void {

@@ -1,19 +1,26 @@
-import type { ByteString, Random } from '@lockstep/model';
+import { type ByteString, NO_LEASE, type Random } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateView } from '@lockstep/state-machine';
+import type { Listing } from '../local/prefix-scans.ts';
 import {
   type CreateResult,
   encodeCreateSession,
   encodeDestroySession,
 } from '../procedures/sessions.ts';
+import type { Indexes } from '../state/indexes.ts';
 import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
-import { type Call, jsonReply, listReply, TRUE, textReply } from '../wire/call.ts';
+import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { jsonString, textOf } from '../wire/json.ts';
+import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import { type Context, nodeName } from './context.ts';
 import { HEALTH_CHECK, parseNewSession } from './session-request.ts';
 import { submit } from './submit.ts';
+
+/** A session with no more keys is cheap to destroy. */
+const FEW_KEYS = 16;
+/** A renewal's reply is encoded outside the client's flow, unless the session's name is longer. */
+const SHORT_NAME_BYTES = 1024;
 
 type Listed = readonly [id: ByteString, record: LiveRecord<Session>];
 
@@ -26,6 +33,14 @@ function sessionJson([id, { value: session, createRevision }]: Listed): string {
     `"Behavior":"${behavior}","TTL":${jsonString(session.ttl)},` +
     `"NodeChecks":${checks},"ServiceChecks":null,` +
     `"CreateIndex":${createRevision},"ModifyIndex":${createRevision}}`
+  );
+}
+
+function oneSession(listed: Listed, headers?: readonly string[]): Reply {
+  const isShort = listed[1].value.name.length <= SHORT_NAME_BYTES;
+  return jsonReply(
+    isShort ? `[${sessionJson(listed)}]` : jsonArray([listed], sessionJson),
+    headers,
   );
 }
 
@@ -46,18 +61,28 @@ export function createSession(context: Context, call: Call): void {
   const id = newId(ports.random);
   const rules = { nodes, ttlMinMs: context.sessionTtlMinMs };
   const command = encodeCreateSession({ id, ...parseNewSession(call.body, rules) });
-  submit<CreateResult>(context, call, command, (result) => {
-    if (result === 'id-taken') call.reply(textReply(500, 'The new session id is taken. Retry.'));
-    else if (result === 'no-space') call.reply(NO_SPACE);
-    // No client knows this session, and without a TTL it would stay for ever.
-    else if (call.isAbandoned) replica.submit(encodeDestroySession(id));
-    else call.reply(jsonReply(`{"ID":"${id}"}`));
+  submit<CreateResult>(context, call, {
+    kind: 'consul.create-session',
+    encode: () => command,
+    applied(result) {
+      if (result === 'id-taken') call.reply(textReply(500, 'The new session id is taken. Retry.'));
+      else if (result === 'no-space') call.reply(NO_SPACE);
+      // No client knows this session, and without a TTL it would stay for ever.
+      else if (call.isAbandoned) context.queries.flowOf(call).submit(encodeDestroySession(id));
+      else call.reply(jsonReply(`{"ID":"${id}"}`));
+    },
   });
 }
 
 export function destroySession(context: Context, call: Call, id: ByteString): void {
   required(id, 'session');
-  submit(context, call, encodeDestroySession(id), () => call.reply(TRUE));
+  const { state } = context.replica;
+  const keys = state.lease(leaseOfSession(state, id) ?? NO_LEASE)?.keyCount ?? 0;
+  submit(context, call, {
+    kind: keys > FEW_KEYS ? 'consul.destroy-large-session' : 'consul.destroy-session',
+    encode: () => encodeDestroySession(id),
+    applied: () => call.reply(TRUE),
+  });
 }
 
 export function renewSession({ replica }: Context, call: Call, id: ByteString): void {
@@ -67,9 +92,10 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
     const record = replica.state.get(SESSIONS, id);
     if (record === undefined) otherwise();
     else {
-      replica.renew(leaseOfSession(replica.state, id)!, {
-        renewed: (isAlive) =>
-          isAlive ? call.reply(jsonReply(`[${sessionJson([id, record])}]`)) : notFound(),
+      const lease = leaseOfSession(replica.state, id)!;
+      call.renews?.(lease);
+      replica.renew(lease, {
+        renewed: (isAlive) => (isAlive ? call.reply(oneSession([id, record])) : notFound()),
         failed: (error) => call.reply(failureReply(error)),
       });
     }
@@ -83,46 +109,40 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
   );
 }
 
-/** `id` is empty to read all that `find` returns. */
-function read(
-  { queries }: Context,
-  call: Call,
-  id: ByteString,
-  find: (state: StateView) => Listed[],
-): void {
+function indexesOf(state: StateView, id: ByteString): Indexes {
+  const index = Math.max(1, state.lastRevision(SESSIONS));
+  return { index, changedAt: state.get(SESSIONS, id)?.createRevision ?? index };
+}
+
+export function getSession({ queries }: Context, call: Call, id: ByteString): void {
+  required(id, 'session');
   queries.serve(call, readOptionsOf(call.query), {
     keyspace: SESSIONS,
     key: id,
-    isPrefix: id === '',
-    indexes(state) {
-      const index = Math.max(1, state.lastRevision(SESSIONS));
-      return { index, changedAt: state.get(SESSIONS, id)?.createRevision ?? index };
+    isPrefix: false,
+    indexes: (state) => indexesOf(state, id),
+    answer(state, headers) {
+      const record = state.get(SESSIONS, id);
+      return record === undefined ? jsonReply('[]', headers) : oneSession([id, record], headers);
     },
-    answer: (state, headers) => listReply(find(state), sessionJson, headers),
   });
 }
 
-function allSessions(state: StateView): Listed[] {
-  const sessions: Listed[] = [];
-  state.range(SESSIONS, '', undefined, (id, record) => sessions.push([id, record]) > 0);
-  return sessions;
-}
-
-export function getSession(context: Context, call: Call, id: ByteString): void {
-  required(id, 'session');
-  read(context, call, id, (state) => {
-    const record = state.get(SESSIONS, id);
-    return record === undefined ? [] : [[id, record]];
+/** With a `node`, it lists only that node's sessions. */
+export function listSessions({ queries }: Context, call: Call, node: ByteString): void {
+  const json = (listed: Listed): string | undefined =>
+    node === '' || listed[1].value.node === node ? sessionJson(listed) : undefined;
+  queries.serve(call, readOptionsOf(call.query), {
+    keyspace: SESSIONS,
+    key: '',
+    isPrefix: true,
+    prefixes: () => [''],
+    indexes: (state) => indexesOf(state, ''),
+    answer: (_, headers, listings) => listReply(listings as Listing<Session>[], json, headers),
   });
-}
-
-export function listSessions(context: Context, call: Call): void {
-  read(context, call, '', allSessions);
 }
 
 export function listNodeSessions(context: Context, call: Call, node: ByteString): void {
   required(node, 'node name');
-  read(context, call, '', (state) =>
-    allSessions(state).filter(([, { value }]) => value.node === node),
-  );
+  listSessions(context, call, node);
 }

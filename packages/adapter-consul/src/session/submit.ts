@@ -11,20 +11,33 @@ function voidReply(reason: string, cause: string | undefined): Reply {
   return textReply(500, `The request was not applied (${reason}). Retry it.`);
 }
 
-/** Calls `applied` with the procedure's result, or fails the call. */
-export function submit<R>(
-  { replica }: Context,
-  call: Call,
-  command: Uint8Array,
-  applied: (result: R) => void,
-): void {
-  replica.submit(command, {
-    applied(outcome) {
-      if (outcome.kind === 'done') applied(outcome.result as R);
-      else call.reply(voidReply(outcome.reason, outcome.cause));
-    },
-    failed: (error) => call.reply(failureReply(error)),
+export interface Write<R> {
+  /** Commands of one kind cost about the same to apply. */
+  readonly kind: string;
+  /** Runs when the log has room for the command. */
+  encode(): Uint8Array;
+  applied(result: R): void;
+}
+
+/** Submits a command in the call's flow, unless the client leaves. An error fails the call. */
+export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
+  const flow = queries.flowOf(call);
+  flow.write(write.kind, call.path.length + call.body.length, () => {
+    if (call.isAbandoned) return;
+    flow.submit(write.encode(), {
+      applied(outcome) {
+        if (outcome.kind === 'done') write.applied(outcome.result as R);
+        else call.reply(voidReply(outcome.reason, outcome.cause));
+      },
+      failed: (error) => call.reply(failureReply(error)),
+    });
   });
+}
+
+function kindOf(operations: readonly Operation[]): string {
+  if (operations.some(({ verb }) => verb.endsWith('-tree'))) return 'consul.tree';
+  if (operations.length === 1) return 'consul.key';
+  return operations.length <= 16 ? 'consul.short-txn' : 'consul.long-txn';
 }
 
 const TRIES = 3;
@@ -41,12 +54,16 @@ export function submitTxn(
   answer: (evaluation: Evaluation) => Reply,
   tries = TRIES,
 ): void {
-  if (call.isAbandoned) return;
-  const { revision, time, appliedTerm: term } = context.replica.state;
-  const command = encodeTxn({ seen: { revision, time, term }, operations });
-  submit<TxnResult>(context, call, command, (result) => {
-    if (result !== 'outdated') call.reply(answer(result));
-    else if (tries > 1) submitTxn(context, call, operations, answer, tries - 1);
-    else call.reply(OVERTAKEN);
+  submit<TxnResult>(context, call, {
+    kind: kindOf(operations),
+    encode() {
+      const { revision, time, appliedTerm: term } = context.replica.state;
+      return encodeTxn({ seen: { revision, time, term }, operations });
+    },
+    applied(result) {
+      if (result !== 'outdated') call.reply(answer(result));
+      else if (tries > 1) submitTxn(context, call, operations, answer, tries - 1);
+      else call.reply(OVERTAKEN);
+    },
   });
 }

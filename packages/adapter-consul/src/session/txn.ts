@@ -1,6 +1,7 @@
 import type { StateView } from '@lockstep/state-machine';
+import type { Listing } from '../local/prefix-scans.ts';
 import { Draft } from '../state/draft.ts';
-import { KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { ENTRIES, type Entry, KEY_BYTES_MAX, type Pair } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
 import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
@@ -13,7 +14,7 @@ import {
   notServed,
   RequestError,
 } from '../wire/errors.ts';
-import { bytesOf, JsonFields, jsonArray, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
+import { bytesOf, JsonFields, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
 import { toIndex } from '../wire/numbers.ts';
 import { type ReadOptions, readOptionsOf } from '../wire/read-options.ts';
 import type { Context } from './context.ts';
@@ -64,10 +65,35 @@ export function putTxn(context: Context, call: Call): void {
     });
   } else {
     const options = readOptionsOf(call.query);
-    queries.whenCurrent(call, options, () => {
-      const evaluation = evaluate(new Draft(replica.state, 0), operations);
-      call.reply(answer(operations, evaluation, readMeta(context, options.consistency)));
-    });
+    const prefixes = operations.filter(({ verb }) => verb === 'get-tree').map(({ key }) => key);
+    const request = { keyspace: ENTRIES, prefixes, recordsMax: SCANNED_KEYS_MAX };
+    queries.whenCurrent(call, options, () =>
+      queries.scan(call, request, (listings) => {
+        const draft = new ListedDraft(replica.state, listings as Listing<Entry>[]);
+        const evaluation = evaluate(draft, operations);
+        call.reply(answer(operations, evaluation, readMeta(context, options.consistency), draft));
+      }),
+    );
+  }
+}
+
+/** The view of a transaction that only reads. Its prefixes were scanned beforehand, in steps. */
+class ListedDraft extends Draft {
+  /** The contents of each empty list that `under` has returned. */
+  readonly contents = new Map<readonly Pair[], Listing<Entry>>();
+  readonly #listings: readonly Listing<Entry>[];
+
+  constructor(state: StateView, listings: readonly Listing<Entry>[]) {
+    super(state, 0);
+    this.#listings = listings;
+  }
+
+  override under(): Pair[] {
+    const pairs: Pair[] = [];
+    const listing = this.#listings[this.contents.size]!;
+    this.scanned += listing.size;
+    this.contents.set(pairs, listing);
+    return pairs;
   }
 }
 
@@ -134,10 +160,12 @@ function answer(
   operations: readonly Operation[],
   { results, failures }: Evaluation,
   meta: Meta,
+  listed?: ListedDraft,
 ): Reply {
   if (failures.length === 0) {
-    const items = results.reduce((sum, pairs) => sum + pairs.length, 0);
-    return { ...jsonReply(resultsJson(operations, results, meta), meta.headers), items };
+    const items = results.reduce((sum, pairs) => sum + pairs.length, listed?.scanned ?? 0);
+    const lists = results.map((pairs) => listed?.contents.get(pairs) ?? pairs);
+    return { ...jsonReply(resultsJson(operations, lists, meta), meta.headers), items };
   }
   if (failures.some(({ fault }) => fault === 'no-space')) return NO_SPACE;
   // Consul checks the lock-delays first, and then runs nothing.
@@ -151,16 +179,19 @@ function answer(
 
 function* resultsJson(
   operations: readonly Operation[],
-  results: Evaluation['results'],
+  lists: readonly Iterable<Pair>[],
   { fields }: Meta,
 ): Iterable<string> {
-  const entries = results.flatMap((pairs, at) => {
+  let separator = '';
+  yield '{"Results":[';
+  for (const [at, pairs] of lists.entries()) {
     const withValue = operations[at]!.verb.startsWith('get');
-    return pairs.map((pair) => ({ pair, withValue }));
-  });
-  yield '{"Results":';
-  yield* jsonArray(entries, ({ pair, withValue }) => `{"KV":${entryJson(pair, withValue)}}`);
-  yield `,"Errors":null${fields}}`;
+    for (const pair of pairs) {
+      yield `${separator}{"KV":${entryJson(pair, withValue)}}`;
+      separator = ',';
+    }
+  }
+  yield `],"Errors":null${fields}}`;
 }
 
 /** In Consul's words, which clients match. */

@@ -1,6 +1,6 @@
 // The indexes of blocking queries. An index never falls, and rises with each change of the result.
 import type { ByteString, Revision } from '@lockstep/model';
-import type { KeyspaceDefinition, LiveRecord, StateReader } from '@lockstep/state-machine';
+import type { StateReader } from '@lockstep/state-machine';
 import { ENTRIES, type Pair, TOMBSTONES } from './keyspaces.ts';
 
 /** The key of the tombstone that replaces all dropped tombstones. */
@@ -26,34 +26,17 @@ export function keyIndexes(reader: StateReader, key: ByteString): Indexes {
   return { index: lastIndex(reader), changedAt };
 }
 
-export function pairsUnder(reader: StateReader, prefix: ByteString): Pair[] {
-  const pairs: Pair[] = [];
-  eachUnder(reader, ENTRIES, prefix, (key, record) => void pairs.push([key, record]));
-  return pairs;
-}
-
-export function prefixIndexes(reader: StateReader, prefix: ByteString): Indexes {
+/** `newest` is the latest write or remembered delete under the prefix, or 0. */
+export function prefixIndexes(reader: StateReader, prefix: ByteString, newest: Revision): Indexes {
   if (prefix === '') return { index: lastIndex(reader), changedAt: lastIndex(reader) };
-  let newest = 0;
-  eachUnder(reader, ENTRIES, prefix, (_, { modRevision }) => {
-    newest = Math.max(newest, modRevision);
-  });
-  eachUnder(reader, TOMBSTONES, prefix, (_, { value }) => {
-    newest = Math.max(newest, value);
-  });
   const changedAt = Math.max(newest, deletedAt(reader, FORGOTTEN));
   return { index: newest === 0 ? lastIndex(reader) : changedAt, changedAt };
 }
 
-function eachUnder<V>(
-  reader: StateReader,
-  keyspace: KeyspaceDefinition<V>,
-  prefix: ByteString,
-  visit: (key: ByteString, record: LiveRecord<V>) => void,
-): void {
-  reader.range(keyspace, prefix, undefined, (key, record) => {
-    if (!key.startsWith(prefix)) return false;
-    visit(key, record);
-    return true;
+export function pairsUnder(reader: StateReader, prefix: ByteString): Pair[] {
+  const pairs: Pair[] = [];
+  reader.range(ENTRIES, prefix, undefined, (key, record) => {
+    return key.startsWith(prefix) && pairs.push([key, record]) > 0;
   });
+  return pairs;
 }

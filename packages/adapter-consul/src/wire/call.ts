@@ -1,3 +1,5 @@
+import type { LeaseHandle } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
 import { jsonArray } from './json.ts';
 
 export type Query = ReadonlyMap<string, string>;
@@ -14,6 +16,19 @@ export interface Call {
   onAbandoned: (() => void) | undefined;
   /** Call at most once. */
   reply(reply: Reply): void;
+  /** Runs the call's work. Calls without a flow share one. */
+  readonly flow?: Flow | undefined;
+  /** Needed for a long list, until its reply is sent. Without it, no list waits. */
+  readonly slot?: Slot | undefined;
+  /** Notes that the client renews this session. */
+  renews?(lease: LeaseHandle): void;
+}
+
+/** Permission to use much memory. */
+export interface Slot {
+  take(granted: () => void): void;
+  /** Returns the slot, or stops waiting for it. */
+  leave(): void;
 }
 
 export interface Reply {
@@ -43,11 +58,16 @@ export function jsonReply(body: Reply['body'], headers: readonly string[] = []):
 }
 
 export function listReply<T>(
-  items: readonly T[],
-  json: (item: T) => string,
+  lists: readonly (Iterable<T> & { readonly size: number })[],
+  json: (item: T) => string | undefined,
   headers: readonly string[],
 ): Reply {
-  return { ...jsonReply(jsonArray(items, json), headers), items: items.length };
+  const items = lists.reduce((sum, { size }) => sum + size, 0);
+  return { ...jsonReply(jsonArray(chained(lists), json), headers), items };
+}
+
+function* chained<T>(lists: readonly Iterable<T>[]): Iterable<T> {
+  for (const list of lists) yield* list;
 }
 
 export function textReply(status: number, body: string, headers: readonly string[] = []): Reply {

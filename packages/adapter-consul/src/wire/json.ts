@@ -93,12 +93,17 @@ export function jsonString(bytes: ByteString): string {
   return bytesOf(text) === bytes ? json : json.replace(/\ufffd/g, escaped);
 }
 
-export function* jsonArray<T>(items: Iterable<T>, json: (item: T) => string): Iterable<string> {
+/** An item without JSON is left out. It yields an empty piece, so that no step is long. */
+export function* jsonArray<T>(
+  items: Iterable<T>,
+  json: (item: T) => string | undefined,
+): Iterable<string> {
   let separator = '';
   yield '[';
   for (const item of items) {
-    yield separator + json(item);
-    separator = ',';
+    const text = json(item);
+    yield text === undefined ? '' : separator + text;
+    if (text !== undefined) separator = ',';
   }
   yield ']';
 }

@@ -12,8 +12,8 @@ export const CONSUL: readonly Mutant[] = [
     firstSeed,
     edits: [
       {
-        file: `${SOURCES}/state/indexes.ts`,
-        find: 'newest = Math.max(newest, value);',
+        file: `${SOURCES}/local/prefix-scans.ts`,
+        find: 'listing.newest = Math.max(listing.newest, value as Revision);',
         replace: 'void value;',
       },
     ],

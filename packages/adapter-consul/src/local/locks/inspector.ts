@@ -1,4 +1,4 @@
-import { type ByteString, NO_LEASE } from '@lockstep/model';
+import { type ByteString, NO_LEASE, toByteString } from '@lockstep/model';
 import {
   commonEnding,
   type LockEnding,
@@ -15,7 +15,7 @@ import {
 } from '@lockstep/state-machine';
 import { ProcedureId } from '../../procedures/ids.ts';
 import type { Txn } from '../../procedures/txn.ts';
-import { type Hold, KEY_HOLDS, NAMED_HOLDS } from '../../state/keyspaces.ts';
+import { ENTRIES, type Hold, KEY_HOLDS, NAMED_HOLDS, SESSIONS } from '../../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf, MIRROR_SESSION } from '../../state/locks/recognize.ts';
 
 const TREE_DELETED: LockEnding = {
@@ -47,6 +47,22 @@ function summaryOf(state: StateView, key: ByteString, clusterMs: number): LockSu
   return lease === NO_LEASE ? { ...summary, closed: true } : summary;
 }
 
+const IDENTIFIER_BYTES_MAX = 256;
+
+/** Recipes put their host or id into the key's value. Without one, the session's name is used. */
+function identifierOf(
+  state: StateView,
+  key: ByteString,
+  session: ByteString,
+): ByteString | undefined {
+  const value = toByteString(
+    state.get(ENTRIES, key)!.value.value.subarray(0, IDENTIFIER_BYTES_MAX),
+  );
+  return (
+    value || state.get(SESSIONS, session)!.value.name.slice(0, IDENTIFIER_BYTES_MAX) || undefined
+  );
+}
+
 const holderOf = (record: LiveRecord | undefined): LiveRecord<Hold> | undefined =>
   record?.lease ? (record as LiveRecord<Hold>) : undefined;
 
@@ -75,9 +91,12 @@ export function inspectConsulLocks(state: StateView, observer: LockObserver): Lo
       if (summary === undefined) return [];
       const { owner, token, leaseMsLeft } = summary;
       const hold = holdOf(state, key)!;
-      const ageMs = Math.max(0, clusterMs - hold.value.since);
-      const leaseTtlMs = state.lease(hold.lease)?.ttlMs || undefined;
-      return [{ owner, token, ageMs, lease: owner || undefined, leaseMsLeft, leaseTtlMs }];
+      const party = { owner, token, ageMs: Math.max(0, clusterMs - hold.value.since), leaseMsLeft };
+      const lease = state.lease(hold.lease);
+      if (lease === undefined) return [party];
+      const [leaseHandle, leaseTtlMs] = [lease.handle, lease.ttlMs || undefined];
+      const identifier = identifierOf(state, key, owner);
+      return [{ ...party, lease: owner, leaseHandle, leaseTtlMs, identifier }];
     },
     queue: () => [],
     counts: () => ({

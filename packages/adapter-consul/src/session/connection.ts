@@ -1,0 +1,110 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { EMPTY_BYTES, type LeaseHandle } from '@lockstep/model';
+import {
+  type Client,
+  type ClientDescription,
+  type Clients,
+  type Connection,
+  type Flow,
+  NOT_TIMED,
+} from '@lockstep/replica';
+import type { Call, Query, Reply, Slot } from '../wire/call.ts';
+import { NO_QUERY } from '../wire/target.ts';
+
+/** Listings know this many of the sessions that one connection renews. */
+const LEASES_MAX = 1024;
+
+/** One socket of the port, as the scheduler and the listings of clients see it. */
+export class HttpConnection implements Connection {
+  readonly protocol = 'consul';
+  readonly host: string;
+  readonly port: number | undefined;
+  readonly client: Client;
+  readonly flow: Flow;
+  /** Its calls, until their replies are sent. */
+  readonly calls = new Set<HttpCall>();
+  /** Calls start in the order of their arrival, although a later one may be complete first. */
+  readonly unstarted: HttpCall[] = [];
+  userAgent: string | undefined;
+  readonly #socket: Socket;
+  /** The most recently renewed comes last. */
+  #leases: Set<LeaseHandle> | undefined;
+
+  constructor(socket: Socket, clients: Clients) {
+    this.#socket = socket;
+    this.host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
+    this.port = socket.remotePort;
+    this.client = clients.connect(this);
+    this.flow = this.client.newFlow();
+  }
+
+  describe(): ClientDescription {
+    return { library: this.userAgent, leases: [...(this.#leases ?? [])] };
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  renews(lease: LeaseHandle): void {
+    this.#leases ??= new Set();
+    this.#leases.delete(lease);
+    this.#leases.add(lease);
+    if (this.#leases.size > LEASES_MAX) this.#leases.delete(this.#leases.values().next().value!);
+  }
+}
+
+/** What a call needs of the server. */
+export interface CallHost {
+  answer(call: HttpCall, reply: Reply): void;
+  listingSlot(call: HttpCall): Slot;
+}
+
+export class HttpCall implements Call {
+  readonly method: string;
+  path = '';
+  query: Query = NO_QUERY;
+  body = EMPTY_BYTES;
+  onAbandoned: (() => void) | undefined = undefined;
+  /** This call's share of REQUESTS_BYTES_MAX. */
+  heldBytes = 0;
+  begun = NOT_TIMED;
+  isReceived = false;
+  isAnswered = false;
+  uploadSlot: Slot | undefined = undefined;
+  listingSlot: Slot | undefined = undefined;
+  readonly connection: HttpConnection;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly #host: CallHost;
+
+  constructor(host: CallHost, connection: HttpConnection, response: ServerResponse) {
+    this.#host = host;
+    this.connection = connection;
+    this.request = response.req;
+    this.response = response;
+    this.method = response.req.method ?? '';
+  }
+
+  get isAbandoned(): boolean {
+    return !this.request.socket.writable;
+  }
+
+  get flow(): Flow {
+    return this.connection.flow;
+  }
+
+  get slot(): Slot {
+    this.listingSlot ??= this.#host.listingSlot(this);
+    return this.listingSlot;
+  }
+
+  renews(lease: LeaseHandle): void {
+    this.connection.renews(lease);
+  }
+
+  reply(reply: Reply): void {
+    this.#host.answer(this, reply);
+  }
+}
