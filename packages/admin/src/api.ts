@@ -1,6 +1,7 @@
 // The types of the routes under /api. The console is built from this file too, so it has no
 // code. Names and holders come from clients: show them as text, never as markup.
 export type * from './deprecated.ts';
+export type * from './tenants/api.ts';
 
 /** The body of every answer with a status of 400 or above. */
 export interface ApiFailure {

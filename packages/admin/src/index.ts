@@ -23,3 +23,4 @@ export { serveStartupProbes } from './probes.ts';
 export { type MeasuredProtocol, protocolMetrics } from './protocol-metrics.ts';
 export { type ApiCall, ApiError, type ApiRoute } from './route.ts';
 export * from './status.ts';
+export { type TenantRouteOptions, tenantRoutes } from './tenants/routes.ts';

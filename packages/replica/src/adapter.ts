@@ -8,6 +8,8 @@ export interface Adapter<Options> {
   readonly name: string;
   /** Its keyspaces, procedures and lease kinds. Every member needs it, even with closed ports. */
   readonly extension: Extension;
+  /** It confines tenants and obeys `auth enable`. Without it, its open ports rule tenants out. */
+  readonly enforcesTenants?: boolean;
   /** Its keys, for the console and `lockstep get`. The first store has the adapter's name. */
   readonly keys?: readonly KeyStore[];
   /** Names a lease of one of its kinds. Undefined leaves the lease out of listings. */

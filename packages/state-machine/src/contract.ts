@@ -9,4 +9,5 @@ export * from './contract/extension.ts';
 export * from './contract/place.ts';
 export * from './contract/reading.ts';
 export * from './contract/record.ts';
+export * from './contract/tenancy.ts';
 export * from './contract/writing.ts';

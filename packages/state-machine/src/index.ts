@@ -20,6 +20,7 @@ export {
   checkBinding,
   encodeBind,
   encodeUnbind,
+  locationsOf,
 } from './bridge/procedures.ts';
 export {
   type BridgeContender,
@@ -65,7 +66,7 @@ export type { LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
 export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
 export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
-export { MEMORY_LIMIT_LEVEL } from './records/memory-cost.ts';
+export { MEMORY_LIMIT_LEVEL, recordMemory } from './records/memory-cost.ts';
 export { PartedMap } from './records/parted-map.ts';
 export { RECORD_OVERHEAD_BYTES, withValue } from './records/record.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, LATE_REQUESTS_LEVEL } from './store/feature-level.ts';

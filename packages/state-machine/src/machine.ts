@@ -29,12 +29,15 @@ import {
   type ApplySink,
   BudgetExceeded,
   type CommandOutcome,
+  type Extension,
   type HistoryReference,
+  isTenantPrincipal,
   type LiveRecord,
   type OptionSetting,
   type RefusedClaims,
   type StateMachine,
   type StateMachineOptions,
+  TENANTS_LEVEL,
   type UnservedClaim,
   type VoidReason,
 } from './contract.ts';
@@ -58,6 +61,9 @@ import { HashRing } from './system/hash-ring.ts';
 import { HELLO } from './system/hello.ts';
 import { endIncarnation } from './system/incarnation.ts';
 import { systemProcedures } from './system/procedures.ts';
+import { compactEarly, overgrownHistories } from './tenancy/history-pressure.ts';
+import { Ledger } from './tenancy/ledger.ts';
+import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
 import { fitsWhenFull } from './transaction/growth.ts';
 import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
 import { WaiterWrites } from './waiters/waiter-writes.ts';
@@ -72,14 +78,20 @@ const COMMAND_COST_FACTOR = 16;
 
 /** Creates a state machine in its bootstrap state. `load` replaces that with a checkpoint. */
 export function createStateMachine(options: StateMachineOptions): StateMachine {
-  return new Machine(options);
+  return new Machine({
+    ...options,
+    extensions: [...new Set(options.extensions.flatMap(withUsed))],
+  });
 }
+
+const withUsed = (one: Extension): Extension[] => [one, ...(one.uses ?? []).flatMap(withUsed)];
 
 class Machine extends StoreReader implements StateMachine {
   readonly #registry: MachineRegistry;
   readonly #tx: MachineTransaction;
   readonly #ring: HashRing;
   readonly #tail: EntryTail;
+  readonly #ledger: Ledger | undefined;
   readonly #refusals = new RefusalLog();
   readonly #foreseen = new RefusalLog();
   readonly #head: TransactionHead = {
@@ -127,6 +139,9 @@ class Machine extends StoreReader implements StateMachine {
       setLockNote,
       dropStaleNote,
     });
+    const tenancy = options.extensions.find((one) => one.tenancy !== undefined)?.tenancy;
+    this.#ledger = tenancy && new Ledger(this, this.store.table(tenancy), options.extensions);
+    this.store.tenants = this.#ledger;
     this.#tail = new EntryTail(this.store);
     this.#tail.sealMeta();
   }
@@ -176,6 +191,9 @@ class Machine extends StoreReader implements StateMachine {
 
   get backgroundPending(): boolean {
     const { garbage, tables } = this.store;
+    const ledger = this.#ledger;
+    if (ledger?.isCounting) return true;
+    if (ledger?.directory.size && overgrownHistories(this.store).length > 0) return true;
     return garbage.length > 0 || tables.some(({ history }) => history?.scanned === false);
   }
 
@@ -240,6 +258,8 @@ class Machine extends StoreReader implements StateMachine {
     }
     this.expiryPending = this.#dueSubject() !== undefined;
     if (this.expiryPending) probe('expiry left over for the next entry');
+    this.#ledger?.finishEntry(this.#index);
+    if (this.#ledger?.directory.size) compactEarly(this.store);
     this.#tail.finish(this.#index, this.#term);
     this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;
@@ -377,9 +397,16 @@ class Machine extends StoreReader implements StateMachine {
     const memoryBefore = this.#mustNotGrow(procedure, command) ? this.memoryBytes : undefined;
     const tx = this.#tx;
     tx.begin(head);
+    const isTenant = isTenantPrincipal(head.principal) && this.featureLevel >= TENANTS_LEVEL;
+    if (isTenant && !enterAs(tx, procedure, this.#ledger)) return voided('denied');
     let result: unknown;
     try {
       result = procedure.run(tx, argument);
+      const refusal = isTenant ? refusalAfter(tx, this.#ledger!) : undefined;
+      if (refusal !== undefined) {
+        tx.undo();
+        return refusal;
+      }
       if (!procedure.readOnly) tx.finish(procedure.id >= ProcedureFamily.Lock);
     } catch (error) {
       if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
@@ -415,6 +442,7 @@ class Machine extends StoreReader implements StateMachine {
 
   #commit(origin: MemberId, sequence: Sequence, args?: unknown): number {
     const tx = this.#tx;
+    if (this.#ledger?.isActive) this.#ledger.record(tx);
     const revision = tx.commit();
     const { events, session } = tx;
     if (revision !== 0 || events.length > 0) {
@@ -436,6 +464,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#loader = undefined;
     this.#hasState = true;
     this.store.measure();
+    this.#ledger?.loaded();
     this.expiryPending = this.#dueSubject() !== undefined;
   }
 

@@ -16,11 +16,12 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   storage: ['model', 'raft'],
   transport: ['model', 'raft', 'listener'],
   replica: ['model', 'raft', 'state-machine', 'storage', 'transport'],
-  'adapter-etcd': ['model', 'state-machine', 'replica', 'listener'],
-  'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener'],
-  'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener'],
-  'adapter-consul': ['model', 'state-machine', 'replica', 'listener'],
-  admin: ['model', 'state-machine', 'replica', 'listener'],
+  tenants: ['model', 'state-machine', 'replica'],
+  'adapter-etcd': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
+  'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
+  'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener', 'tenants'],
+  'adapter-consul': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
+  admin: ['model', 'state-machine', 'replica', 'listener', 'tenants'],
 };
 
 /** Layers that only tools and tests may import. */

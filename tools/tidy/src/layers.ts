@@ -14,7 +14,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
     'contract contract.ts records store transaction lease waiters fences lock bridge system ' +
-    'checkpoint',
+    'tenancy checkpoint',
+  'packages/tenants': 'state procedures local testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
 };

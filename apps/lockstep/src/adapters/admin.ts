@@ -11,8 +11,10 @@ import {
   lockRoutes,
   type MeasuredProtocol,
   startAdmin,
+  tenantRoutes,
   usageRoute,
 } from '@lockstep/admin';
+
 import { RefusalLog } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
@@ -24,6 +26,7 @@ import { VERSION } from '../version.ts';
 import { consoleDirectory } from './console-directory.ts';
 import { type Port, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
+import { unconfinedProtocols } from './tenants.ts';
 
 export const adminPort = (settings: Settings): Port =>
   publishedPortOf(settings, 'admin', (address) => speaksTls(settings, 'listen-admin', address));
@@ -77,6 +80,11 @@ export async function openAdmin(
       ...(clients ? clientRoutes(replica, clients, protocols) : []),
       ...bridgeRoutes(replica, extensions, bridges),
       ...(bridges ? [bridgeFindingsRoute(monitor, extensions, bridges)] : []),
+      ...tenantRoutes({
+        replica,
+        ports: ADAPTER_PORTS,
+        unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
+      }),
       ...lockRoutes(monitor),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),

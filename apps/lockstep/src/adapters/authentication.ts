@@ -1,4 +1,5 @@
 import type { StateView } from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -15,7 +16,7 @@ export function requiresAuthentication(
   state: StateView,
   zoo?: ZooCfg,
 ): boolean {
-  if (settings['trusted-ca-file'] !== '') return true;
+  if (settings['trusted-ca-file'] !== '' || tenantsOf(state).requiresLogin) return true;
   return adapters.some((one) => one.requiresAuthentication?.(settings, state, zoo));
 }
 
@@ -30,7 +31,8 @@ export function unprotectedPorts(
     ...portOf(settings, 'peer'),
     requiresCertificate: settings['peer-cert-file'] !== '',
   };
-  return adapters
+  const served = tenantsOf(state).requiresLogin ? [] : adapters;
+  return served
     .filter((one) => !one.requiresAuthentication?.(settings, state, zoo))
     .flatMap((one) => one.ports(settings))
     .concat(peer)

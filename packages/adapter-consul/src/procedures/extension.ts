@@ -1,4 +1,5 @@
 import type { Extension } from '@lockstep/state-machine';
+import { tenantsExtension } from '@lockstep/tenants';
 import {
   ENTRIES,
   KEY_HOLDS,
@@ -16,6 +17,7 @@ import { txnProcedure } from './txn.ts';
 
 export const consulExtension: Extension = {
   name: 'consul',
+  uses: [tenantsExtension],
   keyspaces: [ENTRIES, TOMBSTONES, SESSIONS, NAMED_HOLDS, KEY_HOLDS, RESTORES],
   procedures: [txnProcedure, createSession, destroySession, askForTurn, forcedRelease],
   places: consulPlaces,

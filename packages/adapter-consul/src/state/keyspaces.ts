@@ -8,7 +8,13 @@ import {
   type Revision,
   UnknownFormatError,
 } from '@lockstep/model';
-import type { KeyspaceDefinition, LiveRecord, StateReader } from '@lockstep/state-machine';
+import type {
+  KeyspaceDefinition,
+  LiveRecord,
+  NamedRecords,
+  StateReader,
+} from '@lockstep/state-machine';
+import { BY_KEY, BY_LOCK_NAME } from './tenant-names.ts';
 
 export const CONSUL_LEVEL = 3;
 export const SESSION_LEASE: LeaseKind = 5;
@@ -42,6 +48,7 @@ export const ENTRIES: KeyspaceDefinition<Entry> = {
   ...TABLE,
   id: FIRST_TABLE,
   name: 'consul',
+  tenants: BY_KEY,
   codec: {
     encode(writer, { flags, lockIndex, session, value }) {
       writer.u8(0).i64(BigInt.asIntN(64, flags)).varint(lockIndex).byteString(session).raw(value);
@@ -65,6 +72,7 @@ export const TOMBSTONES: KeyspaceDefinition<Revision> = {
   ...TABLE,
   id: FIRST_TABLE + 1,
   name: 'consul/tombstones',
+  tenants: 'shared',
   unnumbered: true,
   codec: {
     encode: (writer, revision) => void writer.varint(revision),
@@ -91,6 +99,8 @@ export const SESSIONS: KeyspaceDefinition<Session> = {
   ...TABLE,
   id: FIRST_TABLE + 2,
   name: 'consul/sessions',
+  // A session is written only with its lease, which has an owner.
+  tenants: 'shared',
   codec: {
     encode(writer, { name, node, ttl, lockDelayNs, deletesKeys, hasHealthCheck }) {
       writer.u8((deletesKeys ? DELETES_KEYS : 0) | (hasHealthCheck ? HAS_HEALTH_CHECK : 0));
@@ -130,10 +140,11 @@ export interface Hold {
 
 const OWNS_ENTRY = 1;
 
-const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
+const holds = (id: number, name: string, tenants: NamedRecords): KeyspaceDefinition<Hold> => ({
   ...TABLE,
   id,
   name,
+  tenants,
   codec: {
     encode(writer, { session, since, ownsEntry }) {
       writer
@@ -154,8 +165,8 @@ const holds = (id: number, name: string): KeyspaceDefinition<Hold> => ({
  * The holds of the keys `NAME/.lock`, by NAME. They are apart from the others because a bridge's
  * `*` matches the end of a location.
  */
-export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds');
-export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds');
+export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds', BY_LOCK_NAME);
+export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds', BY_KEY);
 
 /** Never written. A restore touches every keyspace, so this one records the last restore. */
 export const RESTORES: KeyspaceDefinition<undefined> = {

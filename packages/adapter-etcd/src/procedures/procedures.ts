@@ -1,5 +1,6 @@
 import { LeaseKind } from '@lockstep/model';
 import type { AnyProcedure, Extension } from '@lockstep/state-machine';
+import { tenantsExtension } from '@lockstep/tenants';
 import { ALARMS } from '../state/alarms.ts';
 import { AUTH, TOKENS } from '../state/auth/keyspaces.ts';
 import { ETCD } from '../state/keyspace.ts';
@@ -48,6 +49,7 @@ const etcdProcedures: readonly AnyProcedure[] = [
 
 export const etcdExtension: Extension = {
   name: 'etcd',
+  uses: [tenantsExtension],
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],
   procedures: etcdProcedures,
   places: [etcdPlace],

@@ -5,6 +5,7 @@ import {
   UnknownFormatError,
 } from '@lockstep/model';
 import type { KeyspaceDefinition, LiveRecord } from '@lockstep/state-machine';
+import { ETCD_RECORDS } from './tenant-names.ts';
 
 /**
  * A value put with a lease. It stores the lease id, because old versions and delete events show the
@@ -50,6 +51,7 @@ export const ETCD: KeyspaceDefinition<EtcdValue> = {
   name: 'etcd',
   history: true,
   ordered: true,
+  tenants: ETCD_RECORDS,
   codec: {
     encode(writer: BinaryWriter, value: EtcdValue): void {
       if (value instanceof LeasedValue) writer.u8(LEASED).i64(value.leaseId).raw(value.bytes);

@@ -18,6 +18,7 @@ import {
   type Procedure,
   type Transaction,
 } from '@lockstep/state-machine';
+import { tenantsExtension } from '@lockstep/tenants';
 import { userKeyspace } from '../acl/user-table.ts';
 import { popWaiterKinds } from '../commands/blocking.ts';
 import { blockingListPops } from '../commands/blocking-list.ts';
@@ -365,6 +366,7 @@ const blockingPops = new Map([...blockingListPops, ...blockingSortedSetPops]);
 
 export const redisExtension: Extension = {
   name: 'redis',
+  uses: [tenantsExtension],
   keyspaces: [
     ...redisKeyspaces,
     scriptKeyspace,

@@ -48,10 +48,12 @@ export const elementKeyspaces: readonly KeyspaceDefinition<ElementValue>[] = Arr
     // Elements use the revision of their collection's record.
     unnumbered: true,
     holdsElements: true,
+    // They count as part of their collection's record.
+    tenants: 'shared',
     history: false,
     ordered: false,
     codec: elementCodec,
-    index: () => new ElementIndex(),
+    index: ({ definition }) => new ElementIndex(definition),
   }),
 );
 
@@ -62,6 +64,7 @@ const LAST_NUMBER = '';
 export const collectionKeyspace: KeyspaceDefinition<number> = {
   id: FIRST_ELEMENTS_TABLE + DATABASES,
   name: 'redis/collections',
+  tenants: 'shared',
   unnumbered: true,
   history: false,
   ordered: true,
@@ -94,6 +97,12 @@ export function elementsOf(
   { number }: LargeCollection,
 ): ElementNames {
   return reader.index<ElementIndex>(elementKeyspaces[db]!).of(number)!;
+}
+
+/** The memory of a large collection's elements; 0 for any other value. */
+export function elementBytes(reader: StateReader, db: number, value: RedisValue): number {
+  if (value.kind === 'string' || value.elements !== undefined) return 0;
+  return reader.index<ElementIndex>(elementKeyspaces[db]!).of(value.number)?.memoryBytes ?? 0;
 }
 
 export function elementValue(

@@ -1,5 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import {
+  type AnyKeyspace,
+  type KeyspaceIndex,
+  type LiveRecord,
+  recordMemory,
+} from '@lockstep/state-machine';
 import { ScanIndex } from './scan.ts';
 import { ScoreOrder } from './score-order.ts';
 import type { ElementValue } from './value.ts';
@@ -38,10 +43,17 @@ export interface ElementNames {
   readonly names: ScanIndex;
   /** A sorted set's members by score, or a stream's runs by ID. Empty for other types. */
   readonly scores: ScoreOrder;
+  /** What they count against a tenant's quota. */
+  memoryBytes: number;
 }
 
 export class ElementIndex implements KeyspaceIndex<ElementValue> {
   readonly #collections = new Map<number, ElementNames>();
+  readonly #keyspace: AnyKeyspace;
+
+  constructor(keyspace: AnyKeyspace) {
+    this.#keyspace = keyspace;
+  }
 
   changed(
     key: ByteString,
@@ -51,9 +63,11 @@ export class ElementIndex implements KeyspaceIndex<ElementValue> {
     const collection = numberOf(key);
     let elements = this.#collections.get(collection);
     if (elements === undefined) {
-      elements = { names: new ScanIndex(), scores: new ScoreOrder() };
+      elements = { names: new ScanIndex(), scores: new ScoreOrder(), memoryBytes: 0 };
       this.#collections.set(collection, elements);
     }
+    elements.memoryBytes += recordMemory(this.#keyspace, key, after);
+    elements.memoryBytes -= recordMemory(this.#keyspace, key, before);
     const name = key.slice(ID_BYTES);
     elements.names.changed(name, before, after);
     const [from, to] = [rankValue(before?.value), rankValue(after?.value)];

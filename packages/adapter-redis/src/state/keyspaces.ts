@@ -1,7 +1,7 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
 import type { ClusterOption, KeyspaceDefinition, Transaction } from '@lockstep/state-machine';
 import { CommandError, DB_OUT_OF_RANGE } from '../wire/errors.ts';
-import { dropElements } from './collections.ts';
+import { dropElements, elementBytes } from './collections.ts';
 import { type KeptLibrary, libraryCodec } from './kept-library.ts';
 import {
   DATABASES,
@@ -15,6 +15,7 @@ import { loseLock } from './lock-delay.ts';
 import { notifyKeyspace } from './notification.ts';
 import { ScanIndex } from './scan.ts';
 import { type KeptScript, ScriptIndex, ScriptUses } from './script-index.ts';
+import { REDIS_NAMES } from './tenant-names.ts';
 import type { RedisKeyspace, RedisRecord } from './value.ts';
 import { stringValue, valueCodec } from './value.ts';
 
@@ -25,6 +26,10 @@ function redisKeyspace(db: number): RedisKeyspace {
     history: false,
     ordered: false,
     codec: valueCodec,
+    tenants: {
+      space: REDIS_NAMES,
+      extraBytes: (reader, { value }) => elementBytes(reader, db, value),
+    },
     // A lock's value is its owner, so setting the same value again is not a new grant.
     changesOwner: (before, after) =>
       before.kind === 'string' && after.kind === 'string'
@@ -54,6 +59,7 @@ export const redisKeyspaces: readonly RedisKeyspace[] = Array.from(
 export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
   id: SCRIPTS_TABLE,
   name: 'redis/scripts',
+  tenants: 'shared',
   unnumbered: true,
   history: false,
   ordered: false,
@@ -74,6 +80,7 @@ export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
 export const scriptUseKeyspace: KeyspaceDefinition<number> = {
   id: SCRIPT_USES_TABLE,
   name: 'redis/script-uses',
+  tenants: 'shared',
   unnumbered: true,
   history: false,
   ordered: false,

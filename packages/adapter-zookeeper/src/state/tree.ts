@@ -15,6 +15,7 @@ import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';
 import { smallest } from './fresh-node.ts';
+import { ZOOKEEPER_RECORDS } from './tenant-names.ts';
 
 /** When a node is deleted automatically. */
 export const NodeMode = {
@@ -121,6 +122,7 @@ export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
   name: 'zookeeper',
   history: false,
   ordered: false,
+  tenants: ZOOKEEPER_RECORDS,
   codec: {
     encode(writer, value) {
       if (value.kind === 'node') encodeNode(writer, value);

@@ -115,7 +115,7 @@ export class BridgeWrites implements BridgePart {
 
   attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void {
     const tx = this.#tx;
-    const lockPlace = lockPlaceAt(tx, keyspace, key);
+    const lockPlace = this.#requestedPlace(keyspace, key);
     if (lockPlace === undefined || this.#claimants?.has(lockPlace.lock.name)) return;
     const { lock, place } = lockPlace;
     this.#claimants = (this.#claimants ?? new NameMap()).set(lock.name, shortened(claimant));
@@ -129,20 +129,27 @@ export class BridgeWrites implements BridgePart {
     this.#requests.push(() => this.#moved.set(lock.name, lock));
   }
 
+  /** Requests run after the check of a tenant's writes, so they skip the locks of others. */
+  #requestedPlace(keyspace: AnyKeyspace, key: ByteString): LockPlace | undefined {
+    const lockPlace = lockPlaceAt(this.#tx, keyspace, key);
+    const isForeign = lockPlace && this.#tx.tenant?.mayRecord('write', keyspace, key) === false;
+    return isForeign ? undefined : lockPlace;
+  }
+
   #claimantAt({ lock }: LockPlace): ByteString {
     return this.#claimants?.get(lock.name) ?? ANYONE;
   }
 
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease = false): void {
     const tx = this.#tx;
-    const lockPlace = lockPlaceAt(tx, keyspace, key);
+    const lockPlace = this.#requestedPlace(keyspace, key);
     if (lockPlace === undefined) return;
     this.#requests.push(() => queueTurn(tx, lockPlace, this.#claimantAt(lockPlace), mayBeRelease));
     this.watched(keyspace, key);
   }
 
   watched(keyspace: AnyKeyspace, key: ByteString): void {
-    const lockPlace = this.isStrict ? lockPlaceAt(this.#tx, keyspace, key) : undefined;
+    const lockPlace = this.isStrict ? this.#requestedPlace(keyspace, key) : undefined;
     if (lockPlace !== undefined) this.#requests.push(() => noteUse(this.#tx, lockPlace));
   }
 
@@ -157,7 +164,7 @@ export class BridgeWrites implements BridgePart {
   }
 
   evict(keyspace: AnyKeyspace, key: ByteString, delayMs = 0): void {
-    const lockPlace = lockPlaceAt(this.#tx, keyspace, key);
+    const lockPlace = this.#requestedPlace(keyspace, key);
     if (lockPlace === undefined) return;
     const ticket = headOf(this.#tx, lockPlace.lock.name)?.ticket;
     const delay =

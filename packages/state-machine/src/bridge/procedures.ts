@@ -1,5 +1,12 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import type { Extension, PlaceKind, Procedure, StateReader, UnservedClaim } from '../contract.ts';
+import type {
+  Extension,
+  Location,
+  PlaceKind,
+  Procedure,
+  StateReader,
+  UnservedClaim,
+} from '../contract.ts';
 import { forcedReleaseProcedure } from '../lock/forced-release.ts';
 import { LOCK_WAITER_KIND } from '../records/lock-claim.ts';
 import type { BridgeState } from '../store/store.ts';
@@ -78,6 +85,14 @@ function overlap(a: Binding, b: Binding): boolean {
   );
 }
 
+/** The state machine must have the tenants' extension. */
+export const locationsOf = (reader: StateReader, { name, places }: Binding): Location[] =>
+  places.map(({ keyspace, location }) => ({
+    keyspace: reader.tenants!.keyspaceOf(keyspace)!,
+    location,
+    isPattern: isPattern(name),
+  }));
+
 /** Why this binding cannot be added, ignoring current contenders. Check it before proposing. */
 export function checkBinding(
   reader: StateReader,
@@ -103,6 +118,10 @@ export function checkBinding(
     const isTwice = (other: BoundPlace) =>
       other.keyspace === keyspace && meet(other.location, isWide, location, isWide);
     if (places.slice(0, at).some(isTwice)) return invalid(`two places for ${kind.name} overlap`);
+  }
+  const tenant = reader.tenants?.directory.partOwnerOf(locationsOf(reader, binding));
+  if (tenant !== undefined) {
+    return invalid(`a bridge belongs to one tenant, and ${tenant} owns only some of these places`);
   }
   const others = bindingsOf(reader);
   const other = others.find((one) => overlap(one, binding));

@@ -55,7 +55,11 @@ export class EntryTail {
   #finishKeyspace(table: KeyspaceTable): void {
     const { history, row } = table;
     const compacting = history !== undefined && !history.scanned;
-    if (compacting) history.step(COMPACTION_STEPS_MAX, this.#dropper(table, history));
+    if (compacting) {
+      // With tenants, compaction must outpace the writes of any one of them.
+      const extra = this.#store.tenants?.directory.size ? 2 * this.#store.changesInEntry : 0;
+      history.step(COMPACTION_STEPS_MAX + extra, this.#dropper(table, history));
+    }
     if (compacting || row.seen !== table.lastRevision || row.number !== table.generation.number) {
       row.seen = table.lastRevision;
       row.number = table.generation.number;

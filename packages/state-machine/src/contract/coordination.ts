@@ -29,6 +29,8 @@ export interface Lease {
    * that incarnation. */
   readonly origin: MemberId;
   readonly incarnation: Incarnation;
+  /** The `TenantId` of its owner. 0 or omitted: none. */
+  readonly tenant?: number;
 }
 
 /** A client queued for keys, as by LOCK ACQUIRE … BLOCK or BLPOP. Replicated, FIFO per key. */

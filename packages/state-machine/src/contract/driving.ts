@@ -17,7 +17,7 @@ import type { LiveRecord } from './record.ts';
 
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
-  /** Not applied. A refusal by the bridge also has a `cause`. */
+  /** Not applied. A refusal by a bridge or by a tenant's quota also has a `cause`. */
   | { readonly kind: 'void'; readonly reason: VoidReason; readonly cause?: string };
 
 export type VoidReason =
@@ -33,6 +33,8 @@ export type VoidReason =
   | 'no-space'
   /** Undone, because it breaks a rule of a bridged lock. */
   | 'bridged'
+  /** Undone, because it is a tenant's and changes what that tenant does not own. */
+  | 'denied'
   | 'budget';
 
 /** Receives the results of apply, synchronously and in log order. */

@@ -1,4 +1,4 @@
-import type { BinaryReader, LeaseKind } from '@lockstep/model';
+import type { BinaryReader, ByteString, LeaseKind } from '@lockstep/model';
 import type { Lease, WaiterKind } from './coordination.ts';
 import type { PlaceKind } from './place.ts';
 import type { AnyKeyspace } from './record.ts';
@@ -66,6 +66,12 @@ export interface Extension {
   readonly name: string;
   readonly keyspaces: readonly AnyKeyspace[];
   readonly procedures: readonly AnyProcedure[];
+  /** Other extensions that the state machine must have. Each is added once. */
+  readonly uses?: readonly Extension[];
+  /** Its keyspace whose index is the `Tenancy`. At most one extension has it. */
+  readonly tenancy?: AnyKeyspace;
+  /** Runs in the transaction that gives a tenant a prefix of the `NameSpace` with that name. */
+  prefixAdded?(tx: Transaction, space: string, prefix: ByteString): void;
   readonly waiters?: readonly WaiterKind[];
   readonly options?: readonly ClusterOption[];
   /** How its clients take part in bridged locks. */

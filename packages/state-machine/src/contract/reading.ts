@@ -21,6 +21,7 @@ import type {
   KeyspaceIndex,
   LiveRecord,
 } from './record.ts';
+import type { TenantState } from './tenancy.ts';
 
 /** A version of a key in a keyspace with history. Its value is read from disk, outside apply. */
 export interface HistoryReference {
@@ -114,6 +115,8 @@ export interface StateReader {
    * state are then refused, but deletes succeed. */
   readonly outOfSpace: boolean;
   readonly featureLevel: number;
+  /** Undefined without the tenants' extension. */
+  readonly tenants?: TenantState | undefined;
   option<T extends number | string | boolean>(option: ClusterOption<T>): T;
   members(): readonly MemberRecord[];
   /** The newest thousand removed members, in ascending order of id. */

@@ -7,6 +7,7 @@ import type {
   Revision,
   Token,
 } from '@lockstep/model';
+import type { TenantRule } from './tenancy.ts';
 import type { Transaction } from './writing.ts';
 
 /**
@@ -68,6 +69,8 @@ export interface KeyspaceDefinition<V = unknown> {
   readonly since?: number;
   /** If true, a restore from backup drops its records, as for authentication tokens. */
   readonly leftByRestore?: boolean;
+  /** If omitted, no tenant's command may change it. */
+  readonly tenants?: TenantRule<V>;
   /** Only ordered keyspaces support `range`. */
   readonly ordered: boolean;
   /**

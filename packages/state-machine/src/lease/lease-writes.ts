@@ -26,6 +26,7 @@ export class LeaseWrites implements LeasePart {
     invariant(ttlMs >= 0, () => `lease ttl of ${ttlMs} ms`);
     const handle = ++meta.lastLease;
     const lease = new LeaseRow(handle, kind, id, ttlMs, 1, payload, tx.origin, tx.incarnation);
+    lease.tenant = tx.tenant?.id ?? 0;
     leases.add(lease);
     tx.store.setLeaseDeadline(lease, this.#deadline(ttlMs));
     tx.kinds.push(kind);

@@ -12,6 +12,10 @@ export class FenceRow extends SystemRow {
     this.token = token;
   }
 
+  get sizeBytes(): number {
+    return FENCE_OVERHEAD_BYTES + this.resource.length;
+  }
+
   get table(): number {
     return Table.Fences;
   }
@@ -42,16 +46,20 @@ export class FenceTable {
     return this.#rows.get(resource);
   }
 
+  all(): Iterable<FenceRow> {
+    return this.#rows.values();
+  }
+
   add(row: FenceRow): void {
     this.#rows.set(row.resource, row);
     this.#ordered.set(row.resource, row);
-    this.liveBytes += FENCE_OVERHEAD_BYTES + row.resource.length;
+    this.liveBytes += row.sizeBytes;
   }
 
   remove(row: FenceRow): void {
     this.#rows.delete(row.resource);
     this.#ordered.delete(row.resource);
-    this.liveBytes -= FENCE_OVERHEAD_BYTES + row.resource.length;
+    this.liveBytes -= row.sizeBytes;
   }
 
   visit(

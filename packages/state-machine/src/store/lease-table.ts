@@ -9,7 +9,7 @@ import {
   type LeaseKind,
   type MemberId,
 } from '@lockstep/model';
-import type { Lease } from '../contract.ts';
+import type { Lease, TenantId } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry } from '../records/deadline-index.ts';
 import { compareSlots, type Slot } from '../records/keyspace.ts';
@@ -25,6 +25,7 @@ export class LeaseRow extends SystemRow implements Lease {
   readonly payload: Uint8Array;
   origin: MemberId;
   incarnation: Incarnation;
+  tenant: TenantId = 0;
   /** Allocated on the first attach, because most sessions have no records. */
   #slots: Set<Slot> | undefined = undefined;
   readonly timer: DeadlineEntry<LeaseRow>;
@@ -85,6 +86,7 @@ export class LeaseRow extends SystemRow implements Lease {
   encode(writer: BinaryWriter): void {
     writer.u8(this.kind).i64(this.id).f64(this.ttlMs).varint(this.epoch);
     writer.varint(this.origin).varint(this.incarnation).bytes(this.payload);
+    if (this.tenant !== 0) writer.varint(this.tenant);
   }
 
   /** The attached records in (keyspace, key) order. */
@@ -93,7 +95,7 @@ export class LeaseRow extends SystemRow implements Lease {
   }
 }
 
-class LeaseDeadlineRow extends SystemRow {
+export class LeaseDeadlineRow extends SystemRow {
   readonly lease: LeaseRow;
 
   constructor(lease: LeaseRow) {
@@ -122,7 +124,9 @@ export function decodeLease(handle: LeaseHandle, reader: BinaryReader): LeaseRow
   const origin = reader.varint();
   const incarnation = reader.varint();
   const payload = copyBytes(reader.bytes());
-  return new LeaseRow(handle, kind, id, ttlMs, epoch, payload, origin, incarnation);
+  const lease = new LeaseRow(handle, kind, id, ttlMs, epoch, payload, origin, incarnation);
+  if (reader.remaining > 0) lease.tenant = reader.varint();
+  return lease;
 }
 
 /** Leases by handle, and by kind and protocol id. */
@@ -166,6 +170,10 @@ export class LeaseTable {
 
   count(kind: LeaseKind): number {
     return this.#byId.get(kind)?.size ?? 0;
+  }
+
+  all(): Iterable<LeaseRow> {
+    return this.#byHandle.values();
   }
 
   each(kind: LeaseKind): Iterable<LeaseRow> {

@@ -23,6 +23,7 @@ import type {
   MemberRecord,
   RemovedMember,
   StateReader,
+  TenantState,
   Waiter,
 } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
@@ -56,6 +57,10 @@ export class StoreReader implements StateReader {
 
   get outOfSpace(): boolean {
     return this.store.outOfSpace;
+  }
+
+  get tenants(): TenantState | undefined {
+    return this.store.tenants;
   }
 
   get featureLevel(): number {

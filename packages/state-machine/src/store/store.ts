@@ -13,7 +13,13 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
-import type { AnyKeyspace, BridgeHead, StateMachineOptions, StateReader } from '../contract.ts';
+import type {
+  AnyKeyspace,
+  BridgeHead,
+  StateMachineOptions,
+  StateReader,
+  TenantState,
+} from '../contract.ts';
 import { RowWriter, SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry, DeadlineIndex } from '../records/deadline-index.ts';
 import { type Generation, KeyspaceTable, type Slot } from '../records/keyspace.ts';
@@ -95,6 +101,7 @@ export class Store {
   removed = new Map<MemberId, RemovedRow>();
   duplicates = new DuplicateTable();
   noteBytes = 0;
+  tenants: TenantState | undefined = undefined;
   /** Whether the quota or the memory limit was used up at the last `measure`. */
   outOfSpace = false;
   /** Estimated memory of what was written since the last `measure`. */
@@ -219,14 +226,18 @@ export class Store {
     return lowest;
   }
 
+  /** Infinity if no quota applies. */
+  get quotaBytes(): number {
+    const quota = Number(this.options.get(QUOTA_OPTION.name)?.value ?? 0) || QUOTA_OPTION.default;
+    const applies = quota > 0 && this.meta.featureLevel >= (QUOTA_OPTION.since ?? 0);
+    return applies ? quota : Number.POSITIVE_INFINITY;
+  }
+
   /** Updates `outOfSpace`. It runs after each entry and within large ones, so that small
    * transactions do not pay for the check. */
   measure(): void {
-    const quota = Number(this.options.get(QUOTA_OPTION.name)?.value ?? 0) || QUOTA_OPTION.default;
-    const applies = quota > 0 && this.meta.featureLevel >= (QUOTA_OPTION.since ?? 0);
     const limit = this.memoryLimitBytes;
-    this.outOfSpace =
-      (applies && this.liveBytes >= quota) || (limit > 0 && this.memoryBytes >= limit);
+    this.outOfSpace = this.liveBytes >= this.quotaBytes || (limit > 0 && this.memoryBytes >= limit);
     this.uncheckedBytes = 0;
   }
 

@@ -26,6 +26,7 @@ import {
   type LockNote,
   type PutOptions,
   type StateEvent,
+  type TenantRights,
   type Transaction,
   type Waiter,
 } from '../contract.ts';
@@ -80,6 +81,11 @@ export class MachineTransaction extends StoreReader implements Transaction {
   sub = 0;
   /** Kinds whose leases were opened or closed. */
   readonly kinds: LeaseKind[] = [];
+  /** Set while a tenant's procedure runs. */
+  tenant: TenantRights | undefined = undefined;
+  hasCompacted = false;
+  /** For a tenant's procedure: the ranges of events that the end of a lease caused. */
+  #leaseEnds: (readonly [from: number, to: number])[] | undefined = undefined;
   #startRevision: Revision = 0;
   #budget = 0;
   #spent = 0;
@@ -114,6 +120,9 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.taken = 0;
     this.sub = 0;
     this.#events = undefined;
+    this.tenant = undefined;
+    this.hasCompacted = false;
+    this.#leaseEnds = undefined;
     this.records.begin();
     this.bridge.begin();
   }
@@ -195,6 +204,15 @@ export class MachineTransaction extends StoreReader implements Transaction {
   /** Events so far; the caller owns the list once the transaction is committed. */
   get events(): readonly StateEvent[] {
     return this.#events ?? [];
+  }
+
+  /** The rows that it has changed so far. */
+  get rows(): readonly SystemRow[] {
+    return this.#rows;
+  }
+
+  followsLeaseEnd(event: number): boolean {
+    return this.#leaseEnds?.some(([from, to]) => from <= event && event < to) === true;
   }
 
   /** Marks a row to be written at commit. */
@@ -299,6 +317,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     );
     const { compacted, scanned } = history;
     history.compact(revision);
+    this.hasCompacted = true;
     this.undoWith(() => history.uncompact(compacted, scanned));
   }
 
@@ -313,7 +332,11 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   endLease(lease: LeaseRow, cause: 'expired' | 'revoked'): void {
+    const from = this.#events?.length ?? 0;
     this.leaseWrites.end(lease, cause);
+    if (this.tenant === undefined) return;
+    this.#leaseEnds ??= [];
+    this.#leaseEnds.push([from, this.events.length]);
   }
 
   renewLease(handle: LeaseHandle): void {

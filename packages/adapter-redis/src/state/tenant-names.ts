@@ -1,0 +1,63 @@
+// Keys and channels have the same owners in every database. Apply uses these rules, so a change
+// needs a feature level.
+import type { ByteString } from '@lockstep/model';
+import type { NameSpace } from '@lockstep/state-machine';
+
+/**
+ * What libraries put before a name of their user: a fixed beginning, and the pattern of the rest.
+ * The derived name belongs to the owner of the user's name.
+ */
+const DERIVED: readonly (readonly [beginning: string, rest?: string])[] = [
+  // python-redis-lock
+  ['lock:'],
+  ['lock-signal:'],
+  // php-lock
+  ['lock_'],
+  ['lock4j:'],
+  // pottery
+  ['redlock:'],
+  // redis-semaphore for Node.js and for Ruby
+  ['mutex:'],
+  ['semaphore:'],
+  ['SEMAPHORE:'],
+  // django-redis without a KEY_PREFIX
+  [':1:'],
+  // tooz
+  ['_tooz_'],
+  ["b'_tooz'_b'"],
+  // ShedLock, with its environment
+  ['job-lock:', '[^:]{1,64}:'],
+  ['rueidislock:', '\\d{1,3}:'],
+  ['redisson_', '[a-z_]{1,64}:'],
+  // A hash tag, as Redisson adds it
+  ['{'],
+  ['__keyspace@', '\\d{1,2}__:'],
+];
+
+const escaped = (text: string): string => text.replace('{', '\\{');
+const ANY_DERIVED = DERIVED.map(([beginning, rest = '']) => escaped(beginning) + rest).join('|');
+/** Redisson's channel has two of them, and a keyspace notification adds one. */
+const BEGINNINGS = new RegExp(`(?:${ANY_DERIVED}){1,4}`, 'y');
+
+function stemOf(name: ByteString): ByteString {
+  BEGINNINGS.lastIndex = 0;
+  return BEGINNINGS.test(name) ? name.slice(BEGINNINGS.lastIndex) : name;
+}
+
+/** A prefix that begins like a derived name would include other tenants' names. */
+function faultOf(prefix: ByteString): string | undefined {
+  const word = [...DERIVED.map(([beginning]) => beginning), '__keyevent@', '__redis__:'].find(
+    (beginning) => beginning.startsWith(prefix) || prefix.startsWith(beginning),
+  );
+  if (word === undefined) return undefined;
+  return `names that begin with '${word}' are shared by all tenants; give the part that follows it`;
+}
+
+export const REDIS_NAMES: NameSpace = {
+  name: 'redis',
+  // Spring Integration's registry NAME has the channel NAME-channel.
+  defaultPrefixes: (tenant) => [`${tenant}:`, `${tenant}/`, `${tenant}-channel`],
+  stemOf,
+  faultOf,
+  nameOfFence: (resource) => resource.replace(/^redis\/\d+\//, ''),
+};

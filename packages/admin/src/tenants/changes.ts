@@ -1,0 +1,155 @@
+import { type Clock, LockstepError, type Random } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import {
+  belowUse,
+  credentialOfSecret,
+  encodeAuth,
+  encodeChange,
+  encodeRemove,
+  newSecret,
+  planChange,
+  Refusal,
+  recount,
+  TENANTS_LEVEL,
+  type Tenant,
+  type TenantChange,
+  tenantsOf,
+  unknownTenant,
+} from '@lockstep/tenants';
+import { type AdministrativeAct, reasonOf } from '../audit.ts';
+import { caughtUp, inSlices, submitted } from '../replica-calls.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import type { TenantReply } from './api.ts';
+import { changeOf, describeRequest, headOf } from './request.ts';
+import { tenantView } from './views.ts';
+
+export interface ChangeOptions {
+  readonly replica: Replica;
+  readonly ports: { readonly clock: Clock; readonly random: Random };
+  /** The served protocols whose adapters do not enforce tenants. */
+  unconfined(): readonly string[];
+}
+
+const STATUS = { invalid: 400, unknown: 404, conflict: 409, busy: 423 } as const;
+const ACTS = {
+  add: 'add tenant',
+  set: 'change tenant',
+  remove: 'remove tenant',
+  'add-secret': 'add a secret to tenant',
+  'revoke-secret': 'revoke a secret of tenant',
+} as const;
+
+const COUNT_POLL_MS = 10;
+/** After this long, a request is answered although a count still runs. */
+const COUNT_WAIT_MS = 3000;
+
+export const errorOf = ({ kind, message, hint }: Refusal): ApiError =>
+  new ApiError(STATUS[kind], message, hint);
+
+/** Validates, proposes and audits the changes of tenants and of authentication. */
+export class TenantChanges {
+  readonly #options: ChangeOptions;
+  readonly #replica: Replica;
+
+  constructor(options: ChangeOptions) {
+    this.#options = options;
+    this.#replica = options.replica;
+  }
+
+  async change(call: ApiCall): Promise<TenantReply> {
+    const { action, name } = headOf(call.body);
+    await this.#prepare(action === 'add');
+    const act = { action: ACTS[action], subject: describeRequest(call.body) };
+    if (action === 'remove') {
+      const tenant = tenantsOf(this.#replica.state).named(name);
+      if (tenant === undefined) throw errorOf(unknownTenant(name));
+      const last = tenantView(this.#replica.state, tenant);
+      await this.#apply(call, act, encodeRemove(name));
+      return last;
+    }
+    const asked = changeOf(this.#replica.state, call.body);
+    const getsSecret = action === 'add' || action === 'add-secret';
+    const secret = getsSecret ? newSecret(this.#options.ports.random) : undefined;
+    const secrets = secret === undefined ? [] : [credentialOfSecret(secret)];
+    const change = { ...asked, addCredentials: [...asked.addCredentials!, ...secrets] };
+    await this.#review(call, change);
+    const tenant = await this.#apply<Tenant>(call, act, encodeChange(change));
+    await this.#counted();
+    const { state, member } = this.#replica;
+    const addresses = state.members().find(({ id }) => id === member)?.addresses ?? {};
+    return {
+      ...tenantView(state, tenant),
+      ...(secret !== undefined && { secret, secretId: tenant.record.credentials.at(-1)!.number }),
+      ...(action === 'add' && { addresses }),
+    };
+  }
+
+  /** Resolves to whether anything changed. */
+  async setAuth(call: ApiCall, action: 'enable' | 'disable'): Promise<boolean> {
+    await this.#prepare(action === 'enable');
+    return this.#apply(
+      call,
+      { action: `${action} authentication`, subject: '' },
+      encodeAuth(action),
+    );
+  }
+
+  async #prepare(needsEnforcement: boolean): Promise<void> {
+    await caughtUp(this.#replica);
+    const { featureLevel, tenants } = this.#replica.state;
+    if (featureLevel < TENANTS_LEVEL) {
+      const { message, hint } = new LockstepError('FEATURE_LEVEL', TENANTS_LEVEL, featureLevel);
+      throw new ApiError(409, message, hint);
+    }
+    if (tenants === undefined)
+      throw new ApiError(409, 'no adapter of this member supports tenants');
+    const open = needsEnforcement ? this.#options.unconfined() : [];
+    if (open.length === 0) return;
+    throw new ApiError(
+      409,
+      `clients of ${open.join(', ')} would reach all data, because tenants are not enforced there`,
+      'close their ports on every member, as with --listen-NAME none',
+    );
+  }
+
+  /** Apply checks everything again, apart from the use under new prefixes, which needs a scan. */
+  async #review(call: ApiCall, change: TenantChange): Promise<void> {
+    const planned = planChange(this.#replica.state, change);
+    if (planned instanceof Refusal) throw errorOf(planned);
+    const former = tenantsOf(this.#replica.state).named(change.name);
+    const gainsNames = change.addPrefixes?.some(({ isReadOnly }) => !isReadOnly) === true;
+    const isUnchecked = gainsNames || planned.quotaBytes !== former?.quotaBytes;
+    if (planned.quotaBytes === 0 || !isUnchecked) return;
+    if (planned.prefixVersion === former?.prefixVersion) return;
+    const { bytes } = await inSlices(call, recount(this.#replica.state, planned));
+    if (bytes > planned.quotaBytes) throw errorOf(belowUse(planned, bytes));
+  }
+
+  async #apply<R>(
+    call: ApiCall,
+    act: Pick<AdministrativeAct, 'action' | 'subject'>,
+    command: Uint8Array,
+  ): Promise<R> {
+    const reason = reasonOf(call.body.reason);
+    const outcome = await submitted(this.#replica, command).catch((error: unknown) => {
+      const isUnknown = error instanceof LockstepError && error.outcome === 'unknown';
+      if (isUnknown) call.audit({ ...act, reason, outcome: 'unknown' });
+      throw error;
+    });
+    if (outcome.kind === 'void') {
+      const why = outcome.reason === 'no-space' ? 'the store is full' : outcome.cause;
+      throw new ApiError(409, `not applied: ${why ?? outcome.reason}`);
+    }
+    if (outcome.result instanceof Refusal) throw errorOf(outcome.result);
+    if (outcome.result !== false) call.audit({ ...act, reason });
+    return outcome.result as R;
+  }
+
+  async #counted(): Promise<void> {
+    const { clock } = this.#options.ports;
+    const untilMs = clock.monotonicMs() + COUNT_WAIT_MS;
+    while (this.#replica.state.tenants!.isCounting && clock.monotonicMs() < untilMs) {
+      await new Promise<void>((resolve) => clock.setTimer(COUNT_POLL_MS, resolve));
+    }
+  }
+}

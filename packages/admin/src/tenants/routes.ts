@@ -1,0 +1,68 @@
+import { memberName } from '@lockstep/replica';
+import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
+import { caughtUp } from '../replica-calls.ts';
+import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
+import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';
+import { groupClients, tenantList, tenantView } from './views.ts';
+
+export interface TenantRouteOptions extends ChangeOptions {}
+
+/** The routes that show and change tenants, and turn authentication on and off. */
+export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
+  const { replica } = options;
+  const gate = gateOf(replica, options.ports.clock);
+  const changes = new TenantChanges(options);
+
+  /** `tenant` null: the anonymous clients. */
+  async function ownClients(tenant: string | null): Promise<ClientGroup[]> {
+    const clients =
+      tenant === null
+        ? gate.anonymousClients()
+        : [...(replica.clients?.all() ?? [])].filter((one) => one.tenant === tenant);
+    return groupClients(memberName(replica.state, replica.member), clients);
+  }
+
+  async function clientsOf(tenant: string | null): Promise<ClientGroups> {
+    const others = replica.state.members().filter(({ id }) => id !== replica.member);
+    const missing = others.map(({ name }) => ({ member: name, reason: 'was not asked' }));
+    return { clients: await ownClients(tenant), missing };
+  }
+
+  async function list(): Promise<TenantList> {
+    await caughtUp(replica);
+    return tenantList(replica.state);
+  }
+
+  async function show({ query }: ApiCall): Promise<TenantDetail> {
+    const name = query.get('name') ?? '';
+    await caughtUp(replica);
+    const tenant = tenantsOf(replica.state).named(name);
+    if (tenant === undefined) throw errorOf(unknownTenant(name));
+    return { ...tenantView(replica.state, tenant), ...(await clientsOf(name)) };
+  }
+
+  async function authStatus(): Promise<AuthStatus> {
+    await caughtUp(replica);
+    const tenants = tenantsOf(replica.state).size;
+    return { enabled: gate.requiresLogin, tenants, ...(await clientsOf(null)) };
+  }
+
+  async function setAuth(call: ApiCall): Promise<AuthStatus> {
+    const { action } = call.body;
+    if (action !== 'enable' && action !== 'disable') {
+      throw new ApiError(400, 'the request needs the action enable or disable');
+    }
+    const before = await authStatus();
+    const changed = await changes.setAuth(call, action);
+    return { ...before, enabled: action === 'enable', changed };
+  }
+
+  return [
+    { method: 'GET', path: '/api/tenants', answer: list },
+    { method: 'GET', path: '/api/tenant', answer: show },
+    { method: 'POST', path: '/api/tenants', answer: (call) => changes.change(call) },
+    { method: 'GET', path: '/api/auth', answer: authStatus },
+    { method: 'POST', path: '/api/auth', answer: setAuth },
+  ];
+}

@@ -1,0 +1,64 @@
+// History counts against no tenant's quota, so one tenant's rewrites could fill the cluster.
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import { MEMORY_COST } from '../records/memory-cost.ts';
+import type { Store } from '../store/store.ts';
+import { RecordChange } from '../transaction/record-change.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
+
+/** A history below this share of a limit is not what fills the cluster. */
+const SHARE_MIN = 0.05;
+/** Large rewrites are refused when less than this share is free, until compaction catches up. */
+const FREE_SHARE_MIN = 0.1;
+/** No lock needs more than this. */
+const SMALL_WRITE_BYTES = 4096;
+
+/** Whether old versions take a notable share of a limit, and `isTight` holds for that limit. */
+function presses(
+  store: Store,
+  { generation, history }: KeyspaceTable,
+  isTight: (oldBytes: number, freeBytes: number, limit: number) => boolean,
+): boolean {
+  const { quotaBytes, memoryLimitBytes } = store;
+  // Both are lower bounds: they subtract at least what the newest versions take.
+  const stored = generation.liveBytes - generation.memoryBytes;
+  if (
+    stored >= SHARE_MIN * quotaBytes &&
+    isTight(stored, quotaBytes - store.liveBytes, quotaBytes)
+  ) {
+    return true;
+  }
+  const newest = generation.slots.size * (MEMORY_COST.historyKey + MEMORY_COST.version);
+  const held = history!.memoryBytes - newest;
+  if (memoryLimitBytes === 0 || held < SHARE_MIN * memoryLimitBytes) return false;
+  return isTight(held, memoryLimitBytes - store.memoryBytes, memoryLimitBytes);
+}
+
+/** The keyspaces whose old versions take more than the space that is left. */
+export function overgrownHistories(store: Store): KeyspaceTable[] {
+  return store.tables.filter(
+    (table) =>
+      table.history?.scanned === true &&
+      table.history.compacted < table.lastRevision &&
+      presses(store, table, (oldBytes, freeBytes) => oldBytes >= freeBytes),
+  );
+}
+
+/** Drops the older half of the revisions, so that watchers of recent ones are not affected. */
+export function compactEarly(store: Store): void {
+  for (const { history, lastRevision } of overgrownHistories(store)) {
+    history!.compact(Math.ceil((history!.compacted + lastRevision) / 2));
+  }
+}
+
+/** Whether a transaction adds large versions faster than compaction frees the old ones. */
+export function outrunsCompaction(tx: MachineTransaction): boolean {
+  let bytes = 0;
+  let table: KeyspaceTable | undefined;
+  for (const event of tx.events) {
+    if (!(event instanceof RecordChange && event.keyspace.history && event.record)) continue;
+    bytes += event.key.length + event.keyspace.codec.sizeBytes(event.record.value);
+    table = event.slot.generation.table;
+  }
+  if (table === undefined || bytes <= SMALL_WRITE_BYTES) return false;
+  return presses(tx.store, table, (_, free, limit) => free - bytes < FREE_SHARE_MIN * limit);
+}

@@ -1,0 +1,39 @@
+export {
+  isTenantPrincipal,
+  type NameSpace,
+  TENANT_FULL,
+  TENANTS_LEVEL,
+  type TenantId,
+  type TenantUsage,
+  type Use,
+} from '@lockstep/state-machine';
+export type { ConnectionCounts } from './local/connections.ts';
+export { gateOf, type LoginAttempt, type TenantGate } from './local/gate.ts';
+export type { RefusedName } from './local/refused-names.ts';
+export {
+  credentialOfCertificate,
+  credentialOfSecret,
+  looksLikeSecret,
+  newSecret,
+} from './local/secret.ts';
+export {
+  type AuthAction,
+  encodeAuth,
+  encodeChange,
+  encodeRemove,
+  tenantsExtension,
+} from './procedures/procedures.ts';
+export {
+  belowUse,
+  bytesText,
+  DEFAULT_LIMITS,
+  defaultPrefixes,
+  planChange,
+  Refusal,
+  TENANT_LIMITS,
+  type TenantChange,
+  unknownTenant,
+} from './state/change.ts';
+export { recount, type TenantDirectory, tenantOf, tenantsOf, usageOf } from './state/directory.ts';
+export type { Credential, Limits, NewCredential, Prefix, TenantRecord } from './state/record.ts';
+export type { Tenant } from './state/tenant.ts';

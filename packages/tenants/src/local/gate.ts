@@ -1,0 +1,177 @@
+import type { ByteString, Clock, Principal } from '@lockstep/model';
+import { type Client, type Replica, readIndex } from '@lockstep/replica';
+import type { NameSpace } from '@lockstep/state-machine';
+import { type TenantDirectory, tenantsOf } from '../state/directory.ts';
+import type { Tenant } from '../state/tenant.ts';
+import { type ConnectionCounts, Connections } from './connections.ts';
+import { type RefusedName, RefusedNames } from './refused-names.ts';
+import {
+  credentialOfCertificate,
+  credentialOfSecret,
+  isWellFormed,
+  looksLikeSecret,
+} from './secret.ts';
+import { WrongGuesses } from './wrong-guesses.ts';
+
+export interface LoginAttempt {
+  readonly secret: string;
+  /** If given, the secret must be this tenant's. */
+  readonly name?: string | undefined;
+  /** The client's IP address, without a port. */
+  readonly address: string;
+}
+
+/** Authenticates tenants at one member, and closes the connections that lose their rights. */
+export class TenantGate {
+  /** Set while this member is to enable authentication in a cluster that has never decided. */
+  requiresLoginUntilSet = false;
+  readonly #replica: Replica;
+  readonly #clock: Clock;
+  readonly #guesses: WrongGuesses;
+  readonly #connections = new Connections();
+  readonly #refusals = new RefusedNames();
+  readonly #exempt = new WeakSet<Client>();
+  /** Only right secrets are cached, so its size is bounded by their number. */
+  readonly #secrets = new Map<string, Principal>();
+  #seenVersion: number;
+  #requiredLogin: boolean;
+
+  constructor(replica: Replica, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#guesses = new WrongGuesses(clock);
+    this.#seenVersion = this.#directory.version;
+    this.#requiredLogin = this.requiresLogin;
+    replica.clients?.observeEnds((client) => this.#connections.remove(client));
+    replica.subscribe({
+      idle: true,
+      transaction: () => {
+        if (this.#directory.version !== this.#seenVersion) this.#follow();
+      },
+      skipped: () => this.#follow(),
+    });
+  }
+
+  get #directory(): TenantDirectory {
+    return tenantsOf(this.#replica.state);
+  }
+
+  /** If true, refuse every client that is neither a tenant nor exempt. Read it for each request. */
+  get requiresLogin(): boolean {
+    const { auth } = this.#directory.settings;
+    return auth === 'enabled' || (this.requiresLoginUntilSet && auth === 'unset');
+  }
+
+  /** Whether credentials are meant for a tenant. Pass no name if the protocol has such a user. */
+  claims(secret: string, name?: string): boolean {
+    return looksLikeSecret(secret) || (name !== undefined && !!this.#directory.named(name));
+  }
+
+  /** Cheap enough for every request. If it returns undefined, call `logIn` before you refuse. */
+  principalOf(secret: string, name?: string): Principal | undefined {
+    if (!isWellFormed(secret)) return undefined;
+    const directory = this.#directory;
+    const cached = this.#secrets.get(secret);
+    const principal = cached ?? directory.principalOf(credentialOfSecret(secret));
+    const tenant = principal === undefined ? undefined : directory.holderOf(principal);
+    if (tenant === undefined || (name !== undefined && name !== tenant.name)) return undefined;
+    // A copy, because a slice would keep the whole request in memory.
+    if (cached === undefined) this.#secrets.set([...secret].join(''), principal!);
+    return principal;
+  }
+
+  /** Calls `done` at once for a known secret, and after a delay for a wrong one. */
+  logIn({ secret, name, address }: LoginAttempt, done: (principal?: Principal) => void): void {
+    const decide = (): void => {
+      const principal = this.principalOf(secret, name);
+      if (principal === undefined) this.#guesses.delay(address, () => done(undefined));
+      else done(principal);
+    };
+    // Another member may have handed out the secret before this one has applied it.
+    if (!isWellFormed(secret) || this.principalOf(secret) !== undefined) decide();
+    else readIndex(this.#replica, { reached: decide, failed: decide });
+  }
+
+  /** The certificate must have been verified. */
+  principalOfCertificate(commonName: string | undefined): Principal | undefined {
+    const directory = this.#directory;
+    if (commonName === undefined || directory.size === 0) return undefined;
+    return directory.principalOf(credentialOfCertificate(commonName));
+  }
+
+  /** Call it after each login. False: the tenant has too many connections, or is gone. */
+  enter(client: Client, principal: Principal): boolean {
+    const tenant = this.#directory.holderOf(principal);
+    if (tenant === undefined) return false;
+    if (client.hasEnded) return true;
+    if (!this.#connections.add(client, tenant, principal)) return false;
+    client.tenant = tenant.name;
+    return true;
+  }
+
+  /** The connection is anonymous again. */
+  leave(client: Client): void {
+    this.#connections.remove(client);
+    this.#exempt.delete(client);
+    client.tenant = undefined;
+  }
+
+  /** The client has proved a password of its protocol, or is an administrator. */
+  exempt(client: Client): void {
+    this.#exempt.add(client);
+  }
+
+  /** Call it before each new watch, subscription or blocking query. */
+  mayWatch(principal: Principal): boolean {
+    const tenant = this.#directory.holderOf(principal);
+    return tenant !== undefined && this.#connections.mayWatch(tenant);
+  }
+
+  countsOf({ id }: Tenant): ConnectionCounts {
+    return this.#connections.countsOf(id);
+  }
+
+  /** The connections that `auth enable` closes. The admin port has rules of its own. */
+  anonymousClients(): Client[] {
+    return [...(this.#replica.clients?.all() ?? [])].filter(
+      (client) =>
+        client.tenant === undefined &&
+        client.connection.protocol !== 'admin' &&
+        !this.#exempt.has(client),
+    );
+  }
+
+  noteRefusal(tenant: Tenant, space: NameSpace, name: ByteString): void {
+    if (tenant.id !== 0) this.#refusals.add(tenant, space, name, this.#clock.wallMs());
+  }
+
+  /** Leaves out what the tenant has been given since. */
+  refusals(): RefusedName[] {
+    const spaces = this.#replica.state.tenants?.spaces ?? [];
+    return this.#refusals.list().filter(({ tenant, protocol, name }) => {
+      const space = spaces.find((one) => one.name === protocol)!;
+      return this.#directory.named(tenant)?.may('write', space, name) === false;
+    });
+  }
+
+  #follow(): void {
+    const directory = this.#directory;
+    this.#seenVersion = directory.version;
+    this.#secrets.clear();
+    const closed = this.#connections.outdated(directory);
+    const isNewlyRequired = this.requiresLogin && !this.#requiredLogin;
+    this.#requiredLogin = this.requiresLogin;
+    for (const client of isNewlyRequired ? closed.concat(this.anonymousClients()) : closed) {
+      if (!client.hasEnded) client.connection.close();
+    }
+  }
+}
+
+const gates = new WeakMap<Replica, TenantGate>();
+
+/** The one gate of a member, which all its adapters share. */
+export function gateOf(replica: Replica, clock: Clock): TenantGate {
+  const gate = gates.get(replica) ?? new TenantGate(replica, clock);
+  gates.set(replica, gate);
+  return gate;
+}

@@ -1,0 +1,40 @@
+import type { ByteString, WallTimeMs } from '@lockstep/model';
+import type { NameSpace } from '@lockstep/state-machine';
+import { prefixToAdd, type Tenant } from '../state/tenant.ts';
+
+const REMEMBERED_MAX = 100;
+const NAME_BYTES_MAX = 200;
+
+/** The refusals of one tenant that one more prefix would end. `name` is the latest. */
+export interface RefusedName {
+  readonly tenant: string;
+  readonly protocol: string;
+  readonly name: ByteString;
+  /** Undefined if no tenant can own the name's first segment. */
+  readonly prefix: ByteString | undefined;
+  readonly count: number;
+  readonly lastAt: WallTimeMs;
+}
+
+/** The names that this member refused most recently, for `lockstep doctor`. */
+export class RefusedNames {
+  readonly #refusals = new Map<string, RefusedName>();
+
+  add({ name: tenant }: Tenant, space: NameSpace, refused: ByteString, lastAt: WallTimeMs): void {
+    // A copy, because a slice would keep a long name in memory.
+    const name = [...refused.slice(0, NAME_BYTES_MAX)].join('');
+    const prefix = prefixToAdd(space, name);
+    const key = `${tenant} ${space.name} ${prefix}`;
+    const count = (this.#refusals.get(key)?.count ?? 0) + 1;
+    this.#refusals.delete(key);
+    this.#refusals.set(key, { tenant, protocol: space.name, name, prefix, count, lastAt });
+    if (this.#refusals.size > REMEMBERED_MAX) {
+      this.#refusals.delete(this.#refusals.keys().next().value!);
+    }
+  }
+
+  /** Oldest first. */
+  list(): RefusedName[] {
+    return [...this.#refusals.values()];
+  }
+}

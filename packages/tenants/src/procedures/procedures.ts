@@ -1,0 +1,136 @@
+import { type BinaryReader, BinaryWriter, writeCommandHead } from '@lockstep/model';
+import {
+  type Extension,
+  type Procedure,
+  TENANTS_LEVEL,
+  type Transaction,
+} from '@lockstep/state-machine';
+import { planChange, Refusal, type TenantChange, unknownTenant } from '../state/change.ts';
+import { TENANTS, tenantsOf } from '../state/directory.ts';
+import {
+  LIMIT_NAMES,
+  readChoice,
+  readCredential,
+  readList,
+  readPrefixes,
+  SETTINGS_KEY,
+  writeCredential,
+  writePrefixes,
+} from '../state/record.ts';
+import type { Tenant } from '../state/tenant.ts';
+
+const FAMILY = 0x0600;
+const COMMON = { version: 1, since: TENANTS_LEVEL, readOnly: false } as const;
+
+const headOf = ({ id, version }: Pick<Procedure, 'id' | 'version'>): BinaryWriter =>
+  writeCommandHead(new BinaryWriter(256), id, version);
+
+/** Its result is the `Tenant` as changed, or a `Refusal`. */
+export function encodeChange(change: TenantChange): Uint8Array {
+  const { removeCredentials = [], addCredentials = [] } = change;
+  const writer = headOf(changeTenant).byteString(change.name).u8(Number(change.isNew));
+  // 0 leaves a limit as it is.
+  for (const name of LIMIT_NAMES) writer.varint((change.limits?.[name] ?? -1) + 1);
+  writePrefixes(writer, change.removePrefixes ?? []);
+  writePrefixes(writer, change.addPrefixes ?? []);
+  writer.varint(removeCredentials.length);
+  for (const number of removeCredentials) writer.varint(number);
+  writer.varint(addCredentials.length);
+  for (const credential of addCredentials) writeCredential(writer, credential);
+  return writer.take();
+}
+
+function decodeChange(reader: BinaryReader): TenantChange {
+  const name = reader.byteString();
+  const isNew = readChoice(reader, [false, true], 'kind of tenant change');
+  const limits = LIMIT_NAMES.map((limit) => [limit, reader.varint() - 1] as const);
+  return {
+    name,
+    isNew,
+    limits: Object.fromEntries(limits.filter(([, value]) => value >= 0)),
+    removePrefixes: readPrefixes(reader),
+    addPrefixes: readPrefixes(reader),
+    removeCredentials: readList(reader, () => reader.varint()),
+    addCredentials: readList(reader, readCredential),
+  };
+}
+
+const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
+  ...COMMON,
+  id: FAMILY,
+  name: 'tenants.change',
+  decode: decodeChange,
+  run(tx, change) {
+    const tenant = planChange(tx, change);
+    if (tenant instanceof Refusal) return tenant;
+    const tenants = tenantsOf(tx);
+    const needsCount = tenant.prefixVersion !== tenants.named(change.name)?.prefixVersion;
+    if (needsCount && tx.tenants!.isCounting) {
+      return new Refusal('busy', "another tenant's data is being counted", 'try again');
+    }
+    const { settings } = tenants;
+    tx.put(TENANTS, SETTINGS_KEY, {
+      ...settings,
+      lastTenant: Math.max(settings.lastTenant, tenant.id),
+      lastCredential: settings.lastCredential + (change.addCredentials?.length ?? 0),
+      count: needsCount ? { tenant: tenant.id, endsAt: endOfCount(tx) } : settings.count,
+    });
+    tx.put(TENANTS, change.name, tenant.record);
+    for (const { space, prefix, isReadOnly } of change.addPrefixes ?? []) {
+      if (!isReadOnly) tx.tenants!.prefixAdded(tx, space, prefix);
+    }
+    return tenant;
+  },
+};
+
+function endOfCount(tx: Transaction): number {
+  const entries = tx.tenants!.countEntries;
+  return entries === 0 ? 0 : tx.entryIndex + entries - 1;
+}
+
+/** Its result is the former `Tenant`, or a `Refusal`. The tenant's data and leases stay. */
+export const encodeRemove = (name: string): Uint8Array =>
+  headOf(removeTenant).byteString(name).take();
+
+const removeTenant: Procedure<string, Tenant | Refusal> = {
+  ...COMMON,
+  id: FAMILY + 1,
+  name: 'tenants.remove',
+  decode: (reader) => reader.byteString(),
+  run(tx, name) {
+    const tenant = tenantsOf(tx).named(name);
+    if (tenant === undefined) return unknownTenant(name);
+    tx.delete(TENANTS, name);
+    return tenant;
+  },
+};
+
+/** `seed` enables authentication, unless it was ever enabled or disabled. */
+const AUTH_ACTIONS = ['disable', 'enable', 'seed'] as const;
+export type AuthAction = (typeof AUTH_ACTIONS)[number];
+
+/** Its result is whether `requiresLogin` changed. */
+export const encodeAuth = (action: AuthAction): Uint8Array =>
+  headOf(setAuth).u8(AUTH_ACTIONS.indexOf(action)).take();
+
+const setAuth: Procedure<AuthAction, boolean> = {
+  ...COMMON,
+  id: FAMILY + 2,
+  name: 'tenants.set-auth',
+  decode: (reader) => readChoice(reader, AUTH_ACTIONS, 'change of authentication'),
+  run(tx, action) {
+    const { settings, requiresLogin } = tenantsOf(tx);
+    if (action === 'seed' && settings.auth !== 'unset') return false;
+    const auth = action === 'disable' ? 'disabled' : 'enabled';
+    if (auth !== settings.auth) tx.put(TENANTS, SETTINGS_KEY, { ...settings, auth });
+    return requiresLogin !== (auth === 'enabled');
+  },
+};
+
+/** An adapter names it in its extension's `uses`. */
+export const tenantsExtension: Extension = {
+  name: 'tenants',
+  keyspaces: [TENANTS],
+  procedures: [changeTenant, removeTenant, setAuth],
+  tenancy: TENANTS,
+};

@@ -1,0 +1,256 @@
+// The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
+import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
+import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
+import { tenantsOf, usageOf } from './directory.ts';
+import type { Limits, NewCredential, Prefix, TenantRecord } from './record.ts';
+import { Tenant } from './tenant.ts';
+
+export interface TenantChange {
+  readonly name: string;
+  /** True adds the tenant, and false changes an existing one. */
+  readonly isNew: boolean;
+  readonly limits?: Partial<Limits>;
+  /** Removals come first. A removed prefix matches whether or not it is read-only. */
+  readonly removePrefixes?: readonly Prefix[];
+  readonly addPrefixes?: readonly Prefix[];
+  /** By their numbers. */
+  readonly removeCredentials?: readonly number[];
+  readonly addCredentials?: readonly NewCredential[];
+}
+
+/** Why nothing was changed. `busy`: another tenant is being counted; try again shortly. */
+export class Refusal {
+  readonly kind: 'invalid' | 'unknown' | 'conflict' | 'busy';
+  readonly message: string;
+  readonly hint: string | undefined;
+
+  constructor(kind: Refusal['kind'], message: string, hint?: string) {
+    this.kind = kind;
+    this.message = message;
+    this.hint = hint;
+  }
+}
+
+export const TENANT_LIMITS = {
+  tenants: 10_000,
+  prefixes: 64,
+  credentials: 64,
+  /** Of a prefix, and of a certificate's name. */
+  textBytes: 256,
+} as const;
+
+export const DEFAULT_LIMITS: Limits = {
+  quotaBytes: 0,
+  leasesMax: 10_000,
+  connectionsMax: 2000,
+  watchesMax: 100_000,
+};
+
+const NAME = /^[a-z0-9][a-z0-9_-]{0,62}$/;
+/** The protocols' own users. Names whose default prefixes are impossible are refused too. */
+const RESERVED_NAMES: readonly string[] = ['admin', 'default', 'root', 'super'];
+
+export const quoted = (text: ByteString): string =>
+  `'${printable(utf8Text(fromByteString(text)))}'`;
+
+export function bytesText(bytes: number): string {
+  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${units[power]}`;
+}
+
+export const unknownTenant = (name: string): Refusal =>
+  new Refusal('unknown', `there is no tenant '${printable(name)}'`, 'see `lockstep tenant list`');
+
+export const defaultPrefixes = (reader: StateReader, name: string): Prefix[] =>
+  reader.tenants!.spaces.flatMap((space) =>
+    space.defaultPrefixes(name).map((prefix) => ({ space: space.name, prefix, isReadOnly: false })),
+  );
+
+/** The tenant as it would be after a change. It changes nothing. */
+export function planChange(reader: StateReader, change: TenantChange): Tenant | Refusal {
+  const former = tenantsOf(reader).named(change.name);
+  if (!change.isNew && former === undefined) return unknownTenant(change.name);
+  const refusal =
+    (change.isNew ? refuseName(reader, change.name) : undefined) ?? refuseRemovals(change, former);
+  if (refusal !== undefined) return refusal;
+  const tenant = new Tenant(change.name, changedRecord(reader, change, former?.record));
+  return (
+    refusePrefixes(reader, tenant, change.addPrefixes ?? []) ??
+    refuseCredentials(reader, tenant) ??
+    (tenant.prefixVersion === former?.prefixVersion ? undefined : refuseBridges(reader, tenant)) ??
+    refuseQuota(reader, tenant, former) ??
+    tenant
+  );
+}
+
+const isSame = (a: Prefix, b: Prefix): boolean => a.space === b.space && a.prefix === b.prefix;
+
+function changedRecord(
+  reader: StateReader,
+  change: TenantChange,
+  former?: TenantRecord,
+): TenantRecord {
+  const { lastTenant, lastCredential } = tenantsOf(reader).settings;
+  const { removePrefixes = [], addPrefixes = [], removeCredentials = [] } = change;
+  const had = former?.prefixes ?? [];
+  const removed = had.filter((one) => removePrefixes.some((other) => isSame(one, other)));
+  const ownsOthers = [...removed, ...addPrefixes].some(({ isReadOnly }) => !isReadOnly);
+  const added = (change.addCredentials ?? []).map(({ kind, value }, at) => {
+    return { kind, value, number: lastCredential + 1 + at, addedAt: reader.wall };
+  });
+  const kept = former?.credentials.filter(({ number }) => !removeCredentials.includes(number));
+  return {
+    ...DEFAULT_LIMITS,
+    ...former,
+    ...change.limits,
+    kind: 'tenant',
+    id: former?.id ?? lastTenant + 1,
+    prefixVersion: (former?.prefixVersion ?? 0) + Number(ownsOthers),
+    prefixes: [...had.filter((one) => !removed.includes(one)), ...addPrefixes],
+    credentials: [...(kept ?? []), ...added],
+  };
+}
+
+function refuseName(reader: StateReader, name: string): Refusal | undefined {
+  const tenants = tenantsOf(reader);
+  const shown = `'${printable(name)}'`;
+  if (!NAME.test(name)) {
+    const hint =
+      'use up to 63 lower-case letters, digits, - and _, and begin with a letter or digit';
+    return new Refusal('invalid', `${shown} is not a valid tenant name`, hint);
+  }
+  const hasFault = (space: NameSpace): boolean =>
+    space.defaultPrefixes(name).some((prefix) => space.faultOf?.(prefix) !== undefined);
+  if (RESERVED_NAMES.includes(name) || reader.tenants!.spaces.some(hasFault)) {
+    const why = `the name ${shown} is reserved: a protocol or a lock library uses it`;
+    return new Refusal('invalid', why, 'choose another name');
+  }
+  if (tenants.named(name) !== undefined) {
+    const hint = `change it with \`lockstep tenant set ${name}\``;
+    return new Refusal('conflict', `the tenant ${shown} already exists`, hint);
+  }
+  if (tenants.size < TENANT_LIMITS.tenants) return undefined;
+  return new Refusal('conflict', `the cluster has ${tenants.size} tenants, which is the limit`);
+}
+
+function refuseRemovals(change: TenantChange, former: Tenant | undefined): Refusal | undefined {
+  const { prefixes = [], credentials = [] } = former?.record ?? {};
+  const hint = `see \`lockstep tenant show ${change.name}\``;
+  const prefix = change.removePrefixes?.find((one) => !prefixes.some((had) => isSame(one, had)));
+  if (prefix !== undefined) {
+    const what = `${printable(prefix.space)} prefix ${quoted(prefix.prefix)}`;
+    return new Refusal('unknown', `tenant ${change.name} has no ${what}`, hint);
+  }
+  const number = change.removeCredentials?.find((n) => !credentials.some((c) => c.number === n));
+  if (number === undefined) return undefined;
+  return new Refusal('unknown', `tenant ${change.name} has no secret ${number}`, hint);
+}
+
+function refusePrefixes(
+  reader: StateReader,
+  tenant: Tenant,
+  added: readonly Prefix[],
+): Refusal | undefined {
+  const { prefixes } = tenant.record;
+  if (prefixes.length > TENANT_LIMITS.prefixes) {
+    return new Refusal('invalid', `a tenant can have at most ${TENANT_LIMITS.prefixes} prefixes`);
+  }
+  const tenants = tenantsOf(reader);
+  for (const one of added) {
+    const what = `the ${printable(one.space)} prefix ${quoted(one.prefix)}`;
+    const fault = faultOf(reader.tenants!.spaces, one);
+    if (fault !== undefined) return new Refusal('invalid', `${what} is not possible: ${fault}`);
+    const own = prefixes.find((other) => other !== one && collide(one, other));
+    if (own !== undefined) {
+      const why = `${what} overlaps the tenant's own prefix ${quoted(own.prefix)}`;
+      return new Refusal('conflict', why, 'to replace that one, add --remove-prefix');
+    }
+    const other = tenants.prefixesOf(one.space).overlap(one.prefix, tenant.id);
+    if (other === undefined || one.isReadOnly) continue;
+    const owner = tenants.byId(other.owner)!.name;
+    const why = `${what} overlaps ${quoted(other.prefix)} of tenant ${owner}`;
+    return new Refusal('conflict', why, 'only read-only prefixes may overlap');
+  }
+  return undefined;
+}
+
+function collide(a: Prefix, b: Prefix): boolean {
+  if (a.space !== b.space || a.isReadOnly || b.isReadOnly) return isSame(a, b);
+  return a.prefix.startsWith(b.prefix) || b.prefix.startsWith(a.prefix);
+}
+
+function faultOf(
+  spaces: readonly NameSpace[],
+  { space: name, prefix }: Prefix,
+): string | undefined {
+  const space = spaces.find((one) => one.name === name);
+  if (space === undefined) return `the protocols are ${spaces.map((one) => one.name).join(', ')}`;
+  if (prefix === '') return 'it would cover every name';
+  if (prefix.length > TENANT_LIMITS.textBytes)
+    return `it has over ${TENANT_LIMITS.textBytes} bytes`;
+  if (space.isTree && !prefix.endsWith('/')) return 'it must end with a slash';
+  return space.faultOf?.(prefix);
+}
+
+function refuseCredentials(reader: StateReader, { id, record }: Tenant): Refusal | undefined {
+  const tenants = tenantsOf(reader);
+  const { credentials } = record;
+  if (credentials.length > TENANT_LIMITS.credentials) {
+    const why = `a tenant can have ${TENANT_LIMITS.credentials} secrets and certificate names`;
+    return new Refusal('invalid', why, 'revoke one first');
+  }
+  for (const one of credentials) {
+    const { kind, value } = one;
+    if (value === '' || value.length > TENANT_LIMITS.textBytes) {
+      return new Refusal('invalid', `a ${kind} name needs 1 to ${TENANT_LIMITS.textBytes} bytes`);
+    }
+    const what = kind === 'secret' ? 'this secret' : `the certificate name ${quoted(value)}`;
+    if (
+      credentials.some((other) => other !== one && other.kind === kind && other.value === value)
+    ) {
+      return new Refusal('conflict', `the tenant already has ${what}`);
+    }
+    const holder = tenants.holderOf(tenants.principalOf(one) ?? 0);
+    if (holder === undefined || holder.id === id) continue;
+    return new Refusal('conflict', `${what} belongs to tenant ${holder.name}`);
+  }
+  return undefined;
+}
+
+function refuseBridges(reader: StateReader, tenant: Tenant): Refusal | undefined {
+  const split = bindingsOf(reader).find((one) => tenant.ownsPartOf(locationsOf(reader, one)));
+  if (split === undefined) return undefined;
+  return new Refusal(
+    'conflict',
+    `tenant ${tenant.name} would own only a part of the bridge ${quoted(split.name)}`,
+    'give it prefixes for all places of the bridge, or remove the bridge',
+  );
+}
+
+function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refusal | undefined {
+  const { quotaBytes } = tenant;
+  if (quotaBytes === 0 || quotaBytes === former?.quotaBytes) return undefined;
+  const usage =
+    former?.prefixVersion === tenant.prefixVersion ? usageOf(reader, former) : undefined;
+  if (usage?.isCounting === false && usage.bytes > quotaBytes) return belowUse(tenant, usage.bytes);
+  if (quotaBytes < (former?.quotaBytes ?? 0)) return undefined;
+  const { capacityBytes } = reader.tenants!;
+  const others = tenantsOf(reader).reservedBytes - (former?.quotaBytes ?? 0);
+  if (others + quotaBytes <= capacityBytes) return undefined;
+  return new Refusal(
+    'conflict',
+    `the quotas would add up to ${bytesText(others + quotaBytes)}, but the cluster holds ` +
+      `${bytesText(capacityBytes)} for tenants: 80 % of its quota or memory limit`,
+    `give at most ${bytesText(Math.max(0, capacityBytes - others))}, lower another quota, or ` +
+      "raise quota-backend-bytes and the members' memory",
+  );
+}
+
+export const belowUse = ({ name, quotaBytes }: Tenant, usedBytes: number): Refusal =>
+  new Refusal(
+    'conflict',
+    `the quota of ${bytesText(quotaBytes)} is below the ${bytesText(usedBytes)} that the names ` +
+      `and leases of tenant ${name} already use`,
+    'give a larger quota, or delete some of its data first',
+  );

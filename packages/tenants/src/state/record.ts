@@ -1,0 +1,167 @@
+// The stored form of tenants. See docs/internals/formats.md.
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  type ByteString,
+  type Index,
+  UnknownFormatError,
+  type WallTimeMs,
+} from '@lockstep/model';
+import type { TenantId, ValueCodec } from '@lockstep/state-machine';
+
+export interface Prefix {
+  /** The name of a `NameSpace`. */
+  readonly space: string;
+  readonly prefix: ByteString;
+  readonly isReadOnly: boolean;
+}
+
+export interface NewCredential {
+  readonly kind: 'secret' | 'certificate';
+  /** A secret's SHA-256, or a certificate's common name in UTF-8. */
+  readonly value: ByteString;
+}
+
+export interface Credential extends NewCredential {
+  /** Unique in the cluster, and never reused. Its principal is `FIRST_TENANT_PRINCIPAL` + this. */
+  readonly number: number;
+  readonly addedAt: WallTimeMs;
+}
+
+export interface Limits {
+  /** 0: none of its own. */
+  readonly quotaBytes: number;
+  readonly leasesMax: number;
+  /** These two apply at each member. */
+  readonly connectionsMax: number;
+  readonly watchesMax: number;
+}
+
+/** In stored order. */
+export const LIMIT_NAMES = ['quotaBytes', 'leasesMax', 'connectionsMax', 'watchesMax'] as const;
+
+/** Its key is the tenant's name. */
+export interface TenantRecord extends Limits {
+  readonly kind: 'tenant';
+  readonly id: TenantId;
+  readonly prefixVersion: number;
+  readonly prefixes: readonly Prefix[];
+  readonly credentials: readonly Credential[];
+}
+
+/** `unset`: no administrator has decided yet, so a member's flag may. */
+export const AUTH_MODES = ['unset', 'disabled', 'enabled'] as const;
+export type AuthMode = (typeof AUTH_MODES)[number];
+
+/** Its key is empty. */
+export interface Settings {
+  readonly kind: 'settings';
+  readonly auth: AuthMode;
+  readonly lastTenant: TenantId;
+  readonly lastCredential: number;
+  readonly count: { readonly tenant: TenantId; readonly endsAt: Index };
+}
+
+export const SETTINGS_KEY = '';
+export const INITIAL_SETTINGS: Settings = {
+  kind: 'settings',
+  auth: 'unset',
+  lastTenant: 0,
+  lastCredential: 0,
+  count: { tenant: 0, endsAt: 0 },
+};
+
+export type StoredValue = TenantRecord | Settings;
+
+const VALUE_KINDS = ['settings', 'tenant'] as const;
+const CREDENTIAL_KINDS = ['secret', 'certificate'] as const;
+
+export function readChoice<T>(reader: BinaryReader, choices: readonly T[], what: string): T {
+  const tag = reader.u8();
+  if (tag >= choices.length) throw new UnknownFormatError(`${what} ${tag} is unknown`);
+  return choices[tag]!;
+}
+
+export function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): T[] {
+  const items: T[] = [];
+  for (let left = reader.varint(); left > 0; left--) items.push(read(reader));
+  return items;
+}
+
+export function writePrefixes(writer: BinaryWriter, prefixes: readonly Prefix[]): void {
+  writer.varint(prefixes.length);
+  for (const { space, prefix, isReadOnly } of prefixes) {
+    writer.byteString(space).byteString(prefix).u8(Number(isReadOnly));
+  }
+}
+
+export const readPrefixes = (reader: BinaryReader): Prefix[] =>
+  readList(reader, () => ({
+    space: reader.byteString(),
+    prefix: reader.byteString(),
+    isReadOnly: readChoice(reader, [false, true], 'kind of prefix'),
+  }));
+
+export const writeCredential = (
+  writer: BinaryWriter,
+  { kind, value }: NewCredential,
+): BinaryWriter => writer.u8(CREDENTIAL_KINDS.indexOf(kind)).byteString(value);
+
+export const readCredential = (reader: BinaryReader): NewCredential => ({
+  kind: readChoice(reader, CREDENTIAL_KINDS, 'kind of credential'),
+  value: reader.byteString(),
+});
+
+function encode(writer: BinaryWriter, value: StoredValue): void {
+  writer.u8(VALUE_KINDS.indexOf(value.kind));
+  if (value.kind === 'settings') {
+    writer.u8(AUTH_MODES.indexOf(value.auth)).varint(value.lastTenant).varint(value.lastCredential);
+    writer.varint(value.count.tenant).varint(value.count.endsAt);
+    return;
+  }
+  writer.varint(value.id).varint(value.prefixVersion);
+  for (const name of LIMIT_NAMES) writer.varint(value[name]);
+  writePrefixes(writer, value.prefixes);
+  writer.varint(value.credentials.length);
+  for (const one of value.credentials) {
+    writeCredential(writer, one).varint(one.number).varint(one.addedAt);
+  }
+}
+
+function decode(reader: BinaryReader): StoredValue {
+  if (readChoice(reader, VALUE_KINDS, 'kind of tenant record') === 'settings') {
+    return {
+      kind: 'settings',
+      auth: readChoice(reader, AUTH_MODES, 'mode of authentication'),
+      lastTenant: reader.varint(),
+      lastCredential: reader.varint(),
+      count: { tenant: reader.varint(), endsAt: reader.varint() },
+    };
+  }
+  return {
+    kind: 'tenant',
+    id: reader.varint(),
+    prefixVersion: reader.varint(),
+    quotaBytes: reader.varint(),
+    leasesMax: reader.varint(),
+    connectionsMax: reader.varint(),
+    watchesMax: reader.varint(),
+    prefixes: readPrefixes(reader),
+    credentials: readList(reader, () => ({
+      ...readCredential(reader),
+      number: reader.varint(),
+      addedAt: reader.varint(),
+    })),
+  };
+}
+
+/** What a prefix or credential takes beside its text, with its entries in the index. */
+const ITEM_BYTES = 128;
+
+function sizeBytes(value: StoredValue): number {
+  if (value.kind === 'settings') return ITEM_BYTES;
+  const texts = [...value.prefixes.map((p) => p.prefix), ...value.credentials.map((c) => c.value)];
+  return texts.reduce((sum, text) => sum + ITEM_BYTES + text.length, ITEM_BYTES);
+}
+
+export const storedValueCodec: ValueCodec<StoredValue> = { encode, decode, sizeBytes };
