@@ -1,4 +1,5 @@
 import type { ConsulApi, ConsulCall, ConsulReply } from '@lockstep/adapter-consul';
+import type { Clients, Flow } from '@lockstep/replica';
 import type { Stream } from '../seed.ts';
 import type { Life, World } from '../world.ts';
 import { Pipe } from './pipe.ts';
@@ -17,9 +18,12 @@ export interface ConsulContext {
   readonly life: Life;
   readonly meanUs: number;
   readonly api: ConsulApi;
+  readonly clients: Clients;
 }
 
-/** One request to a member's Consul API, without HTTP. */
+const CONNECTION = { protocol: 'consul', host: '127.0.0.1', describe: () => ({}), close() {} };
+
+/** One request to a member's Consul API, without HTTP, on a connection of its own. */
 export class ConsulRequest implements ConsulCall {
   readonly method: string;
   readonly path: string;
@@ -27,6 +31,7 @@ export class ConsulRequest implements ConsulCall {
   readonly body: Uint8Array;
   isAbandoned = false;
   onAbandoned: (() => void) | undefined;
+  flow: Flow | undefined;
   readonly #world: World;
   readonly #toServer: Pipe;
   readonly #toClient: Pipe;
@@ -35,7 +40,7 @@ export class ConsulRequest implements ConsulCall {
 
   /** `line` is like `GET kv/a?stale`. */
   constructor(
-    { world, stream, life, meanUs, api }: ConsulContext,
+    { world, stream, life, meanUs, api, clients }: ConsulContext,
     line: string,
     body: string,
     answered: (answer: ConsulAnswer) => void,
@@ -49,12 +54,16 @@ export class ConsulRequest implements ConsulCall {
     this.#answered = answered;
     this.#toServer = new Pipe(world, stream, life, meanUs);
     this.#toClient = new Pipe(world, stream, undefined, meanUs);
-    this.#toServer.send(() => api.handle(this));
+    this.#toServer.send(() => {
+      this.flow = clients.connect(CONNECTION).newFlow();
+      api.handle(this);
+    });
   }
 
   reply({ status, headers, body }: ConsulReply): void {
     if (this.#isAnswered) this.#world.fail('AnsweredOnce', `${this.path} is answered twice`);
     this.#isAnswered = true;
+    this.flow?.client.end();
     const numberOf = (name: string): number =>
       headers.includes(name) ? Number(headers[headers.indexOf(name) + 1]) : 0;
     const text = body instanceof Uint8Array ? Buffer.from(body).toString() : [...body].join('');
@@ -65,6 +74,9 @@ export class ConsulRequest implements ConsulCall {
   /** The member sees the closed connection at once. No member could guard against a later close. */
   abandon(): void {
     this.isAbandoned = true;
-    this.#toServer.send(() => this.#isAnswered || this.onAbandoned?.());
+    this.#toServer.send(() => {
+      if (!this.#isAnswered) this.onAbandoned?.();
+      this.flow?.client.end();
+    });
   }
 }
