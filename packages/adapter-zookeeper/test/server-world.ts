@@ -52,6 +52,7 @@ export class ServerWorld implements Host {
   constructor(
     options: Partial<ZookeeperServerOptions> = {},
     clusterOptions: Readonly<Record<string, number>> = {},
+    isFair = true,
   ) {
     const bootstrap = { ...BOOTSTRAP, options: clusterOptions };
     const { image } = this;
@@ -63,6 +64,7 @@ export class ServerWorld implements Host {
       scheduler: this.time,
       image,
       hello: hello(),
+      isFair,
     });
     const { time, replica } = this;
     const random = new CountingRandom();
@@ -195,6 +197,11 @@ export class Client implements Wire {
   /** Messages that arrived since the last call, after everything came to rest. */
   take(): Message[] {
     this.host.settle();
+    return this.arrived();
+  }
+
+  /** Like `take`, but nothing runs first. */
+  arrived(): Message[] {
     const messages: Message[] = [];
     for (let frame = this.#input.next(); typeof frame !== 'string'; frame = this.#input.next()) {
       messages.push(readMessage(Buffer.from(frame)));

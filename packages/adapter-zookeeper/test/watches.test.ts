@@ -10,7 +10,7 @@ let told: string[];
 let watches: Watches;
 
 function watcher(name: string): Watcher {
-  return { notify: (type, path) => told.push(`${name} ${NAMES[type]} ${path}`) };
+  return { notify: ({ type, path }) => told.push(`${name} ${NAMES[type]} ${path}`) };
 }
 
 function fire(type: NodeChanged['type'], path: string): string[] {
@@ -88,10 +88,10 @@ describe('watches', () => {
       watches.add(kind, '/p', a);
       watches.add(kind, '/p', b);
     }
-    watches.dropWatcher(a);
+    runWhole(watches.dropWatcher(a));
     expect(watches.size).toBe(4);
     expect(fire(EventType.DataChanged, '/p')).toEqual(['b changed /p']);
-    watches.dropWatcher(b);
+    runWhole(watches.dropWatcher(b));
     expect([watches.size, runWhole(watches.summary()).paths]).toEqual([0, 0]);
   });
 });

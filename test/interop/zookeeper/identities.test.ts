@@ -155,7 +155,7 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))('as in ZooKeep
     const keys = Object.entries({ ...PROPERTIES, 'java.security.auth.login.config': path });
     const zooCfg = file('zoo.cfg', keys.map((pair) => pair.join('=')).join('\n'));
     try {
-      const users = readZooCfg(zooCfg).door.authentication?.saslUsers;
+      const users = readZooCfg(zooCfg).server.authentication?.saslUsers;
       return users === undefined ? 'no SASL' : Object.fromEntries(users);
     } catch {
       return 'refused';

@@ -94,7 +94,7 @@ describe.runIf(isLong && hasJavaClients)("ZooKeeper's own parser", () => {
   /** The facts that ConfigReader prints, and the `/zookeeper/config` of a member so started. */
   function ours(path: string): { facts: string; node: string } {
     const { settings, zoo } = readServeSettings({ 'zoo-cfg': path }, {});
-    const { tickMs = 2000, sessionTimeoutMinMs, sessionTimeoutMaxMs, ensemble } = zoo!.door;
+    const { tickMs = 2000, sessionTimeoutMinMs, sessionTimeoutMaxMs, ensemble } = zoo!.server;
     const bootstrap = { ...initialClusterOf(settings), options: {} };
     const state = createStateMachine({ extensions: [], image: { set() {} }, bootstrap });
     const node = configText(state, ensemble);

@@ -1,9 +1,12 @@
-import type { Clock, ClusterTimeMs, Timer } from '@lockstep/model';
+import type { ByteString, Clock, ClusterTimeMs, Timer } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import { reapCommand } from '../procedures/changes.ts';
 import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
 
 const ROUND_MAX = 10_000;
+/** A batch ends at either limit. The next one waits until its commands are applied. */
+const BATCH_COMMANDS_MAX = 100;
+const BATCH_VISITS_MAX = 2000;
 
 /**
  * Finds empty containers and expired TTL nodes, on the leader only. It only proposes their removal:
@@ -14,6 +17,8 @@ export class Reaper {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   #timer: Timer;
+  /** The paths that the current round has not visited yet. */
+  #paths: Iterator<ByteString> | undefined;
 
   constructor(replica: Replica, clock: Clock, intervalMs: number) {
     this.#replica = replica;
@@ -24,12 +29,13 @@ export class Reaper {
 
   stop(): void {
     this.#timer.cancel();
+    this.#paths = undefined;
   }
 
   #arm(): Timer {
     return this.#clock.setTimer(this.#intervalMs, () => {
       this.#timer = this.#arm();
-      if (this.#replica.status().role !== 'leader') return;
+      if (this.#replica.status().role !== 'leader' || this.#paths !== undefined) return;
       // The state's time may be old, so get the current cluster time from a read index.
       const reached = ({ clusterMs }: { clusterMs: ClusterTimeMs }) => this.#round(clusterMs);
       readIndex(this.#replica, { reached, failed: () => undefined });
@@ -37,16 +43,37 @@ export class Reaper {
   }
 
   #round(now: ClusterTimeMs): void {
-    const { state } = this.#replica;
-    let found = 0;
-    for (const path of childrenIndex(state).reapable()) {
-      const node = findNode(state, path);
-      if (node === undefined || node.children > 0) continue;
-      const isOver =
-        node.mode === NodeMode.Container ? node.creates !== 0 : now - node.modifiedAt > node.ttlMs;
-      if (!isOver) continue;
-      this.#replica.submit(reapCommand(path));
-      if (++found >= ROUND_MAX) return;
+    if (this.#paths !== undefined) return;
+    this.#paths = childrenIndex(this.#replica.state).reapable()[Symbol.iterator]();
+    this.#batch(now, ROUND_MAX);
+  }
+
+  #batch(now: ClusterTimeMs, left: number): void {
+    const found: ByteString[] = [];
+    for (let visits = 0; visits < BATCH_VISITS_MAX && found.length < BATCH_COMMANDS_MAX; visits++) {
+      const next = found.length < left ? this.#paths?.next() : undefined;
+      if (next === undefined || next.done === true) {
+        this.#paths = undefined;
+        break;
+      }
+      if (this.#isOver(next.value, now)) found.push(next.value);
     }
+    const paths = this.#paths;
+    const goOn = (): void => {
+      if (paths === undefined) return;
+      this.#clock.setTimer(0, () => this.#batch(now, left - found.length));
+    };
+    if (found.length === 0) goOn();
+    for (const path of found) {
+      const waiter = path === found.at(-1) ? { applied: goOn, failed: goOn } : undefined;
+      this.#replica.submit(reapCommand(path), waiter);
+    }
+  }
+
+  #isOver(path: ByteString, now: ClusterTimeMs): boolean {
+    const node = findNode(this.#replica.state, path);
+    if (node === undefined || node.children > 0) return false;
+    if (node.mode === NodeMode.Container) return node.creates !== 0;
+    return now - node.modifiedAt > node.ttlMs;
   }
 }

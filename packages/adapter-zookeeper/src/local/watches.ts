@@ -6,14 +6,18 @@ import {
   type Sliced,
   sortSliced,
 } from '@lockstep/model';
-import type { Acl } from '../state/acl.ts';
 import type { NodeChanged } from '../state/events.ts';
 import { EventType, WatcherType } from '../wire/opcodes.ts';
 import { parentPath } from '../wire/paths.ts';
 
+/** All watchers of a change share one such object. */
+export type WatchEvent = Pick<NodeChanged, 'path' | 'zxid' | 'acl'> & { readonly type: EventType };
+
 export interface Watcher {
-  /** Queues an event, unless `acl` denies the client READ. */
-  notify(type: EventType, path: ByteString, zxid: number, acl: Acl): void;
+  /** Queues an event, unless its `acl` denies the client READ. */
+  notify(event: WatchEvent): void;
+  /** Called with 1 for each watch that is added, and with -1 for each that ends. */
+  countWatch?(change: number): void;
 }
 
 /** Each kind has its own table, so that a watch never replaces one of another kind. */
@@ -82,16 +86,6 @@ class WatchTable {
     return watchers;
   }
 
-  dropWatcher(watcher: Watcher): void {
-    for (const path of this.#byWatcher.get(watcher) ?? []) {
-      const watchers = this.#byPath.get(path);
-      watchers?.delete(watcher);
-      if (watchers?.size === 0) this.#byPath.delete(path);
-      this.#size--;
-    }
-    this.#byWatcher.delete(watcher);
-  }
-
   watchers(): Iterable<Watcher> {
     return this.#byWatcher.keys();
   }
@@ -135,6 +129,7 @@ export class Watches {
   #table(): WatchTable {
     return new WatchTable((watcher, bytes) => {
       this.#bytes.set(watcher, (this.#bytes.get(watcher) ?? 0) + bytes);
+      watcher.countWatch?.(Math.sign(bytes));
     });
   }
 
@@ -161,8 +156,13 @@ export class Watches {
     return removed;
   }
 
-  dropWatcher(watcher: Watcher): void {
-    for (const table of Object.values(this.#tables)) table.dropWatcher(watcher);
+  *dropWatcher(watcher: Watcher): Sliced<void> {
+    for (const table of Object.values(this.#tables)) {
+      for (const path of table.pathsOf(watcher)) {
+        table.remove(path, watcher);
+        yield;
+      }
+    }
     this.#bytes.delete(watcher);
   }
 
@@ -172,23 +172,23 @@ export class Watches {
    * for each group, but a deletion only once.
    */
   fire(change: NodeChanged): void {
-    const { type, path, zxid, acl, parentAcl } = change;
+    const { type, path, zxid, parentAcl } = change;
     const watchers = this.#dataGroup(path);
     this.#fired(type, watchers);
-    for (const watcher of watchers ?? []) watcher.notify(type, path, zxid, acl);
+    for (const watcher of watchers ?? []) watcher.notify(change);
     if (type === EventType.DataChanged) return;
     if (type === EventType.Deleted) {
       for (const watcher of this.#childGroup(path) ?? []) {
-        if (watchers?.has(watcher) !== true) watcher.notify(type, path, zxid, acl);
+        if (watchers?.has(watcher) !== true) watcher.notify(change);
       }
     }
     if (path === '/') return;
     const parent = parentPath(path);
     const parentWatchers = this.#childGroup(parent);
     this.#fired(EventType.ChildrenChanged, parentWatchers);
-    for (const watcher of parentWatchers ?? []) {
-      watcher.notify(EventType.ChildrenChanged, parent, zxid, parentAcl);
-    }
+    if (parentWatchers === undefined) return;
+    const event = { type: EventType.ChildrenChanged, path: parent, zxid, acl: parentAcl };
+    for (const watcher of parentWatchers) watcher.notify(event);
   }
 
   #dataGroup(path: ByteString): ReadonlySet<Watcher> | undefined {

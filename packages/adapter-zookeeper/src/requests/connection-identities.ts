@@ -4,6 +4,7 @@ import {
   authenticate,
   identitiesOfSasl,
   identitiesOfWire,
+  visibleIdentities,
   type WireNames,
 } from '../local/authentication.ts';
 import { DigestMd5Exchange } from '../local/sasl.ts';
@@ -45,6 +46,11 @@ export class ConnectionIdentities {
 
   get encoded(): Uint8Array {
     return this.#encoded;
+  }
+
+  /** The first name that the client gave or proved. A digest's password is not verified. */
+  get user(): ByteString | undefined {
+    return visibleIdentities(this.#list).find(({ scheme, id }) => scheme !== 'ip' && id !== '')?.id;
   }
 
   /** Whether the current identities allow a request of this type; see `requiredSchemes`. */

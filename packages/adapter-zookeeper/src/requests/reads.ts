@@ -16,7 +16,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import type { FrameWriter } from '../wire/jute.ts';
 import { OpCode, Permission } from '../wire/opcodes.ts';
 import type { ReadRequest } from './codec.ts';
-import { writeAclVector, writeMultiHeader, writeStat } from './records.ts';
+import { writeAclVector, writeStat } from './records.ts';
 
 export interface Reader {
   readonly identities: readonly Identity[];
@@ -24,12 +24,22 @@ export interface Reader {
   readonly ensemble?: Ensemble | undefined;
 }
 
-/** `writeBody` appends the reply's body. It is set only when there is no error. */
+/** A list of strings: each key from the offset `nameAt` on. */
+export interface Names {
+  readonly keys: readonly ByteString[];
+  readonly nameAt: number;
+}
+
+/**
+ * The body of the reply is `names`, then what `writeBody` appends. Neither is set after an error.
+ * A result does not change with the state, so it can be encoded later.
+ */
 export interface ReadResult {
   readonly error: number;
   /** The watch to register if the client asked for one. */
   readonly watch?: WatchKind;
-  readonly writeBody?: (frames: FrameWriter) => void;
+  readonly names?: Names | undefined;
+  readonly writeBody?: ((frames: FrameWriter) => void) | undefined;
 }
 
 export function evaluateRead(state: StateView, request: ReadRequest, reader: Reader): ReadResult {
@@ -63,25 +73,25 @@ function readNode(state: StateView, type: number, path: ByteString, node: NodeVa
     case OpCode.Exists:
       return { error, watch: 'data', writeBody: (frames) => writeStat(frames, statOf(node)) };
     case OpCode.GetData: {
+      const data = node.data ?? readData(state, path, node);
       const writeBody = (frames: FrameWriter) => {
         // `string` and `buffer` have the same wire encoding.
-        if (node.data !== undefined) frames.string(node.data);
-        else frames.buffer(readData(state, path, node));
+        if (typeof data === 'string') frames.string(data);
+        else frames.buffer(data);
         writeStat(frames, statOf(node));
       };
       return { error, watch: 'data', writeBody };
     }
     case OpCode.GetChildren:
+      return { error, watch: 'child', names: childrenIndex(state).family(path) };
     case OpCode.GetChildren2: {
-      const writeBody = (frames: FrameWriter) => {
-        const { keys, nameAt } = childrenIndex(state).family(path);
-        frames.strings(keys, nameAt);
-        if (type === OpCode.GetChildren2) writeStat(frames, statOf(node));
-      };
-      return { error, watch: 'child', writeBody };
+      const writeBody = (frames: FrameWriter) => writeStat(frames, statOf(node));
+      return { error, watch: 'child', names: childrenIndex(state).family(path), writeBody };
     }
-    default:
-      return { error, writeBody: (frames) => frames.int(childrenIndex(state).descendants(path)) };
+    default: {
+      const count = childrenIndex(state).descendants(path);
+      return { error, writeBody: (frames) => frames.int(count) };
+    }
   }
 }
 
@@ -105,34 +115,19 @@ function readEphemerals(state: StateView, prefix: ByteString, { lease }: Reader)
     const path = pathOfNodeKey(key);
     if (path?.startsWith(prefix.trim()) === true) paths.push(path);
   }
-  return { error: ErrorCode.Ok, writeBody: (frames) => frames.strings(paths) };
+  return { error: ErrorCode.Ok, names: { keys: paths, nameAt: 0 } };
 }
 
-/** Far above what clients accept: their default frame limit is 1 MiB. */
-const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024;
-
-/**
- * Appends the body of a multiRead reply, in which each entry succeeds or fails independently.
- * Returns false at the size limit: a small request can name one large node many times.
- */
-export function writeMultiRead(
-  frames: FrameWriter,
+/** Evaluates all reads against one state. A parent that is named twice is listed once. */
+export function evaluateReads(
   state: StateView,
   reads: readonly ReadRequest[],
   reader: Reader,
-): boolean {
-  const before = frames.length;
-  for (const read of reads) {
-    if (frames.length - before > MULTI_READ_BYTES_MAX) return false;
-    const { error, writeBody } = evaluateRead(state, read, reader);
-    if (writeBody === undefined) {
-      writeMultiHeader(frames, OpCode.Error, false, error);
-      frames.int(error);
-    } else {
-      writeMultiHeader(frames, read.type, false, error);
-      writeBody(frames);
-    }
-  }
-  writeMultiHeader(frames, OpCode.Error, true, -1);
-  return true;
+): ReadResult[] {
+  const listings = new Map<ByteString, ReadResult>();
+  return reads.map((read) => {
+    if (read.type !== OpCode.GetChildren) return evaluateRead(state, read, reader);
+    if (!listings.has(read.path)) listings.set(read.path, evaluateRead(state, read, reader));
+    return listings.get(read.path)!;
+  });
 }

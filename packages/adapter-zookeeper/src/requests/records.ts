@@ -64,6 +64,8 @@ export function writeClientInfo(frames: FrameWriter, identities: readonly Identi
   for (const { scheme, id } of identities) frames.string(scheme).string(id);
 }
 
+export const watchEventBytes = (path: ByteString): number => 32 + path.length;
+
 /** Writes a whole notification frame. The zxid is -1 for an event without a transaction. */
 export function writeWatchEvent(
   frames: FrameWriter,

@@ -25,6 +25,7 @@ import { JuteError, JuteReader } from '../wire/jute.ts';
 import type { Session } from './session.ts';
 
 const PASSWORD_BYTES = 16;
+const COMMAND_BYTES = 48;
 const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES);
 
 const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
@@ -36,7 +37,7 @@ const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
  */
 export class Handshake implements CommandWaiter {
   readonly #session: Session;
-  readonly #timeout: Timer;
+  #timeout: Timer;
   #request: ConnectRequest | undefined;
   #arguments: SessionArguments | undefined;
   /** Monotonic time of the submission. The session's timeout cannot start before it. */
@@ -45,10 +46,20 @@ export class Handshake implements CommandWaiter {
 
   constructor(session: Session) {
     this.#session = session;
-    const { clock, handshakeTimeoutMs } = session.server.settings;
-    this.#timeout = clock.setTimer(handshakeTimeoutMs, () => {
-      session.server.statistics.handshakesExpired++;
-      session.close();
+    this.#timeout = this.#arm(session.server.settings.handshakeTimeoutMs);
+  }
+
+  /** Time for which the scheduler held the client back does not count. */
+  #arm(delayMs: number): Timer {
+    const { server, client } = this.#session;
+    const { heldMs } = client;
+    return server.settings.clock.setTimer(delayMs, () => {
+      const owedMs = client.heldMs - heldMs;
+      if (owedMs >= 1) this.#timeout = this.#arm(owedMs);
+      else {
+        server.statistics.handshakesExpired++;
+        this.#session.close();
+      }
     });
   }
 
@@ -70,7 +81,7 @@ export class Handshake implements CommandWaiter {
     this.#request = { ...request, password: copyBytes(request.password) };
     const { server } = this.#session;
     if (server.isReadOnly) this.#openReadOnly(this.#request);
-    else server.whenCaughtUp(request.lastZxidSeen, this.#session, () => this.#submit());
+    else server.whenCaughtUp(request.lastZxidSeen, this.#session, () => this.#submitSoon());
   }
 
   /**
@@ -92,14 +103,18 @@ export class Handshake implements CommandWaiter {
     const ttlMs = clampTimeout(timeoutMs, settings);
     session.openedReadOnly({ id, handle: lease?.handle ?? 0, ttlMs });
     this.#write(ttlMs, id, password);
-    session.server.markDirty(session);
+    session.output.sendSoon();
+  }
+
+  #submitSoon(): void {
+    this.#session.flow.write('zookeeper session', COMMAND_BYTES, () => this.#submit());
   }
 
   #submit(): void {
     const request = this.#request;
     if (this.#cancelled || request === undefined) return;
-    const { settings, statistics } = this.#session.server;
-    const { replica } = settings;
+    const { server, flow } = this.#session;
+    const { settings, statistics } = server;
     const timeoutMs = clampTimeout(request.timeoutMs, settings);
     this.#submittedMs = settings.clock.monotonicMs();
     if (request.sessionId === 0n) {
@@ -107,11 +122,11 @@ export class Handshake implements CommandWaiter {
       settings.random.fill(password);
       this.#arguments = { id: this.#drawId(), timeoutMs, password };
       statistics.connectionRequests++;
-      replica.submit(openSessionCommand(this.#arguments), this);
+      flow.submit(openSessionCommand(this.#arguments), this);
     } else {
       this.#arguments = { id: request.sessionId, timeoutMs, password: request.password };
       statistics.revalidations++;
-      replica.submit(attachSessionCommand(this.#arguments, this.#seen(request.sessionId)), this);
+      flow.submit(attachSessionCommand(this.#arguments, this.#seen(request.sessionId)), this);
     }
   }
 
@@ -138,7 +153,7 @@ export class Handshake implements CommandWaiter {
     if (outcome.kind === 'void') this.#voided(outcome.reason);
     else if (lease !== undefined && this.#isLate(lease)) this.#giveUp(lease);
     else if (lease !== undefined) this.#succeed(lease);
-    else if (this.#request?.sessionId === 0n) this.#submit();
+    else if (this.#request?.sessionId === 0n) this.#submitSoon();
     else this.#refuse();
   }
 
@@ -147,7 +162,7 @@ export class Handshake implements CommandWaiter {
     if (reason === 'session-expired') this.#refuse();
     else if (reason === 'session-moved') {
       // The client has often moved to another member. Retry later, so its disconnect is seen first.
-      session.server.settings.scheduler.post(() => this.#submit());
+      session.server.settings.scheduler.post(() => this.#submitSoon());
     } else session.close();
   }
 
@@ -170,7 +185,7 @@ export class Handshake implements CommandWaiter {
     this.cancel();
     const { password = NO_PASSWORD } = this.#arguments ?? {};
     this.#write(lease.ttlMs, lease.id, password);
-    session.server.markDirty(session);
+    session.output.sendSoon();
     session.opened(lease, this.#submittedMs);
   }
 
@@ -193,7 +208,6 @@ export class Handshake implements CommandWaiter {
   /** Closes a new session whose id the client never received, since no client can use it. */
   #abandon(lease: Lease | undefined): void {
     if (lease === undefined || this.#request?.sessionId !== 0n) return;
-    const { replica } = this.#session.server.settings;
-    replica.submit(closeSessionCommand({ lease: lease.handle, epoch: lease.epoch }));
+    this.#session.flow.submit(closeSessionCommand({ lease: lease.handle, epoch: lease.epoch }));
   }
 }

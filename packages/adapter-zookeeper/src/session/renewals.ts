@@ -9,6 +9,9 @@ import type { Session } from './session.ts';
  * timeout. An idle session lives at least its timeout after its last frame, and at most a quarter
  * and one sweep longer: it may expire late, but never early.
  *
+ * While the scheduler holds a connection's requests back, its pings are not read. The session is
+ * then renewed as if they were.
+ *
  * A connection is closed if its renewals are unconfirmed for two thirds of the timeout.
  */
 export class Renewals {
@@ -29,6 +32,11 @@ export class Renewals {
       this.#renew(session);
       return;
     }
+    this.follow(session);
+  }
+
+  /** Renews the session when that is next due, and for as long as it is held back. */
+  follow(session: Session): void {
     this.#touched.add(session);
     this.#timer ??= this.#clock.setTimer(this.#sweepMs, () => this.#sweep());
   }
@@ -70,8 +78,10 @@ export class Renewals {
         session.close();
         continue;
       }
+      const { isHeld } = session;
+      if (isHeld) session.answerUnreadPing();
       if (session.renewing || !this.#isDue(session)) continue;
-      this.#touched.delete(session);
+      if (!isHeld) this.#touched.delete(session);
       this.#renew(session);
     }
     if (this.#touched.size === 0) return;

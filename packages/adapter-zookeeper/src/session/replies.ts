@@ -1,4 +1,4 @@
-import type { Revision } from '@lockstep/model';
+import type { Revision, Sliced } from '@lockstep/model';
 import { visibleIdentities } from '../local/authentication.ts';
 import {
   type ChangeRequest,
@@ -6,8 +6,10 @@ import {
   needsOf,
   type ReadRequest,
   type Request,
+  type SetWatchesRequest,
 } from '../requests/codec.ts';
-import { evaluateRead, writeMultiRead } from '../requests/reads.ts';
+import { NAMES_PER_STEP, type ReplyPart, writeLongReply } from '../requests/long-reply.ts';
+import { evaluateRead, evaluateReads } from '../requests/reads.ts';
 import { writeClientInfo, writeMultiHeader, writeStat } from '../requests/records.ts';
 import { CONFIG_PATH } from '../state/cluster-config.ts';
 import type { OperationResult } from '../state/operations.ts';
@@ -21,8 +23,11 @@ import { catchUp } from './watch-restoration.ts';
 /** What happens to the connection after the reply. */
 export type Then = 'go-on' | 'finish' | 'close';
 
-/** Writes a request's reply. Reads and watch requests are evaluated here. */
-export function writeReply(session: Session, pending: Pending): Then {
+/**
+ * Writes a request's reply, or returns the work that writes a long one. Reads are evaluated before
+ * this returns.
+ */
+export function writeReply(session: Session, pending: Pending): Then | Sliced<Then> {
   const { request } = pending;
   const { xid } = pending.head;
   const { frames, server } = session;
@@ -56,14 +61,11 @@ export function writeReply(session: Session, pending: Pending): Then {
       head(frames, xid, server.zxid, ErrorCode.Ok).end();
       return 'go-on';
     case 'read':
-      writeRead(session, xid, request);
-      return 'go-on';
-    case 'multiRead': {
-      head(frames, xid, server.zxid, ErrorCode.Ok);
-      const complete = writeMultiRead(frames, server.state, request.reads, session);
-      frames.end();
-      return complete ? 'go-on' : 'close';
-    }
+      return writeRead(session, xid, request);
+    case 'multiRead':
+      return writeMultiRead(session, xid, request.reads);
+    case 'setWatches':
+      return restoreWatches(session, xid, request);
     default:
       writeConnectionReply(session, pending);
       return 'go-on';
@@ -74,12 +76,12 @@ export function writeReply(session: Session, pending: Pending): Then {
  * Whether a read waited too long for earlier requests. Writes are never throttled: they are already
  * in the log, so their outcome must be reported.
  */
-function isThrottled({ server }: Session, { head: asked, request }: Pending): boolean {
+function isThrottled({ server, client }: Session, { head: asked, request }: Pending): boolean {
   const { throttledWaitMs, clock } = server.settings;
   if (throttledWaitMs === 0 || (request.kind !== 'read' && request.kind !== 'multiRead')) {
     return false;
   }
-  return clock.monotonicMs() - asked.arrivedMs > throttledWaitMs;
+  return clock.monotonicMs() - asked.arrivedMs - (client.heldMs - asked.heldMs) > throttledWaitMs;
 }
 
 const isClose = ({ kind }: Request): boolean => kind === 'closeSession';
@@ -140,13 +142,59 @@ function writeMultiEntry(frames: FrameWriter, type: number, { path, stat }: Oper
   if (stat !== undefined && shown !== OpCode.Create) writeStat(frames, stat);
 }
 
-function writeRead(session: Session, xid: number, request: ReadRequest): void {
+function writeRead(session: Session, xid: number, request: ReadRequest): Then | Sliced<Then> {
   const { frames, server } = session;
-  const { error, watch, writeBody } = evaluateRead(server.state, request, session);
-  head(frames, xid, server.zxid, error);
+  const { error, watch, names, writeBody } = evaluateRead(server.state, request, session);
+  const { zxid } = server;
+  if (request.watch && watch !== undefined) server.watches.add(watch, request.path, session);
+  if (names !== undefined && names.keys.length > NAMES_PER_STEP) {
+    const writeHead = (to: FrameWriter) => to.int(xid).long(zxid).int(error);
+    return inSlices(frames, [{ writeHead, names, writeBody }], FRAME_MAX);
+  }
+  head(frames, xid, zxid, error);
+  if (names !== undefined) frames.strings(names.keys, names.nameAt);
   writeBody?.(frames);
   frames.end();
-  if (request.watch && watch !== undefined) server.watches.add(watch, request.path, session);
+  return 'go-on';
+}
+
+const FRAME_MAX = 2 ** 31 - 1;
+/** A small request can name one large node many times. Clients accept 1 MiB by default. */
+const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Each entry of a multiRead succeeds or fails independently. */
+function writeMultiRead(
+  session: Session,
+  xid: number,
+  reads: readonly ReadRequest[],
+): Sliced<Then> {
+  const { state, zxid } = session.server;
+  const entries = evaluateReads(state, reads, session).map((result, at): ReplyPart => {
+    const { error } = result;
+    const writeHead = (to: FrameWriter): void => {
+      writeMultiHeader(to, error === ErrorCode.Ok ? reads[at]!.type : OpCode.Error, false, error);
+      if (error !== ErrorCode.Ok) to.int(error);
+    };
+    return { writeHead, names: result.names, writeBody: result.writeBody };
+  });
+  const first: ReplyPart = { writeHead: (to) => to.int(xid).long(zxid).int(ErrorCode.Ok) };
+  const last: ReplyPart = { writeHead: (to) => writeMultiHeader(to, OpCode.Error, true, -1) };
+  return inSlices(session.frames, [first, ...entries, last], MULTI_READ_BYTES_MAX);
+}
+
+function* inSlices(
+  frames: FrameWriter,
+  parts: readonly ReplyPart[],
+  bytesMax: number,
+): Sliced<Then> {
+  return (yield* writeLongReply(frames, parts, bytesMax)) ? 'go-on' : 'close';
+}
+
+function* restoreWatches(session: Session, xid: number, request: SetWatchesRequest): Sliced<Then> {
+  yield* catchUp(session, request);
+  while (session.output.events.writeSome()) yield;
+  head(session.frames, xid, session.server.zxid, ErrorCode.Ok).end();
+  return 'go-on';
 }
 
 /** A reconfig's reply has the same body as a getData of the config node. */
@@ -177,10 +225,6 @@ function writeConnectionReply(session: Session, { head: asked, request, result }
     case 'whoAmI':
       writeClientInfo(reply(ErrorCode.Ok), visibleIdentities(session.identities));
       frames.end();
-      return;
-    case 'setWatches':
-      catchUp(session, request);
-      reply(ErrorCode.Ok).end();
       return;
     case 'addWatch': {
       const persistent = request.mode === AddWatchMode.Persistent;

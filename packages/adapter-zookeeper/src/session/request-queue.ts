@@ -14,6 +14,8 @@ export interface RequestHead {
   readonly bytes: number;
   /** Monotonic time of its arrival. */
   readonly arrivedMs: number;
+  /** The client's `heldMs` at its arrival. */
+  readonly heldMs: number;
 }
 
 /**
@@ -28,8 +30,8 @@ export class Pending implements CommandWaiter, ReadIndexWaiter {
   /** The encoded command, until it is submitted. */
   command: Uint8Array | undefined;
   waiting: boolean;
-  /** Queued, but not started yet. */
-  held = false;
+  /** See `readCostOf`. Zero for a write. */
+  readCost = 0;
   /** Set when the wait ends: the result, and the zxid at that point in the log. */
   result: unknown;
   zxid: Revision = 0;
@@ -76,83 +78,69 @@ export class Pending implements CommandWaiter, ReadIndexWaiter {
  * the read index, so a read between the two could otherwise see the later write.
  */
 export class RequestQueue {
-  /** Submits a request's command or asks for its read index. */
-  readonly #start: (pending: Pending) => void;
   #head: Pending | undefined;
   #tail: Pending | undefined;
+  /** The oldest request whose command is not submitted, or whose read index is not asked for. */
+  #unstarted: Pending | undefined;
   #readIndexes = 0;
-  #held = 0;
   count = 0;
   bytes = 0;
-
-  constructor(start: (pending: Pending) => void) {
-    this.#start = start;
-  }
+  writes = 0;
+  readCost = 0;
 
   get isEmpty(): boolean {
     return this.#head === undefined;
   }
 
-  /** Appends a request, and starts it unless it must be held back. */
+  /** Whether the oldest request can be answered. */
+  get hasReady(): boolean {
+    return this.#head !== undefined && !this.#head.waiting;
+  }
+
+  /** The next request to start, unless it must be held back. */
+  get startable(): Pending | undefined {
+    const next = this.#unstarted;
+    return next?.needs === 'log' && this.#readIndexes > 0 ? undefined : next;
+  }
+
   push(pending: Pending): void {
     if (this.#tail === undefined) this.#head = pending;
     else this.#tail.next = pending;
     this.#tail = pending;
-    this.count++;
-    this.bytes += pending.head.bytes;
-    if (pending.needs === undefined) return;
-    pending.held = this.#held > 0 || this.#mustWait(pending);
-    if (pending.held) this.#held++;
-    else this.#begin(pending);
+    this.#count(pending, 1);
+    if (pending.needs !== undefined) this.#unstarted ??= pending;
   }
 
-  #mustWait({ needs }: Pending): boolean {
-    return needs === 'log' && this.#readIndexes > 0;
-  }
-
-  #begin(pending: Pending): void {
+  /** Call it with `startable`, before starting that request. */
+  markStarted(pending: Pending): void {
     if (pending.needs === 'read-index') this.#readIndexes++;
-    this.#start(pending);
+    let { next } = pending;
+    while (next !== undefined && next.needs === undefined) next = next.next;
+    this.#unstarted = next;
   }
 
-  /** Called after a read index arrived. Starts held requests, up to the next that must wait. */
-  release(): void {
-    let at = this.#head;
-    while (this.#held > 0 && at !== undefined) {
-      if (at.held) {
-        if (this.#mustWait(at)) return;
-        at.held = false;
-        this.#held--;
-        this.#begin(at);
-      }
-      at = at.next;
-    }
-  }
-
-  /** Whether any queued request needs the log or a read index. */
-  get isWaiting(): boolean {
-    for (let at = this.#head; at !== undefined; at = at.next)
-      if (at.needs !== undefined) return true;
-    return false;
-  }
-
-  /** Removes and returns the oldest request if it is ready for its reply. */
-  shiftReady(): Pending | undefined {
-    const first = this.#head;
-    if (first === undefined || first.waiting) return undefined;
+  /** Removes and returns the oldest request. Call it only if `hasReady`. */
+  shift(): Pending {
+    const first = this.#head!;
     this.#head = first.next;
     if (first.next === undefined) this.#tail = undefined;
-    this.count--;
-    this.bytes -= first.head.bytes;
+    this.#count(first, -1);
     if (first.needs === 'read-index') this.#readIndexes--;
     return first;
+  }
+
+  #count({ head, needs, readCost }: Pending, sign: number): void {
+    this.count += sign;
+    this.bytes += sign * head.bytes;
+    this.readCost += sign * readCost;
+    if (needs === 'log') this.writes += sign;
   }
 
   /** The number of started requests. They continue even if the connection closes. */
   startedCount(): number {
     let count = 0;
-    for (let at = this.#head; at !== undefined; at = at.next) {
-      if (at.needs !== undefined && !at.held) count++;
+    for (let at = this.#head; at !== undefined && at !== this.#unstarted; at = at.next) {
+      if (at.needs !== undefined) count++;
     }
     return count;
   }
@@ -160,12 +148,8 @@ export class RequestQueue {
   /** Returns the number of requests dropped. */
   clear(): number {
     const { count } = this;
-    this.#head = undefined;
-    this.#tail = undefined;
-    this.#readIndexes = 0;
-    this.#held = 0;
-    this.count = 0;
-    this.bytes = 0;
+    this.#head = this.#tail = this.#unstarted = undefined;
+    this.#readIndexes = this.count = this.bytes = this.writes = this.readCost = 0;
     return count;
   }
 }

@@ -7,7 +7,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import { type EventSink, hasJoined } from '@lockstep/replica';
+import { type Clients, clientsOf, type EventSink, hasJoined } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { Availability } from '../local/availability.ts';
 import { ConnectionTokens } from '../local/connection-tokens.ts';
@@ -22,6 +22,7 @@ import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
 import { Outage } from './outage.ts';
+import type { Output } from './output.ts';
 import { Renewals } from './renewals.ts';
 import { Session } from './session.ts';
 
@@ -31,9 +32,8 @@ interface CatchingUp {
   readonly reached: () => void;
 }
 
-/** A flush yields after `FLUSH_MS`, and reads the clock every `FLUSHES_PER_LOOK` connections. */
-const FLUSH_MS = 10;
-const FLUSHES_PER_LOOK = 32;
+/** The watches of a closed connection are removed in slices if it had more than this. */
+const WATCHES_DROPPED_AT_ONCE_MAX = 1000;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
 export type AnswerWord = (word: string, server: Server, argument: Buffer) => WordAnswer | undefined;
@@ -48,6 +48,7 @@ export class Server implements EventSink {
   readonly watches = new Watches((type, watchers) =>
     this.statistics.watchCounts[type].add(watchers),
   );
+  readonly clients: Clients;
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
   readonly availability = new Availability();
@@ -62,19 +63,20 @@ export class Server implements EventSink {
   readonly #perAddress = new Map<string, number>();
   readonly #catchingUp = new Map<Session, CatchingUp>();
   readonly #reaper: Reaper;
-  /** Runs the long answers to four-letter words and AdminServer commands. */
+  /** Runs long monitoring answers one at a time, which bounds their memory, and long clean-ups. */
   readonly slicer: TimeSlicer;
   readonly #hangUps: WorkQueue;
   readonly #unsubscribe: () => void;
   readonly #answerWord: AnswerWord;
   #configVersion: number;
-  #dirty: Session[] = [];
+  #dirty: Output[] = [];
 
   constructor(settings: ServerSettings, answerWord: AnswerWord) {
     this.#answerWord = answerWord;
     this.settings = settings;
     const { replica, clock, tickMs } = settings;
     this.startedMs = clock.monotonicMs();
+    this.clients = clientsOf(replica, settings);
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
     this.backlogs = new Backlogs(clock);
@@ -150,9 +152,11 @@ export class Server implements EventSink {
     this.#catchingUp.get(session)?.timer.cancel();
     this.#catchingUp.delete(session);
     if (this.watches.bytesOf(session) > 0) this.statistics.deadWatchers++;
-    this.watches.dropWatcher(session);
+    const drop = this.watches.dropWatcher(session);
+    if (session.client.watches <= WATCHES_DROPPED_AT_ONCE_MAX) runWhole(drop);
+    else this.slicer.run(drop, () => {});
     this.renewals.forget(session);
-    this.backlogs.forget(session);
+    this.backlogs.forget(session.output);
   }
 
   /**
@@ -184,31 +188,16 @@ export class Server implements EventSink {
     this.settings.scheduler.post(() => session.close());
   }
 
-  /** Schedules a write of the connection's frames. */
-  markDirty(session: Session): void {
-    if (session.dirty) return;
-    session.dirty = true;
-    this.#dirty.push(session);
-    if (this.#dirty.length === 1) this.settings.scheduler.post(() => this.#flush());
+  /** Calls the output's `send` after the current callback. */
+  markDirty(output: Output): void {
+    if (this.#dirty.push(output) === 1) this.settings.scheduler.post(this.#sendDirty);
   }
 
-  /** Yields between slices: thousands of replies after an outage must not delay heartbeats. */
-  #flush(): void {
-    const { clock, scheduler } = this.settings;
+  readonly #sendDirty = (): void => {
     const dirty = this.#dirty;
     this.#dirty = [];
-    const endMs = clock.monotonicMs() + FLUSH_MS;
-    let written = 0;
-    for (const one of dirty) {
-      one.dirty = false;
-      one.flush();
-      if (++written % FLUSHES_PER_LOOK === 0 && clock.monotonicMs() >= endMs) break;
-    }
-    if (written === dirty.length) return;
-    const isPosted = this.#dirty.length > 0;
-    this.#dirty = [...dirty.slice(written), ...this.#dirty];
-    if (!isPosted) scheduler.post(() => this.#flush());
-  }
+    for (const output of dirty) output.send();
+  };
 
   /**
    * Calls back once this member is in service and has applied the client's last zxid. After an

@@ -1,31 +1,32 @@
-import type { Consumer } from '@lockstep/listener';
 import {
-  type ByteString,
   type CommandSession,
   type LeaseHandle,
   LIMITS,
-  type Revision,
+  runWhole,
+  type Sliced,
   type Timer,
 } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
+import { type Client, type Flow, readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { ConnectionStatistics } from '../local/statistics.ts';
-import type { Watcher } from '../local/watches.ts';
+import type { WatchEvent, Watcher } from '../local/watches.ts';
 import { needsOf, type Request, readRequest } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
 import { ConnectionIdentities } from '../requests/connection-identities.ts';
+import { QUEUED_READS_MAX, readCostOf, writeKindOf } from '../requests/costs.ts';
 import { joinsLongQueue } from '../requests/long-queue.ts';
-import { writeWatchEvent } from '../requests/records.ts';
-import { type Acl, type AclAuthor, type Identity, permits } from '../state/acl.ts';
+import { type AclAuthor, type Identity, permits } from '../state/acl.ts';
 import type { Ensemble } from '../state/cluster-config.ts';
+import { ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { FrameAssembler } from '../wire/frame-assembler.ts';
-import { FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
-import { type EventType, Permission } from '../wire/opcodes.ts';
+import { type FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
+import { Permission, Xid } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
 import { Handshake } from './handshake.ts';
+import { Output } from './output.ts';
 import { reconfigure } from './reconfiguration.ts';
-import { writeReply } from './replies.ts';
+import { type Then, writeReply } from './replies.ts';
 import { Pending, type RequestHead, RequestQueue } from './request-queue.ts';
 import type { Server } from './server.ts';
 
@@ -37,17 +38,21 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 
 /** How long a client may keep its side open after the server has closed its own. */
 const LINGER_MS = 5000;
+/** A connection that the scheduler holds back is not read beyond this. */
+const READ_AHEAD_BYTES = 64 * 1024;
 
 /**
- * One connection. Requests are answered strictly in order. Writes are submitted at once. A read
- * after an unanswered write runs inside that write's callback, before the next command is applied.
- * A read gets its value and zxid, sets its watch and queues its reply in one synchronous step.
+ * One connection. Its requests run in its flow, and are answered strictly in order. A write does
+ * not wait for earlier replies. So a read between two writes runs inside the first one's callback,
+ * before the next command is applied. A read is evaluated and sets its watch in one step.
  */
-export class Session implements Watcher, AclAuthor, Consumer {
+export class Session implements Watcher, AclAuthor {
   readonly server: Server;
   readonly wire: Wire;
-  /** Replies and events that are not written yet. */
-  readonly frames = new FrameWriter();
+  readonly client: Client;
+  readonly flow: Flow;
+  readonly output: Output;
+  readonly frames: FrameWriter;
   /** Set by the handshake. */
   sessionId = 0n;
   lease: LeaseHandle = 0;
@@ -56,13 +61,11 @@ export class Session implements Watcher, AclAuthor, Consumer {
   renewedAtMs = 0;
   confirmedAtMs = 0;
   renewing = false;
-  /** A flush is scheduled. */
-  dirty = false;
   /** Serves only local reads, because it was opened without a majority. */
   readOnly = false;
   readonly statistics = new ConnectionStatistics();
   readonly openedMs: number;
-  readonly queue = new RequestQueue((pending) => this.#start(pending));
+  readonly queue = new RequestQueue();
 
   #command: CommandSession = { lease: 0, epoch: 0 };
   readonly #identities: ConnectionIdentities;
@@ -70,13 +73,20 @@ export class Session implements Watcher, AclAuthor, Consumer {
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
   #paused = false;
-  #held = false;
+  /** The flow has `#step` as a task. */
+  #isWorking = false;
+  /** The task was started inside apply, where nothing may be submitted. */
+  #answersOnly = false;
+  #hasNewFrames = false;
   #pumpPosted = false;
   /** The newest command was submitted as unhurried. */
   #isUnhurried = false;
-  #isCutOff = false;
-  /** Reads are due, but wait until the client has taken earlier replies. */
-  #readsWait = false;
+  /** Work is left, but waits until the client has taken earlier replies. */
+  #waitsForClient = false;
+  /** The rest of a reply that is written in slices. */
+  #longReply: Sliced<void> | undefined;
+  /** When `answerUnreadPing` last saw the number of sent frames change. */
+  #lastSent = { count: 0, atMs: 0 };
   #linger: Timer | undefined;
 
   constructor(server: Server, wire: Wire) {
@@ -86,6 +96,18 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#identities = new ConnectionIdentities(wire, server.settings);
     this.openedMs = clock.wallMs();
     this.#input = new FrameAssembler(frameBytesMax);
+    this.client = server.clients.connect({
+      protocol: ZOOKEEPER_PROTOCOL,
+      host: wire.address,
+      port: wire.port,
+      describe: () => ({ user: this.#identities.user, leases: this.lease ? [this.lease] : [] }),
+      close: () => this.close(),
+    });
+    this.flow = this.client.newFlow();
+    this.output = new Output(this, () => {
+      if (this.#paused || this.#waitsForClient) this.#postPump();
+    });
+    this.frames = this.output.frames;
     this.#handshake = new Handshake(this);
   }
 
@@ -114,9 +136,19 @@ export class Session implements Watcher, AclAuthor, Consumer {
     return this.#command.epoch;
   }
 
+  /** Its requests wait for the scheduler, and not for the client. */
+  get isHeld(): boolean {
+    return this.flow.isHeld && this.#isRenewed && !this.output.isBehind;
+  }
+
+  get #isRenewed(): boolean {
+    return this.isOpen && !this.readOnly;
+  }
+
   /** The session takes ownership of `chunk`. */
   receive(chunk: Buffer): void {
     if (this.#isOver || this.#phase === 'closing') return;
+    this.client.bytesIn += chunk.length;
     this.#input.push(chunk);
     this.#pump();
   }
@@ -124,26 +156,15 @@ export class Session implements Watcher, AclAuthor, Consumer {
   /** The client has read some of what was written. */
   drained(): void {
     if (this.#isOver) return;
-    this.server.backlogs.progressed(this);
+    this.server.backlogs.progressed(this.output);
     // A slow client's pings are not read, so its progress on replies renews the session instead.
-    if (this.#isBehind && this.isOpen && !this.readOnly) this.server.renewals.touch(this);
+    if (this.output.isBehind && this.#isRenewed) this.server.renewals.touch(this);
     this.#postPump();
   }
 
   /** The majority is back. */
   resume(): void {
     this.#postPump();
-  }
-
-  backlogBytes(): number {
-    return this.unsentBytes();
-  }
-
-  /** May be called while watches fire, so the connection closes after the current callback. */
-  cutOff(): void {
-    this.#isCutOff = true;
-    this.frames.take();
-    this.server.closeSoon(this);
   }
 
   /** Ends the connection at once; the session lives on until it expires. */
@@ -159,13 +180,18 @@ export class Session implements Watcher, AclAuthor, Consumer {
     if (this.#phase === 'handshake') this.close();
     if (!this.isOpen) return;
     this.#phase = 'closing';
-    if (this.queue.isEmpty) this.finish();
+    this.#finishIfAnswered();
+  }
+
+  #finishIfAnswered(): void {
+    if (this.#phase === 'closing' && this.queue.isEmpty && !this.output.isInReply) this.finish();
   }
 
   /** Sends the queued frames, then closes. Further input is discarded. */
   finish(): void {
     if (this.#isOver) return;
-    this.flush();
+    this.output.events.writeAll();
+    this.output.flush();
     this.#stop('finished');
     this.wire.end();
     this.wire.resume();
@@ -176,65 +202,104 @@ export class Session implements Watcher, AclAuthor, Consumer {
     this.#phase = phase;
     this.#handshake.cancel();
     this.server.forget(this);
+    // Some clients do not wait for this reply, and their locks must not outlive them.
+    const last = this.queue.startable;
+    if (last?.request.kind === 'closeSession') this.flow.submit(last.command!);
+    this.#longReply = undefined;
+    this.output.events.clear();
+    this.client.end();
     this.server.statistics.outstanding -= this.queue.clear();
     this.#input.clear();
   }
 
-  flush(): void {
-    if (this.#isOver || this.#isCutOff || this.frames.length === 0) return;
-    this.wire.write(this.frames.take());
-    if (this.#paused || this.#readsWait) this.#postPump();
+  /** Gives the flow whatever can be done now. */
+  #pump(): void {
+    if (this.#isOver) return;
+    if (!this.#isWorking) {
+      this.#isWorking = true;
+      this.flow.run(this.#task);
+    }
+    if (!this.#isWorking) return;
+    if (this.isHeld) this.server.renewals.follow(this);
+    this.#adjustReading();
   }
 
-  #pump(): void {
-    if (this.#readsWait) this.#answerReady();
-    const { received } = this.statistics;
-    this.#held = this.isOpen && !this.readOnly && this.server.outage.isOn;
-    while (!this.#isBlocked()) {
-      if (this.#phase === 'handshake' && this.#answerWord()) return;
-      const frame = this.#input.next();
-      if (frame === 'incomplete') break;
-      if (frame === 'oversized') {
-        this.server.statistics.requestsTooLarge++;
-        this.close();
-        return;
-      }
-      this.statistics.received++;
-      this.server.statistics.received++;
-      this.server.statistics.bytesReceived += frame.length;
-      if (this.#phase === 'handshake') this.#beginHandshake(frame);
-      else this.#accept(frame);
-    }
-    const touched = this.statistics.received !== received && this.isOpen;
-    if (touched && !this.readOnly) this.server.renewals.touch(this);
+  readonly #task = (): boolean => {
+    if (this.#step()) return true;
+    this.#isWorking = false;
+    if (this.#hasNewFrames && this.#isRenewed) this.server.renewals.touch(this);
+    this.#hasNewFrames = false;
     this.#adjustReading();
+    return false;
+  };
+
+  /** Answers, starts or reads one request, in that order of preference. False if none is left. */
+  #step(): boolean {
+    const { queue, output } = this;
+    if (this.#isOver || output.isCutOff) return false;
+    this.#waitsForClient = output.isBehind;
+    if (this.#longReply !== undefined || queue.hasReady) {
+      if (this.#waitsForClient) return false;
+      if (this.#longReply?.next().done === true) this.#longReply = undefined;
+      else if (!output.isInReply && !output.events.writeSome()) this.#answerOldest();
+      output.sendSoon();
+      this.#finishIfAnswered();
+      return true;
+    }
+    if (this.#answersOnly) return false;
+    if (queue.startable === undefined && !this.#readFrame()) return false;
+    const next = queue.startable;
+    if (next !== undefined) this.#start(next);
+    const hasAnswer = queue.hasReady || output.isInReply;
+    return hasAnswer || this.#input.length > 0 || queue.startable !== undefined;
+  }
+
+  /** False if there is no frame to read now. */
+  #readFrame(): boolean {
+    if (this.#isBlocked() || (this.#phase === 'handshake' && this.#answerWord())) return false;
+    // A reply follows all earlier events.
+    if (this.output.events.writeSome()) return true;
+    const frame = this.#input.next();
+    if (frame === 'incomplete') return false;
+    if (frame === 'oversized') {
+      this.server.statistics.requestsTooLarge++;
+      this.close();
+      return false;
+    }
+    this.#hasNewFrames = true;
+    this.client.requests++;
+    this.statistics.received++;
+    this.server.statistics.received++;
+    this.server.statistics.bytesReceived += frame.length;
+    if (this.#phase === 'handshake') this.#beginHandshake(frame);
+    else this.#accept(frame);
+    return true;
   }
 
   #isBlocked(): boolean {
     if (this.#phase !== 'open' && this.#phase !== 'handshake') return true;
+    const { queue, output } = this;
     return (
-      this.#held ||
-      this.#isCutOff ||
-      this.queue.count >= LIMITS.connectionRequestsInFlightMax ||
-      this.queue.bytes >= LIMITS.connectionBytesInFlightMax ||
-      (this.server.isCrowded && !this.queue.isEmpty) ||
-      this.#isBehind
+      (this.#isRenewed && this.server.outage.isOn) ||
+      output.isCutOff ||
+      queue.count >= LIMITS.connectionRequestsInFlightMax ||
+      queue.bytes >= LIMITS.connectionBytesInFlightMax ||
+      queue.readCost >= QUEUED_READS_MAX ||
+      (this.server.isCrowded && !queue.isEmpty) ||
+      output.isBehind
     );
   }
 
-  get #isBehind(): boolean {
-    return this.unsentBytes() >= LIMITS.connectionBytesUnsentMax;
-  }
-
   unsentBytes(): number {
-    return this.frames.length + this.wire.unsentBytes();
+    return this.output.backlogBytes();
   }
 
   #adjustReading(): void {
     // Keep reading during the handshake: a paused socket does not report a disconnect.
     const isFull = this.#input.length >= LIMITS.connectionBytesInFlightMax;
     const isReadOn = this.#phase === 'closing' || (this.#phase === 'opening' && !isFull);
-    const blocked = this.#isBlocked() && !isReadOn;
+    const hasEnough = this.#isWorking && this.#input.length >= READ_AHEAD_BYTES;
+    const blocked = (hasEnough || this.#isBlocked()) && !isReadOn;
     if (this.#isOver || blocked === this.#paused) return;
     this.#paused = blocked;
     if (blocked && this.server.isCrowded) this.server.statistics.throttleWaits++;
@@ -244,8 +309,8 @@ export class Session implements Watcher, AclAuthor, Consumer {
 
   /** Resumes reading in a later callback, so that nothing is submitted from inside apply. */
   #postPump(): void {
-    const isIdle = !this.#paused && !this.#readsWait && this.#input.length === 0;
-    if (this.#pumpPosted || isIdle) return;
+    const hasWork = this.#input.length > 0 || this.queue.startable !== undefined;
+    if (this.#pumpPosted || !(hasWork || this.#paused || this.#waitsForClient)) return;
     this.#pumpPosted = true;
     this.server.settings.scheduler.post(() => {
       this.#pumpPosted = false;
@@ -262,7 +327,9 @@ export class Session implements Watcher, AclAuthor, Consumer {
     if (bytes === undefined) return true;
     const answer = this.server.beginWord(word, bytes.subarray(4));
     if (answer === undefined) return false;
+    this.client.requests++;
     const send = (chunks: readonly Buffer[]): void => {
+      for (const chunk of chunks) this.client.bytesOut += chunk.length;
       this.wire.write(chunks);
       this.finish();
     };
@@ -313,7 +380,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     const xid = reader.int();
     const type = reader.int();
     const arrivedMs = this.server.settings.clock.monotonicMs();
-    const head = { xid, type, bytes: frame.length, arrivedMs };
+    const head = { xid, type, bytes: frame.length, arrivedMs, heldMs: this.client.heldMs };
     if (!this.#identities.allows(type)) {
       this.frames.begin().int(xid).long(0).int(ErrorCode.SessionClosedRequiresAuth).end();
       this.#identify(ErrorCode.SessionClosedRequiresAuth);
@@ -347,7 +414,7 @@ export class Session implements Watcher, AclAuthor, Consumer {
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
       pending.command = commandOf(request, this.#command, this.#identities.encoded);
-    }
+    } else pending.readCost = readCostOf(this.server.state, request, head.bytes);
     this.server.statistics.outstanding++;
     this.queue.push(pending);
     if (request.kind !== 'closeSession') return;
@@ -358,85 +425,124 @@ export class Session implements Watcher, AclAuthor, Consumer {
   /** Sends an authentication reply outside the request order, and closes on an error. */
   #identify(error: number): void {
     this.countSent();
-    this.server.markDirty(this);
+    this.output.sendSoon();
     if (error === ErrorCode.Ok) return;
     this.server.statistics.authFailures++;
     this.finish();
   }
 
+  /** Submits the command or asks for the read index. Does nothing while the log has no room. */
   #start(pending: Pending): void {
     const { replica } = this.server.settings;
     const { command, request } = pending;
+    if (command === undefined) {
+      this.queue.markStarted(pending);
+      if (request.kind === 'reconfig') reconfigure(this, request, pending);
+      else readIndex(replica, pending);
+      return;
+    }
+    const kind = writeKindOf(replica.state, request, this.lease);
+    if (!this.flow.maySubmit(kind, command.length)) return;
+    this.queue.markStarted(pending);
     pending.command = undefined;
-    if (command !== undefined) {
-      this.server.statistics.proposalSizes.add(command.length);
-      // A session with watches may be shared with the next holder, whose reads would wait too.
-      const isAlone = this.queue.count === 1 && this.server.watches.bytesOf(this) === 0;
-      this.#isUnhurried = isAlone && joinsLongQueue(replica.state, request);
-      replica.submit(command, pending, this.#isUnhurried);
-    } else if (request.kind === 'reconfig') reconfigure(this, request, pending);
-    else readIndex(replica, pending);
+    this.server.statistics.proposalSizes.add(command.length);
+    // A session with watches may be shared with the next holder, whose reads would wait too.
+    const isAlone = this.queue.count === 1 && this.client.watches === 0;
+    this.#isUnhurried = isAlone && joinsLongQueue(replica.state, request);
+    this.flow.submit(command, pending, this.#isUnhurried);
   }
 
-  /** Called inside apply, when a request's command or read index is done. */
+  /**
+   * Called inside apply, when a request's command or read index is done. A read that a write
+   * follows must run now. The others are left to the flow.
+   */
   settle(pending: Pending, result: unknown): void {
     if (this.#isOver) return;
     pending.waiting = false;
     pending.result = result;
     pending.zxid = this.server.zxid;
-    this.#answerReady();
+    const { queue, output } = this;
+    while (queue.writes > 0 && queue.hasReady && !output.isCutOff) {
+      this.#answerOldest();
+      if (this.#longReply !== undefined) runWhole(this.#longReply);
+      this.#longReply = undefined;
+    }
+    this.#finishIfAnswered();
+    if (queue.hasReady) {
+      this.#answersOnly = true;
+      this.#pump();
+      this.#answersOnly = false;
+    }
     this.#postPump();
   }
 
-  /**
-   * Reads may wait for a slow client only if no write follows: a read must run before that write.
-   */
-  #answerReady(): void {
-    this.#readsWait = false;
-    if (this.#isOver) return;
-    const { statistics, settings } = this.server;
-    const nowMs = settings.clock.monotonicMs();
-    while (!this.queue.isEmpty) {
-      this.#readsWait = this.#isBehind && !this.queue.isWaiting;
-      const one = this.#readsWait ? undefined : this.queue.shiftReady();
-      if (one === undefined) return;
-      statistics.outstanding--;
-      this.#answer(one, nowMs);
-      if (this.#isOver || this.#isCutOff) return;
-      if (one.needs === 'read-index') settings.scheduler.post(() => this.queue.release());
-    }
-    if (this.#phase === 'closing') this.finish();
+  #answerOldest(): void {
+    this.server.statistics.outstanding--;
+    this.#answer(this.queue.shift(), this.server.settings.clock.monotonicMs());
   }
 
   #answer(pending: Pending, nowMs: number): void {
-    const { head, needs } = pending;
+    this.output.events.writeAll();
     const before = this.frames.length;
-    this.countSent();
     const then = writeReply(this, pending);
+    if (typeof then === 'string') this.#answered(pending, nowMs, this.frames.length - before, then);
+    else {
+      this.output.isInReply = true;
+      this.#longReply = this.#answerInSlices(pending, then);
+    }
+  }
+
+  *#answerInSlices(pending: Pending, reply: Sliced<Then>): Sliced<void> {
+    const written = (): number => this.client.bytesOut + this.frames.length;
+    const before = written();
+    const then = yield* reply;
+    this.output.isInReply = false;
+    this.#answered(pending, this.server.settings.clock.monotonicMs(), written() - before, then);
+  }
+
+  #answered({ head, needs }: Pending, nowMs: number, bytes: number, then: Then): void {
+    this.countSent();
     const latencyMs = nowMs - head.arrivedMs;
     const { statistics, zxid, settings } = this.server;
     settings.meter?.observe(latencyMs);
-    statistics.answered(latencyMs, needs === 'log', this.frames.length - before);
+    statistics.answered(latencyMs, needs === 'log', bytes);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    this.server.markDirty(this);
+    this.output.sendSoon();
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
-    else this.server.backlogs.grew(this);
+    else this.server.backlogs.grew(this.output);
+  }
+
+  /**
+   * A client that hears nothing for a third of its timeout sends a ping, and later gives up. That
+   * ping waits behind the requests that are held back, so this sends its reply in advance.
+   */
+  answerUnreadPing(): void {
+    const atMs = this.server.settings.clock.monotonicMs();
+    const { sent: count } = this.statistics;
+    if (count !== this.#lastSent.count) this.#lastSent = { count, atMs };
+    const isSilent = atMs - this.#lastSent.atMs >= this.timeoutMs / 3;
+    if (!isSilent || this.output.isInReply || this.server.outage.isOn) return;
+    this.frames.begin().int(Xid.Ping).long(-1).int(ErrorCode.Ok).end();
+    this.countSent();
+    this.output.sendSoon();
   }
 
   #watchesTooMuch(): boolean {
     return this.server.watches.bytesOf(this) > this.server.settings.watchBytesMax;
   }
 
-  notify(type: EventType, path: ByteString, zxid: Revision, acl: Acl): void {
+  notify(event: WatchEvent): void {
     if (this.#phase !== 'open' && this.#phase !== 'closing') return;
-    if (this.#isCutOff || !permits(acl, Permission.Read, () => this.identities)) return;
+    if (this.output.isCutOff || !permits(event.acl, Permission.Read, this.#listIdentities)) return;
     this.countSent();
-    const before = this.frames.length;
-    writeWatchEvent(this.frames, type, path, zxid);
-    this.server.statistics.watchBytes += this.frames.length - before;
-    this.server.markDirty(this);
-    this.server.backlogs.grew(this);
+    this.output.addEvent(event);
+  }
+
+  readonly #listIdentities = (): readonly Identity[] => this.#identities.list;
+
+  countWatch(change: number): void {
+    this.client.watches += change;
   }
 
   countSent(): void {

@@ -89,7 +89,9 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
 
   /** Number of nodes below a path at any depth. */
   descendants(path: ByteString): number {
-    const below = path === '/' ? path : `${path}/`;
+    if (path === '/') return this.#nodes - 1;
+    if (!this.#families.has(path)) return 0;
+    const below = `${path}/`;
     let count = 0;
     for (const [parent, names] of this.#families) {
       if (parent === path || parent.startsWith(below)) count += names.size;

@@ -2,6 +2,8 @@ import type { ByteString } from '@lockstep/model';
 
 /** Large enough to need few blocks, and small enough that an insertion moves few names. */
 const BLOCK_MAX = 512;
+/** `concat` copies whole blocks and is far faster than `flat`, but its arguments use the stack. */
+const CONCAT_BLOCKS_MAX = 16_384;
 
 /**
  * A set of names in byte order, stored in blocks. An insertion or deletion shifts part of one
@@ -50,10 +52,9 @@ export class SortedNames {
   }
 
   list(): ByteString[] {
-    const names = new Array<ByteString>(this.#size);
-    let at = 0;
-    for (const block of this.#blocks) for (const name of block) names[at++] = name;
-    return names;
+    const blocks = this.#blocks;
+    if (blocks.length <= CONCAT_BLOCKS_MAX) return ([] as ByteString[]).concat(...blocks);
+    return blocks.flat();
   }
 
   /** The first block whose last name is not before this one, else the last block. */

@@ -25,6 +25,8 @@ export interface QueueRules<C extends Contender> {
   /** The order of two contenders with the same token. */
   compare(a: Pick<C, 'key'>, b: Pick<C, 'key'>): number;
   leaseText(id: bigint): string;
+  /** See `LockParty.identifier`. Only listings call it. */
+  identifierOf?(contender: C, state: StateView): ByteString | undefined;
 }
 
 interface Queue<C> {
@@ -176,6 +178,7 @@ export class LockQueues<C extends Contender> {
     const lease = this.#state.lease(contender.lease);
     return {
       owner: contender.owner,
+      identifier: this.#rules.identifierOf?.(contender, this.#state),
       token: contender.token,
       ageMs: since(from, clusterMs),
       lease: lease && this.#rules.leaseText(lease.id),

@@ -1,4 +1,11 @@
-import { ascending, type ByteString, LeaseKind, runWhole, type Sliced } from '@lockstep/model';
+import {
+  ascending,
+  type ByteString,
+  LeaseKind,
+  runWhole,
+  type Sliced,
+  toByteString,
+} from '@lockstep/model';
 import {
   type Contender,
   commonEnding,
@@ -21,7 +28,7 @@ import {
 } from '@lockstep/state-machine';
 import { forcedRelease } from '../../procedures/forced-release.ts';
 import { type Claim, CURATOR_GATE, claimOf, semaphoreBehind } from '../../state/locks/recognize.ts';
-import { type NodeValue, pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../../state/tree.ts';
+import { type NodeValue, pathOfNodeKey, readData, ZOOKEEPER_KEYSPACE } from '../../state/tree.ts';
 import { baseName, parentPath } from '../../wire/paths.ts';
 
 type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
@@ -45,6 +52,8 @@ interface RecipeNode extends Contender {
 
 const sessionText = (id: bigint): string => `0x${id.toString(16)}`;
 
+const IDENTIFIER_BYTES_MAX = 256;
+
 const RULES: QueueRules<RecipeNode> = {
   holdersOf(nodes) {
     const first = nodes[0]!;
@@ -60,6 +69,10 @@ const RULES: QueueRules<RecipeNode> = {
   // Nodes created by one multi share a revision, so their sequence numbers break the tie.
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
+  identifierOf({ key }, state) {
+    const data = readData(state, key.slice(1))?.subarray(0, IDENTIFIER_BYTES_MAX);
+    return data?.length ? toByteString(data) : undefined;
+  },
 };
 
 /**

@@ -1,0 +1,89 @@
+import type { Consumer } from '@lockstep/listener';
+import { LIMITS } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
+import type { WatchEvent } from '../local/watches.ts';
+import { FrameWriter } from '../wire/jute.ts';
+import { EventQueue } from './event-queue.ts';
+import type { Session } from './session.ts';
+
+/** A long run of events is sent in writes of this size. */
+const WRITE_BYTES = 128 * 1024;
+
+/** What a connection has to send. It has its own flow, so it never waits for room in the log. */
+export class Output implements Consumer {
+  /** Encoded replies and events that are not written to the socket yet. */
+  readonly frames = new FrameWriter();
+  readonly events = new EventQueue(this.frames);
+  /** A reply is being written in slices. Later events must follow it. */
+  isInReply = false;
+  /** The client was too slow, and the connection is about to close. */
+  isCutOff = false;
+  readonly #session: Session;
+  readonly #flow: Flow;
+  readonly #flushed: () => void;
+  #isDue = false;
+
+  constructor(session: Session, flushed: () => void) {
+    this.#session = session;
+    this.#flow = session.client.newFlow();
+    this.#flushed = flushed;
+  }
+
+  /** The client must read before it gets more replies. */
+  get isBehind(): boolean {
+    return this.#encodedBytes >= LIMITS.connectionBytesUnsentMax;
+  }
+
+  get #encodedBytes(): number {
+    return this.frames.length + this.#session.wire.unsentBytes();
+  }
+
+  backlogBytes(): number {
+    return this.#encodedBytes + this.events.bytes;
+  }
+
+  /** May be called while watches fire, so the connection closes after the current callback. */
+  cutOff(): void {
+    this.isCutOff = true;
+    this.frames.take();
+    this.events.clear();
+    this.#session.server.closeSoon(this.#session);
+  }
+
+  addEvent(event: WatchEvent): void {
+    const { statistics, backlogs } = this.#session.server;
+    statistics.watchBytes += this.events.push(event);
+    this.sendSoon();
+    if (this.events.bytes > WRITE_BYTES) backlogs.grew(this);
+  }
+
+  /** Sends after the current callback, so that many frames share one write. */
+  sendSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#session.server.markDirty(this);
+  }
+
+  /** For the server. */
+  send(): void {
+    this.#flow.run(this.#step);
+  }
+
+  readonly #step = (): boolean => {
+    this.#isDue = !this.isInReply && this.events.writeSome();
+    const hasMore = this.#isDue;
+    if (hasMore && this.frames.length < WRITE_BYTES) return true;
+    this.flush();
+    const { server, wire } = this.#session;
+    if (wire.unsentBytes() === 0) server.backlogs.progressed(this);
+    else server.backlogs.grew(this);
+    return hasMore;
+  };
+
+  flush(): void {
+    if (this.isCutOff || this.frames.length === 0) return;
+    this.#session.client.bytesOut += this.frames.length;
+    this.#session.wire.write(this.frames.take());
+    this.#flushed();
+  }
+}

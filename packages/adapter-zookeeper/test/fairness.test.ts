@@ -1,0 +1,243 @@
+import { LockstepError, runWhole } from '@lockstep/model';
+import type { CommandWaiter } from '@lockstep/replica';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { zookeeperAdapter } from '../src/index.ts';
+import { OpCode, Xid } from '../src/wire/opcodes.ts';
+import { body, connectFrame, type Message, type MultiOperation, readMulti } from './frames.ts';
+import { type Client, ServerWorld, summary } from './server-world.ts';
+
+const times = <T>(length: number, make: (i: number) => T) =>
+  Array.from({ length }, (_, i) => make(i));
+
+let world: ServerWorld;
+let quiet: Client;
+let careless: Client;
+
+beforeEach(() => {
+  world = new ServerWorld();
+  quiet = world.connect();
+  careless = world.connect();
+  quiet.create('/quiet');
+});
+
+/** From now on, each reading of the clock and each transaction takes time. */
+function spendTime(readingMs: number, transactionMs: (events: number) => number = () => 0): void {
+  let nowMs = world.time.monotonicMs();
+  world.time.monotonicMs = () => (nowMs += readingMs);
+  const transaction = ({ events }) => {
+    nowMs += transactionMs(events.length);
+  };
+  world.replica.subscribe({ transaction, skipped() {}, changed() {} });
+}
+
+/** Runs the member until the quiet client has a reply. */
+function quietReply(type: number, write: ReturnType<typeof body.path>): Message {
+  quiet.send(type, write);
+  for (let left = 10_000; left > 0; left--) {
+    world.time.step();
+    const [reply] = quiet.arrived();
+    if (reply !== undefined) return reply;
+  }
+  throw new Error('the quiet client got no reply');
+}
+
+function fill(parent: string, count: number, flags = 0): string[] {
+  const names = times(count, (i) => `n${String(i).padStart(6, '0')}`);
+  careless.create(parent);
+  const creates = names.map(
+    (name): MultiOperation => [OpCode.Create, body.create(`${parent}/${name}`, '', flags)],
+  );
+  expect(careless.ask(OpCode.Multi, body.multi(...creates)).error).toBe(0);
+  return names;
+}
+
+const allOk = (count: number, first: number) => times(count, (i) => `${first + i} ok`);
+const costlyWrite = body.multi(
+  ...times(20, (): MultiOperation => [OpCode.SetData, body.setData('/', 'x')]),
+);
+const fiveMsIfCostly = (events: number): number => (events >= 20 ? 5 : 0);
+
+test('a write passes 1,000 costly ones, which all succeed', () => {
+  spendTime(0, fiveMsIfCostly);
+  careless.segment(() => times(1000, () => careless.send(OpCode.Multi, costlyWrite)));
+  const { zxid } = quietReply(OpCode.Create, body.create('/lock'));
+  const replies = careless.take();
+  expect(summary(replies)).toEqual(allOk(1000, 1));
+  expect(replies.filter((one) => one.zxid < zxid).length).toBeLessThan(100);
+});
+
+test('two greedy clients share the log', () => {
+  spendTime(0, fiveMsIfCostly);
+  for (const one of [careless, quiet]) {
+    one.segment(() => times(300, () => one.send(OpCode.Multi, costlyWrite)));
+  }
+  const zxids = [careless.take(), quiet.take()].map((replies) => replies.map(({ zxid }) => zxid));
+  const middle = zxids.flat().sort((a, b) => a - b)[300]!;
+  for (const own of zxids) expect(own.filter((zxid) => zxid < middle).length).toBeGreaterThan(120);
+});
+
+test.each([
+  ['alone', false, false],
+  ['behind a write', true, false],
+  ['behind read indexes', false, true],
+])('a read passes 900 listings %s', (_, writesFirst, linearizableReads) => {
+  world = new ServerWorld({ linearizableReads });
+  [quiet, careless] = [world.connect(), world.connect()];
+  fill('/wide', 400);
+  spendTime(0.1);
+  careless.segment(() => {
+    if (writesFirst) careless.send(OpCode.SetData, body.setData('/', 'x'));
+    times(900, () => careless.send(OpCode.GetChildren, body.read('/wide')));
+  });
+  world.time.step();
+  quietReply(OpCode.Exists, body.read('/'));
+  const before = careless.arrived();
+  expect(before.length).toBeLessThan(100);
+  expect(summary([...before, ...careless.take()])).toEqual(allOk(900 + Number(writesFirst), 3));
+});
+
+test('a long listing shows one moment, and the event of a later change follows it', () => {
+  const names = fill('/wide', 10_000);
+  spendTime(0.5);
+  careless.send(OpCode.GetChildren, body.read('/wide', true));
+  quietReply(OpCode.Delete, body.version(`/wide/${names.at(-1)}`));
+  expect(careless.arrived()).toEqual([]);
+  const messages = careless.take();
+  expect(summary(messages)).toEqual(['3 ok', 'children /wide']);
+  expect(messages[0].body.strings()).toEqual(names);
+});
+
+test('a long multiRead shows one moment', () => {
+  spendTime(0.1);
+  const reads = times(1000, (): MultiOperation => [OpCode.GetData, body.read('/quiet')]);
+  careless.send(OpCode.MultiRead, body.multi(...reads));
+  quietReply(OpCode.SetData, body.setData('/quiet', 'x'.repeat(600)));
+  expect(careless.arrived()).toEqual([]);
+  expect(readMulti(careless.take()[0].body).map(({ data }) => data)).toEqual(times(1000, () => ''));
+});
+
+test.each([600, 17_000])('a listing of %i between two writes sees only the first', (count) => {
+  const names = fill('/wide', count);
+  spendTime(0.5);
+  careless.segment(() => {
+    careless.send(OpCode.Create, body.create('/wide/x'));
+    careless.send(OpCode.GetChildren, body.read('/wide'));
+    careless.send(OpCode.Create, body.create('/wide/y'));
+  });
+  const replies = careless.take();
+  expect(summary(replies)).toEqual(allOk(3, 3));
+  expect(replies[1].body.strings()).toEqual([...names, 'x']);
+});
+
+test('watches are restored in slices, and their events precede the reply', () => {
+  spendTime(0.1);
+  const paths = times(10_000, (i) => `/gone-${i}`);
+  careless.send(OpCode.SetWatches, body.setWatches(0, paths, [], []), Xid.SetWatches);
+  quietReply(OpCode.Exists, body.read('/'));
+  const before = careless.arrived();
+  expect(before.length).toBeLessThan(5000);
+  const expected = [...paths.map((path) => `deleted ${path}`), '-8 ok'];
+  expect(summary([...before, ...careless.take()])).toEqual(expected);
+});
+
+test("a session's end reaches 20 watchers at their own cost, before their next replies", () => {
+  const names = fill('/members', 5000, 1);
+  const watchers = times(20, () => world.connect());
+  for (const one of watchers) one.ask(OpCode.AddWatch, (to) => to.string('/members').int(1));
+  spendTime(0.5);
+  careless.send(OpCode.CloseSession);
+  while (careless.closed === undefined) world.time.step();
+  for (const one of watchers) one.send(OpCode.Exists, body.read('/'));
+  quietReply(OpCode.Exists, body.read('/'));
+  const before = watchers.map((one) => one.arrived());
+  expect(before.flat().length).toBeLessThan((20 * 5000) / 2);
+  const expected = [...names.map((name) => `deleted /members/${name}`), '2 ok'].join();
+  for (const [at, one] of watchers.entries()) {
+    expect(summary([...before[at], ...one.take()]).join()).toBe(expected);
+  }
+});
+
+/** Another client fills the log with a command that is not applied. Returns what ends that. */
+function occupyLog(): () => void {
+  let waiter: CommandWaiter | undefined;
+  vi.spyOn(world.replica, 'submit').mockImplementationOnce((_, given) => {
+    waiter = given;
+    return 0;
+  });
+  const connection = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
+  world.replica.clients.connect(connection).newFlow().submit(new Uint8Array(10_000_000));
+  return () => waiter?.failed(new LockstepError('OVERLOADED', 1));
+}
+
+test('a client that is held back is not read, keeps its session and hears from the server', () => {
+  const client = world.connect({ timeoutMs: 4000 });
+  client.create('/held', '', 1);
+  const free = occupyLog();
+  times(2, () => client.send(OpCode.SetData, body.setData('/held', 'x'.repeat(500_000))));
+  for (let left = 10; left > 0; left--) {
+    world.time.advance(2000);
+    expect(new Set(summary(client.take()))).toEqual(new Set(['-2 ok']));
+  }
+  expect(client.paused).toBe(true);
+  free();
+  expect(summary(client.take())).toEqual(['2 ok', '3 ok']);
+  world.time.advance(8000);
+  expect(client.closed).toBe('destroy');
+});
+
+test('time held back does not count against the handshake', () => {
+  // A member that has opened no session yet expects that to be costly.
+  world = new ServerWorld();
+  const client = world.dial();
+  const free = occupyLog();
+  client.bytes(connectFrame({}));
+  world.time.advance(15_000);
+  expect(client.writes).toBe(0);
+  free();
+  world.settle();
+  expect(client.readAnswer().timeoutMs).toBeGreaterThan(0);
+});
+
+test('a close request that is held back still ends the session when its client leaves', () => {
+  careless.create('/lock', '', 1);
+  occupyLog();
+  careless.send(OpCode.CloseSession);
+  expect(careless.take()).toEqual([]);
+  careless.session.close();
+  world.settle();
+  expect(quiet.ask(OpCode.Exists, body.read('/lock')).error).toBe(-101);
+});
+
+test('expired nodes are removed in small batches', () => {
+  const creates = times(500, (i): MultiOperation => [OpCode.CreateTtl, body.createTtl(`/${i}`, 1)]);
+  careless.ask(OpCode.Multi, body.multi(...creates));
+  let pendingMax = 0;
+  const transaction = () => {
+    pendingMax = Math.max(pendingMax, world.replica.status().pendingCommands);
+  };
+  world.replica.subscribe({ transaction, skipped() {}, changed() {} });
+  world.time.advance(61_000);
+  const listing = world.connect().ask(OpCode.GetChildren, body.read('/'));
+  expect(listing.body.strings()).toEqual(['quiet', 'zookeeper']);
+  expect(pendingMax).toBeLessThanOrEqual(100);
+});
+
+test("an operator finds a holder's connection and identifier, and can close it", () => {
+  careless.ask(OpCode.Auth, body.auth('digest', 'ada:secret'));
+  careless.create('/quiet/x__lock__', 'worker-7', 3);
+  for (const path of ['/a', '/b', '/c']) careless.ask(OpCode.Exists, body.read(path, true));
+  quiet.create('/a');
+  const inspector = zookeeperAdapter.inspectLocks(world.machine, {});
+  runWhole(inspector.load());
+  const [holder] = inspector.holders('/quiet', 0);
+  expect(holder).toMatchObject({ identifier: 'worker-7', leaseTtlMs: careless.answer?.timeoutMs });
+  const all = () => [...world.replica.clients.all()];
+  const client = all().find((one) => one.connection.describe().leases.includes(holder.leaseHandle));
+  expect(client.connection.describe().user).toBe('ada');
+  expect(client.connection).toMatchObject({ protocol: 'zookeeper', host: '127.0.0.1' });
+  expect(client).toMatchObject({ requests: 6, watches: 2 });
+  expect(Math.min(client.bytesIn, client.bytesOut)).toBeGreaterThan(100);
+  client.connection.close();
+  expect(careless.closed).toBe('destroy');
+  expect(all()).toHaveLength(1);
+});
