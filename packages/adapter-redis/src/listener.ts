@@ -61,6 +61,8 @@ export interface RedisServerHandle {
   /** The `host:port` that it listens on, with the actual port. */
   readonly address: string;
   counts?(): ClientCounts;
+  /** The locks for which clients poll or subscribe, by the inspector's keys. */
+  awaitedLocks?(): Iterable<string>;
   /**
    * Stops accepting requests, and closes each connection after its last reply. Calls `done` when
    * all are closed, which a blocked client can delay forever.
@@ -137,6 +139,7 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
   return {
     address: listener.address,
     counts: () => core.counts(),
+    awaitedLocks: () => core.awaitedLocks(),
     drain(done) {
       listener.close(done);
       core.drain();

@@ -25,7 +25,7 @@ it('serves others in the middle of a pipeline that takes long', async () => {
   const clock = new ManualClock();
   let nowMs = 0;
   clock.monotonicMs = () => nowMs++;
-  const [hasty, other] = await connect({ clock, scheduler: nodeScheduler });
+  const [hasty, other] = await connect({ sharedClock: clock, scheduler: nodeScheduler });
   hasty.write(`${'PING\r\n'.repeat(1000)}CLIENT SETNAME done\r\n`);
   await hasty.next();
   expect(await other.call('CLIENT', 'LIST')).not.toContain('name=done');
@@ -73,15 +73,19 @@ it('gives a subscriber its steps anew in each transaction', async () => {
   expect(await listener.call('PING')).toContain('pong');
 });
 
-it('closes a subscriber that publishes more to itself than it may be behind', async () => {
-  const [client] = await connect();
-  await client.call('HELLO', '3');
+it('copies a message for many patterns only as fast as the subscriber reads', async () => {
+  const [client, other] = await connect();
   for (let i = 1; i <= 300; i++) await client.call('PSUBSCRIBE', '*'.repeat(i));
   const write = vi.spyOn(ReplyWriter.prototype, 'write');
   onTestFinished(() => write.mockRestore());
-  client.send('PUBLISH', 'c', 'm'.repeat(1 << 20));
-  await client.whenClosed();
-  expect(write.mock.calls.filter(([reply]) => reply === 'pmessage')).toHaveLength(256);
+  const copies = () => write.mock.calls.filter(([reply]) => reply === 'pmessage').length;
+  client.pause();
+  expect(await other.call('PUBLISH', 'c', 'm'.repeat(1 << 20))).toBe(':300\r\n');
+  for (let i = 0; i < 100; i++) await other.call('PING');
+  expect(copies()).toBeLessThan(100);
+  expect(await other.call('PUBSUB', 'NUMPAT')).toBe(':300\r\n');
+  for (let i = 0; i < 30; i++) await other.call('PUBLISH', 'c', 'm'.repeat(1 << 20));
+  await expect.poll(() => other.call('PUBSUB', 'NUMPAT'), { timeout: 30_000 }).toBe(':0\r\n');
 });
 
 it("bounds what a user's patterns take: in a command, a script and the news", async () => {

@@ -23,24 +23,31 @@ export const BOOTSTRAP: Bootstrap = {
   electionTimeoutMs: 1_000_000_000,
 };
 
+interface TestOptions extends Partial<RedisServerOptions> {
+  /** For both the replica and the server. */
+  readonly sharedClock?: ManualClock;
+  readonly isFair?: boolean;
+}
+
 export interface OpenServer {
   readonly port: number;
   readonly replica: LocalReplica;
   readonly clock: ManualClock;
   readonly image: LocalImage;
+  readonly handle: RedisServerHandle;
   close(): Promise<void>;
 }
 
 /** A server on a real socket over a local replica; its clock moves when the test says so. */
 export function openServer(
-  options: Partial<RedisServerOptions> = {},
+  { sharedClock, isFair = true, ...options }: TestOptions = {},
   loaded?: StateMachine,
   featureLevel = FEATURE_LEVEL,
   softwareLevel = featureLevel,
   changes: Partial<Bootstrap> = {},
 ): Promise<OpenServer> {
   const image = new LocalImage();
-  const clock = new ManualClock();
+  const clock = sharedClock ?? new ManualClock();
   const extensions = [redisExtension];
   const stateMachine =
     loaded ?? createStateMachine({ extensions, image, bootstrap: { ...BOOTSTRAP, ...changes } });
@@ -54,7 +61,7 @@ export function openServer(
     dataDirectory: 'test',
     addresses: {},
   });
-  const ports = { clock, scheduler: nodeScheduler };
+  const ports = { clock, scheduler: nodeScheduler, isFair };
   const replica = createLocalReplica({ stateMachine, image, hello, incarnation, ...ports });
   replica.submit(encodeRaiseFeatureLevel(featureLevel));
   replica.step();
@@ -66,7 +73,14 @@ export function openServer(
         return;
       }
       const port = Number(server.address.slice(server.address.lastIndexOf(':') + 1));
-      resolve({ port, replica, clock, image, close: () => closeServer(server, replica) });
+      resolve({
+        port,
+        handle: server,
+        replica,
+        clock,
+        image,
+        close: () => closeServer(server, replica),
+      });
     });
   });
 }

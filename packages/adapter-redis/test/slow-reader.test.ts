@@ -10,7 +10,8 @@ let slow: RawClient;
 let other: RawClient;
 
 beforeEach(async () => {
-  server = await openServer();
+  // A whole pipeline has to start before the first of its replies fills the socket.
+  server = await openServer({ isFair: false });
   [slow, other] = await Promise.all([RawClient.open(server.port), RawClient.open(server.port)]);
   await other.call('SET', 'large', 'x'.repeat(1_000_000));
   await slow.call('HELLO', '3');

@@ -77,6 +77,7 @@ it('counts the names that other members have announced, each once', () => {
   const pubsub = new PubSub(1, () => announced);
   const subscriber = {
     mode: 'standalone',
+    db: 0,
     deliver() {},
     mayRead: () => true,
     destroy() {},

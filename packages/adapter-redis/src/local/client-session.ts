@@ -1,6 +1,6 @@
 import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
-import type { Replica, RequestMeter } from '@lockstep/replica';
+import type { Flow, Replica, RequestMeter } from '@lockstep/replica';
 import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -12,6 +12,7 @@ import type { CommandLog } from './command-log.ts';
 import type { DeniedContext, DeniedLog } from './denied-log.ts';
 import type { LockHistory } from './locks/history.ts';
 import type { LockInterest, LockNews } from './locks/news.ts';
+import type { Matching } from './pattern-table.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
 import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
@@ -97,6 +98,8 @@ export interface ClientSession extends Subscriber {
   replyMode: 'on' | 'off' | 'skip-next';
   readonly multi: MultiState;
   readonly closed: boolean;
+  /** Runs its requests, and charges their commands to it. */
+  readonly flow: Flow;
   /** CLIENT TRACKING; undefined when off. */
   readonly tracking: TrackingMode | undefined;
   /** CLIENT CACHING, for the next command only. */
@@ -108,7 +111,7 @@ export interface ClientSession extends Subscriber {
   readonly lockInterest: LockInterest;
   setLockInterest(interest: LockInterest): void;
   /** With `ahead`, the message precedes the reply of the command that caused it. */
-  deliver(message: PushReply | StatusReply, ahead?: boolean): void;
+  deliver(message: PushReply | StatusReply | Matching, ahead?: boolean): void;
   readonly identity: ClientIdentity;
   monitoring: boolean;
   readonly connectedMs: number;

@@ -10,16 +10,15 @@ import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
 import type { PortMode } from '../wire/wire.ts';
 import { ListenerMatching } from './listener-matching.ts';
+import { type PatternSubscriber, PatternTable } from './pattern-table.ts';
 
 export type { SubscriptionKind };
 
-export interface Subscriber {
+export interface Subscriber extends PatternSubscriber {
+  readonly db: number;
   readonly mode: PortMode;
-  /** Called in log order. A subscriber that falls too far behind is closed. */
-  deliver(message: PushReply): void;
   /** Whether the subscriber's user may read the key. */
   mayRead(key: ByteString): boolean;
-  destroy(): void;
 }
 
 /** Prefix of the channels that report lock changes. */
@@ -55,10 +54,12 @@ const GOSSIP_ROW_BYTES = 32;
  */
 export class PubSub {
   readonly #local = noSubscriptions();
-  /** The subset of `#local` for lock channels, which every lock change looks up. */
-  readonly #aboutLocks = noSubscriptions();
   readonly #remote = new Map<MemberId, RemoteCounts>();
   readonly matching = new ListenerMatching();
+  readonly #patterns = new PatternTable<Subscriber>(this.matching);
+  /** The subscriptions to lock channels, which every lock change looks up. */
+  readonly #lockPatterns = new PatternTable<Subscriber>(this.matching);
+  readonly #lockChannels = new Set<ByteString>();
   /** The matching budget that all PUBLISH replies of one transaction share. */
   #counting: Matcher | undefined;
   /** Called when the number of this member's subscribers to a name has changed. */
@@ -107,12 +108,14 @@ export class PubSub {
   subscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
     const table = this.#local[kind];
     const subscribers = table.get(name) ?? new Set();
-    if (subscribers.size === 0) {
-      table.set(name, subscribers);
-      if (name.startsWith(LOCK_CHANNELS)) this.#aboutLocks[kind].set(name, subscribers);
+    if (!subscribers.has(subscriber)) {
+      const isAboutLocks = name.startsWith(LOCK_CHANNELS);
+      table.set(name, subscribers.add(subscriber));
+      this.#subscriptionsHere++;
+      if (kind === 'pattern') this.#patterns.add(name, subscriber);
+      if (kind === 'pattern' && isAboutLocks) this.#lockPatterns.add(name, subscriber);
+      if (kind === 'channel' && isAboutLocks) this.#lockChannels.add(name);
     }
-    if (!subscribers.has(subscriber)) this.#subscriptionsHere++;
-    subscribers.add(subscriber);
     this.changed(kind, name);
   }
 
@@ -120,32 +123,26 @@ export class PubSub {
     const present = this.#local[kind].get(name);
     if (present?.delete(subscriber) !== true) return;
     this.#subscriptionsHere--;
-    if (present.size === 0) {
-      this.#local[kind].delete(name);
-      this.#aboutLocks[kind].delete(name);
+    if (present.size === 0) this.#local[kind].delete(name);
+    if (present.size === 0 && kind === 'channel') this.#lockChannels.delete(name);
+    if (kind === 'pattern') {
+      this.#patterns.delete(name, subscriber);
+      this.#lockPatterns.delete(name, subscriber);
     }
     this.changed(kind, name);
   }
 
   /** With `mode`, delivers only to subscribers on a port of that mode. */
   publish(channel: ByteString, message: ByteString, mode?: PortMode): void {
-    const exact = this.#local.channel.get(channel);
-    if (exact !== undefined)
-      send(exact, { kind: 'push', items: ['message', channel, message] }, mode);
-    for (const [pattern, subscribers] of this.#local.pattern) {
-      if (!this.#reaches(pattern, subscribers, channel)) continue;
-      send(subscribers, { kind: 'push', items: ['pmessage', pattern, channel, message] }, mode);
-    }
+    const accepts = mode && ((subscriber: Subscriber) => subscriber.mode === mode);
+    this.#publishExact(channel, message, accepts);
+    this.#patterns.publish(channel, message, accepts);
   }
 
-  /** Matches a pattern once, on the budget of its oldest subscriber that can afford it. */
-  #reaches(pattern: ByteString, subscribers: Set<Subscriber>, channel: ByteString): boolean {
-    for (const payer of subscribers) {
-      const matcher = this.matching.of(payer);
-      const fits = matcher.matches(pattern, channel);
-      if (!matcher.isSpent) return fits;
-    }
-    return false;
+  #publishExact(channel: ByteString, message: ByteString, accepts: Accepts | undefined): void {
+    const subscribers = this.#local.channel.get(channel);
+    if (subscribers === undefined) return;
+    send(subscribers, { kind: 'push', items: ['message', channel, message] }, accepts);
   }
 
   /**
@@ -153,20 +150,13 @@ export class PubSub {
    * starts with LOCK_CHANNELS, so `*` gets only what clients publish.
    */
   publishLock(key: ByteString, channel: ByteString, news: ByteString): void {
-    const notify = (subscribers: ReadonlySet<Subscriber>, items: readonly ByteString[]) => {
-      const allowed = [...subscribers].filter((subscriber) => subscriber.mayRead(key));
-      send(new Set(allowed), { kind: 'push', items });
-    };
-    const exact = this.#local.channel.get(channel);
-    if (exact !== undefined) notify(exact, ['message', channel, news]);
-    for (const [pattern, subscribers] of this.#aboutLocks.pattern) {
-      if (!this.#reaches(pattern, subscribers, channel)) continue;
-      notify(subscribers, ['pmessage', pattern, channel, news]);
-    }
+    const accepts = (subscriber: Subscriber) => subscriber.mayRead(key);
+    this.#publishExact(channel, news, accepts);
+    this.#lockPatterns.publish(channel, news, accepts);
   }
 
   lockChannelsFrom(prefix: ByteString): ByteString[] {
-    return [...this.#aboutLocks.channel.keys()].filter((name) => name.startsWith(prefix));
+    return [...this.#lockChannels].filter((name) => name.startsWith(prefix));
   }
 
   publishSharded(channel: ByteString, message: ByteString): void {
@@ -270,7 +260,11 @@ export class PubSub {
   }
 
   get hearsOfLocks(): boolean {
-    return KINDS.some((kind) => this.#aboutLocks[kind].size > 0);
+    return this.#lockChannels.size > 0 || !this.#lockPatterns.isEmpty;
+  }
+
+  get channelsHere(): ReadonlyMap<ByteString, ReadonlySet<Subscriber>> {
+    return this.#local.channel;
   }
 
   get subscriptionsHere(): number {
@@ -282,8 +276,8 @@ export class PubSub {
   }
 }
 
-function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, mode?: PortMode): void {
-  for (const subscriber of subscribers) {
-    if (mode === undefined || subscriber.mode === mode) subscriber.deliver(message);
-  }
+type Accepts = (subscriber: Subscriber) => boolean;
+
+function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, accepts?: Accepts): void {
+  for (const one of subscribers) if (accepts?.(one) ?? true) one.deliver(message);
 }

@@ -1,10 +1,9 @@
 import { type ByteString, NameMap } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
 import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import { ABSENT_KEYS_MAX, ABSENT_WATCH_LEVEL, encodeWatchAbsent } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
-import type { WatchingSession, WatchRegistry } from './client-session.ts';
+import type { ClientSession, WatchingSession, WatchRegistry } from './client-session.ts';
 
 const WATCHED_OVERHEAD_BYTES = 16;
 
@@ -64,7 +63,7 @@ function nameOf(db: number, key: ByteString): string {
  * `done` gets the ids of the waiters now watching them, or undefined if a key may have changed.
  */
 export function catchUp(
-  replica: Replica,
+  { server: { replica }, flow }: ClientSession,
   isWanted: () => boolean,
   absent: readonly WatchedKey[],
   done: (posted?: readonly number[]) => void,
@@ -74,7 +73,7 @@ export function catchUp(
     readIndex(replica, { reached: () => done([]), failed });
     return;
   }
-  const sequence = replica.submit(encodeWatchAbsent(absent), {
+  const sequence = flow.submit(encodeWatchAbsent(absent), {
     applied(outcome) {
       const posted = outcome.kind === 'void' ? [] : (outcome.result as readonly number[]);
       if (posted.length === 0) return done();

@@ -30,7 +30,7 @@ import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
-import { type ErrorReply, error, type Reply } from '../wire/reply.ts';
+import { type ErrorReply, error, type Reply, replyBytes } from '../wire/reply.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
@@ -50,9 +50,6 @@ const FAILURE_STEPS = 100;
 const FAILURE_FACTOR = 16;
 /** Steps per `keymiss` notification, which every member publishes. */
 const KEY_MISS_STEPS = 40;
-/** Overhead per item of a reply. */
-const ITEM_BYTES = 16;
-
 /** Sees each command that is about to run, also those inside another. It may throw. */
 export interface CommandWatcher {
   before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void;
@@ -253,19 +250,6 @@ export function runCommand(
   if ('kind' in spec) return spec;
   const refusal = execution.refuses(spec, argv);
   return refusal === undefined ? execution.perform(spec, argv) : error(refused(refusal));
-}
-
-/** Estimates a reply's size on the wire. Until it is written, its strings are only references. */
-function replyBytes(reply: Reply): number {
-  if (typeof reply === 'string') return reply.length;
-  if (typeof reply !== 'object' || reply === null) return 0;
-  if ('kind' in reply) {
-    if ('items' in reply) return replyBytes(reply.items);
-    return 'text' in reply ? reply.text.length : 0;
-  }
-  let bytes = 0;
-  for (const item of reply) bytes += ITEM_BYTES + replyBytes(item);
-  return bytes;
 }
 
 /** Also counts the keys of blocking commands. Scripts are charged per call instead. */

@@ -87,7 +87,7 @@ export class Multi implements MultiState {
   catchUp(done: () => void): void {
     const [open, session] = [this.open!, this.#session];
     const isWanted = () => !this.dirty && !session.closed;
-    catchUp(session.server.replica, isWanted, this.watched.filter(isAbsent), (posted) => {
+    catchUp(session, isWanted, this.watched.filter(isAbsent), (posted) => {
       if (posted === undefined) this.dirty = true;
       else open.posted = posted;
       done();

@@ -3,9 +3,10 @@ import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
+import { sized } from './command-kind.ts';
 import type { Multi } from './multi.ts';
 import type { RedisServer } from './server.ts';
-import { changesLock } from './stall-detector.ts';
+import { changesLock, STALL_MS } from './stall-detector.ts';
 
 /** Commands that a member answers before it has joined its cluster. */
 const PROBES = /^(?:ping|info|quit)$/i;
@@ -15,25 +16,39 @@ interface WaitingSession extends ClientSession {
   /** The client has half-closed the connection. */
   readonly hasSentAll: boolean;
   resume(): void;
+  maySubmit(kind: string, bytes: number): boolean;
 }
 
 /**
- * What a connection's next request waits for before it starts. A method that returns true has set
- * `isWaiting`, and the session tries the request again at `resume`.
+ * What a connection's next request waits for before it starts. After a method returns true, the
+ * session tries the request again at `resume`, or when the log has room.
  */
 export class Preconditions {
   isWaiting = false;
-  /** The received bytes may have waited in the socket while this member stalled. */
-  mayBeStale = false;
   /** The request's reply, if its read index failed. */
   failure: Reply | undefined;
   #hasAskedReadIndex = false;
+  /** The received bytes may have waited in the socket while this member stalled. */
+  #mayBeStale = false;
+  /** The client's `heldMs` when it last sent something. */
+  #heldBeforeMs = 0;
   readonly #session: WaitingSession;
   readonly #core: RedisServer;
 
   constructor(session: WaitingSession, core: RedisServer) {
     this.#session = session;
     this.#core = core;
+  }
+
+  received(nowMs: number): void {
+    this.#mayBeStale = this.#core.stalls.mayBeStale(nowMs);
+    this.#heldBeforeMs = this.#session.flow.client.heldMs;
+  }
+
+  /** A client that closed while it was held back for long may have moved to another member. */
+  get #hasGivenUp(): boolean {
+    const { hasSentAll, flow } = this.#session;
+    return hasSentAll && flow.client.heldMs - this.#heldBeforeMs > STALL_MS;
   }
 
   started(): void {
@@ -62,7 +77,8 @@ export class Preconditions {
   delays(spec: SessionCommand, request: Request): boolean {
     if (this.#isPaused(spec, request)) return true;
     if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
-    if (this.mayBeStale && this.#awaitsDisconnect(spec, request)) return true;
+    if ((this.#mayBeStale || this.#hasGivenUp) && this.#awaitsDisconnect(spec, request))
+      return true;
     return this.#awaitsSubscribers(spec);
   }
 
@@ -85,6 +101,8 @@ export class Preconditions {
   #awaitsWatchedKeys(): boolean {
     const session = this.#session;
     if (session.pending > 0 || !session.multi.mustCatchUp) return false;
+    const { watched, watchedBytes } = session.multi;
+    if (!session.maySubmit(sized('watch absent', watched.length), watchedBytes)) return true;
     this.isWaiting = true;
     session.multi.catchUp(() => session.resume());
     return this.isWaiting;
@@ -99,7 +117,7 @@ export class Preconditions {
     if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
     this.isWaiting = true;
     this.#core.stalls.afterBacklog(() => {
-      this.mayBeStale = false;
+      this.#mayBeStale = false;
       if (session.hasSentAll) session.destroy();
       else session.resume();
     });

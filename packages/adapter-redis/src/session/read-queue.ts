@@ -1,6 +1,4 @@
-import type { Clock, Scheduler } from '@lockstep/model';
-import { hasFlag } from '../state/command.ts';
-import { Pace } from './pace.ts';
+import type { Flow } from '@lockstep/replica';
 import type { ReadBatch, ReadSlot } from './slot.ts';
 
 /** The leader's times that came with a read index. */
@@ -10,48 +8,34 @@ export interface ReadTimes {
 }
 
 export interface ReadQueueOwner {
-  readonly closed: boolean;
   answerRead(slot: ReadSlot, times: ReadTimes): void;
   /** Called when every read that has its read index is answered. */
-  readsAnswered(): void;
+  proceed(): void;
 }
 
-/** A `fast` command up to this size is too quick to be worth timing. */
-const UNTIMED_BYTES_MAX = 256;
-
-/**
- * Runs one connection's reads in order once they have their read index. It works in time slices, so
- * that a pipeline of scripts cannot stall the member.
- */
+/** Runs one connection's reads in its flow, one per step, once they have their read index. */
 export class ReadQueue {
   readonly #owner: ReadQueueOwner;
-  readonly #pace: Pace;
+  readonly #flow: Flow;
   readonly #due: { readonly batch: ReadBatch; readonly times: ReadTimes; done: number }[] = [];
 
-  constructor(owner: ReadQueueOwner, clock: Clock, scheduler: Scheduler) {
+  constructor(owner: ReadQueueOwner, flow: Flow) {
     this.#owner = owner;
-    this.#pace = new Pace(clock, scheduler, () => this.#run());
+    this.#flow = flow;
   }
 
   push(batch: ReadBatch, times: ReadTimes): void {
     this.#due.push({ batch, times, done: 0 });
-    if (this.#due.length === 1) this.#run();
+    if (this.#due.length === 1) this.#flow.run(this.#step);
   }
 
-  #run(): void {
-    for (let due = this.#due[0]; due !== undefined && !this.#owner.closed; due = this.#due[0]) {
-      const { batch, times } = due;
-      const slot = batch.slots[due.done++];
-      if (slot === undefined) {
-        this.#due.shift();
-        continue;
-      }
-      const isTimed = slot.sizeBytes > UNTIMED_BYTES_MAX || !hasFlag(slot.spec, 'fast');
-      if (isTimed) this.#pace.start();
-      this.#owner.answerRead(slot, times);
-      if (isTimed) this.#pace.count();
-      if (this.#pace.isResting) return;
-    }
-    this.#owner.readsAnswered();
-  }
+  readonly #step = (): boolean => {
+    const due = this.#due[0]!;
+    const { slots } = due.batch;
+    this.#owner.answerRead(slots[due.done++]!, due.times);
+    if (due.done === slots.length) this.#due.shift();
+    if (this.#due.length > 0) return true;
+    this.#owner.proceed();
+    return false;
+  };
 }

@@ -1,18 +1,27 @@
 import { LIMITS, type Scheduler } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
 import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
-import { isError, type PushReply, type Reply, type StatusReply } from '../wire/reply.ts';
+import { isError, type Reply, replyBytes } from '../wire/reply.ts';
 import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
 import type { Wire } from '../wire/wire.ts';
+import { type Message, MessageQueue } from './message-queue.ts';
 import { type Slot, SlotQueue } from './slot.ts';
 
 export interface ReplyQueueOwner {
   readonly protocol: Protocol;
   readonly closed: boolean;
+  /** The reply to the command that is being applied is still to come. */
+  readonly isAuthor: boolean;
   /** Called when a reply is written, or suppressed by CLIENT REPLY. */
   answered(slot: Slot, reply: Reply): void;
   /** Called when the output has room again. */
   drained(): void;
+  /** Called after the flow has written replies, so later requests may start. */
+  proceed(): void;
 }
+
+/** Anything larger is encoded and sent in the connection's flow. */
+const SMALL_BYTES_MAX = 16 * 1024;
 
 /** Subscription replies are sent even under CLIENT REPLY OFF. */
 function isMessage(reply: Reply): boolean {
@@ -29,7 +38,15 @@ export class ReplyQueue {
   readonly #scheduler: Scheduler;
   readonly #statistics: ServerStatistics;
   #bytesInFlight = 0;
-  #deferred: ReplyWriter | undefined;
+  readonly #flow: Flow;
+  /** Messages that precede all unwritten replies. */
+  readonly #due = new MessageQueue();
+  /** Messages that follow the finished replies. */
+  readonly #deferred = new MessageQueue();
+  /** The flow has a task that writes. Nothing else writes replies meanwhile. */
+  #isScheduled = false;
+  #hasMessages = false;
+  #isFlushDue = false;
   #flushPosted = false;
   #ending = false;
   #wantsRoom = false;
@@ -39,8 +56,10 @@ export class ReplyQueue {
     wire: Wire,
     scheduler: Scheduler,
     statistics: ServerStatistics,
+    flow: Flow,
   ) {
     this.#owner = owner;
+    this.#flow = flow;
     this.#wire = wire;
     this.#scheduler = scheduler;
     this.#statistics = statistics;
@@ -86,6 +105,7 @@ export class ReplyQueue {
 
   push(slot: Slot): void {
     this.#statistics.commands++;
+    this.#flow.client.requests++;
     this.#bytesInFlight += slot.sizeBytes;
     this.#slots.push(slot);
   }
@@ -100,25 +120,63 @@ export class ReplyQueue {
    * refers to stored values, while a written one is a copy.
    */
   pump(): void {
-    for (let head = this.#slots.head; head?.reply !== undefined; head = this.#slots.head) {
-      if (head.isWithheld || this.#isFull()) break;
-      this.#slots.shift();
-      this.#bytesInFlight -= head.sizeBytes;
-      if (isError(head.reply)) this.#statistics.errors++;
-      this.#owner.answered(head, head.reply);
-      if (!head.silent || isMessage(head.reply)) {
-        this.#output.write(head.reply, this.#owner.protocol);
+    if (this.#isScheduled) return;
+    for (let head = this.#writable; head !== undefined; head = this.#writable) {
+      if (replyBytes(head.reply!) > SMALL_BYTES_MAX) {
+        this.#schedule();
+        return;
       }
+      this.#write(head);
     }
-    if (this.#deferred !== undefined && !this.isBehind) {
-      this.#output.append(this.#deferred.take());
-      this.#deferred = undefined;
-    }
+    if (!this.isBehind) this.#due.takeFrom(this.#deferred);
+    if (!this.#due.isEmpty && !this.#isFull()) this.#schedule();
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }
 
+  /** The slot whose reply can be written now. */
+  get #writable(): Slot | undefined {
+    const { head } = this.#slots;
+    if (head?.reply === undefined || head.isWithheld) return undefined;
+    return this.#due.isEmpty && !this.#isFull() ? head : undefined;
+  }
+
+  #write(head: Slot): void {
+    const reply = head.reply as Reply;
+    this.#slots.shift();
+    this.#bytesInFlight -= head.sizeBytes;
+    if (isError(reply)) this.#statistics.errors++;
+    this.#owner.answered(head, reply);
+    if (!head.silent || isMessage(reply)) this.#output.write(reply, this.#owner.protocol);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#flow.run(this.#step);
+  }
+
+  /** Sends the output, or encodes one message or reply. */
+  readonly #step = (): boolean => {
+    if (this.#isFlushDue) {
+      this.#flush();
+      return true;
+    }
+    if (!this.isBehind && !this.#owner.isAuthor) this.#due.takeFrom(this.#deferred);
+    const head = this.#writable;
+    if (head !== undefined) this.#write(head);
+    else if (!this.#due.isEmpty && !this.#isFull()) this.#due.writeNext(this.#output);
+    else {
+      this.#isScheduled = false;
+      if (this.#output.length > 0 || this.#ending) this.#postFlush();
+      this.#owner.proceed();
+      return false;
+    }
+    this.#postFlush();
+    return true;
+  };
+
   get unsentBytes(): number {
-    return this.#wire.unsentBytes() + this.#output.length + (this.#deferred?.length ?? 0);
+    return this.#wire.unsentBytes() + this.#output.length + this.#due.bytes + this.#deferred.bytes;
   }
 
   /** The client has to read before more replies are written. */
@@ -134,10 +192,19 @@ export class ReplyQueue {
   }
 
   /** Writes an out-of-band message. `afterReply` defers it until finished replies are written. */
-  message(message: PushReply | StatusReply, afterReply: boolean): void {
-    if (afterReply) this.#deferred ??= new ReplyWriter();
-    (afterReply ? this.#deferred! : this.#output).write(message, this.#owner.protocol);
-    this.#postFlush();
+  message(message: Message, afterReply: boolean): void {
+    const { protocol } = this.#owner;
+    const isMatched = message.kind !== 'matching';
+    const bytes = isMatched ? replyBytes(message) : message.bytes;
+    this.#hasMessages = true;
+    if (afterReply) this.#deferred.push(message, protocol, bytes);
+    else if (isMatched && bytes <= SMALL_BYTES_MAX && this.#due.isEmpty) {
+      this.#output.write(message, protocol);
+      this.#postFlush();
+    } else {
+      this.#due.push(message, protocol, bytes);
+      if (!this.#isFull()) this.#schedule();
+    }
   }
 
   /** Closes once everything is answered and sent. */
@@ -148,22 +215,36 @@ export class ReplyQueue {
 
   /** Writes the buffered replies, as far as the socket accepts them, then closes. */
   destroy(): void {
-    if (this.#output.length > 0) this.#wire.write(this.#output.take());
+    this.#send();
     this.#wire.destroy();
   }
 
   #postFlush(): void {
     if (this.#flushPosted) return;
     this.#flushPosted = true;
-    this.#scheduler.post(() => {
-      this.#flushPosted = false;
-      if (!this.#owner.closed) this.#flush();
-    });
+    this.#scheduler.post(this.#flushSoon);
+  }
+
+  /** One message can cause a socket write for each of thousands of subscribers. */
+  readonly #flushSoon = (): void => {
+    this.#flushPosted = false;
+    if (this.#owner.closed) return;
+    this.#isFlushDue = this.#hasMessages || this.#output.length > SMALL_BYTES_MAX;
+    if (this.#isFlushDue) this.#schedule();
+    else this.#flush();
+  };
+
+  #send(): void {
+    if (this.#output.length === 0) return;
+    this.#flow.client.bytesOut += this.#output.length;
+    this.#wire.write(this.#output.take());
   }
 
   #flush(): void {
-    if (this.#output.length > 0) this.#wire.write(this.#output.take());
-    if (this.#ending && this.#slots.length === 0) {
+    this.#isFlushDue = false;
+    this.#hasMessages = false;
+    this.#send();
+    if (this.#ending && this.#slots.length === 0 && this.#due.isEmpty) {
       this.#wire.end();
       return;
     }

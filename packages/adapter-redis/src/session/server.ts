@@ -11,7 +11,14 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import type { ClientCounts, EventSink, Replica, RequestMeter } from '@lockstep/replica';
+import {
+  type ClientCounts,
+  type Clients,
+  clientsOf,
+  type EventSink,
+  type Replica,
+  type RequestMeter,
+} from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { userKeyspace } from '../acl/user-table.ts';
 import { commandsAsTyped } from '../commands/command-table.ts';
@@ -19,6 +26,7 @@ import { ClientPause } from '../local/client-pause.ts';
 import type { ServerContext, ServerStatistics, SessionCommand } from '../local/client-session.ts';
 import { CommandLog } from '../local/command-log.ts';
 import { DeniedLog } from '../local/denied-log.ts';
+import { AwaitedLocks } from '../local/locks/awaited.ts';
 import { publishFlushed, publishLock } from '../local/locks/channel.ts';
 import { LockHistory } from '../local/locks/history.ts';
 import { LockNews } from '../local/locks/news.ts';
@@ -75,6 +83,8 @@ export class RedisServer implements EventSink {
   readonly context: ServerContext;
   readonly scheduler: Scheduler;
   readonly encoder = new BinaryWriter(16_384);
+  readonly clients: Clients;
+  readonly awaited = new AwaitedLocks();
   readonly waits: WaitTable;
   readonly audits: AuditQueue;
   readonly stalls: StallDetector;
@@ -108,6 +118,7 @@ export class RedisServer implements EventSink {
     const { replica, clock, random, password, port, sentinelName = 'mymaster' } = options;
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
+    this.clients = clientsOf(replica, options);
     this.waits = new WaitTable(replica, this.encoder);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
@@ -180,6 +191,10 @@ export class RedisServer implements EventSink {
 
   counts(): ClientCounts {
     return { connections: this.#sessions.size, watches: this.#pubsub.subscriptionsHere };
+  }
+
+  awaitedLocks(): Iterable<ByteString> {
+    return this.awaited.keys(this.#pubsub, this.context.replica.state);
   }
 
   /** Ids increase within an incarnation, and differ between members and incarnations. */
@@ -395,6 +410,7 @@ export class RedisServer implements EventSink {
     this.#refresh = this.context.clock.setTimer(REFRESH_MS, () => {
       const recent = Math.max(0, statistics.commands - commands);
       statistics.commandsPerSecond = Math.round((1000 * recent) / REFRESH_MS);
+      this.awaited.age();
       this.#pubsub.forgetSilent(this.context.clock.monotonicMs());
       this.#refreshLater();
     });

@@ -1,7 +1,7 @@
 import type { Consumer } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
+import { type Flow, readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { describeClient } from '../commands/client.ts';
 import type {
@@ -29,17 +29,19 @@ import {
   replyOf,
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
-import type { PushReply, StatusReply } from '../wire/reply.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode, Wire } from '../wire/wire.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { Authentication, recordDeniedLogin } from './authentication.ts';
+import { kindOf, kindOfTransaction } from './command-kind.ts';
+import { connectionOf } from './connection.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
+import { noteRefusedAttempt } from './lookups.ts';
+import type { Message } from './message-queue.ts';
 import { Multi } from './multi.ts';
-import { Pace } from './pace.ts';
 import { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
@@ -57,6 +59,8 @@ const LIBRARY_LEVEL = 2;
 const LIBRARY_BYTES_MAX = 64;
 /** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
+/** Read ahead while the scheduler holds the connection back. */
+const HELD_BYTES_MAX = 64 * 1024;
 
 /**
  * One connection. Replies go out in request order. A read waits for a read index, or goes through
@@ -99,7 +103,11 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   readonly #core: RedisServer;
   readonly #reads: ReadQueue;
   readonly #wire: Wire;
-  readonly #pace: Pace;
+  readonly flow: Flow;
+  /** Separate, because `flow` may wait for room in the log. */
+  readonly #outputFlow: Flow;
+  /** Received, and not yet copied into the parser. */
+  #chunk: Buffer | undefined;
   /** A parsed request that cannot start yet. */
   #waiting: Request | undefined;
   #gathered: ReadBatch | undefined;
@@ -108,7 +116,12 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   #watching = 0;
   /** No later request starts until this one is answered. */
   #blocking: Slot | undefined;
-  #processing = false;
+  /** The flow has the task that starts requests. */
+  #isScheduled = false;
+  /** The waiting request found no room in the log. */
+  #lacksRoom = false;
+  /** MONITOR has shown the waiting request. */
+  #isShown = false;
   #paused = false;
 
   constructor(core: RedisServer, wire: Wire, id: number) {
@@ -129,9 +142,11 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#auth = new Authentication(server);
     this.#preconditions = new Preconditions(this, core);
     this.#wire = wire;
-    this.#reads = new ReadQueue(this, core.context.clock, core.scheduler);
-    this.#pace = new Pace(core.context.clock, core.scheduler, () => this.#process());
-    this.#replies = new ReplyQueue(this, wire, core.scheduler, core.context.statistics);
+    const client = core.clients.connect(connectionOf(this));
+    this.flow = client.newFlow();
+    this.#outputFlow = client.newFlow();
+    this.#reads = new ReadQueue(this, this.flow);
+    this.#replies = new ReplyQueue(this, wire, core.scheduler, server.statistics, this.#outputFlow);
     this.#parser.limited = !this.authenticated;
   }
 
@@ -156,9 +171,12 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.server.clock.monotonicMs();
-    this.#preconditions.mayBeStale = this.#core.stalls.mayBeStale(this.activeMs);
-    this.#parser.append(chunk);
-    this.#process();
+    this.#preconditions.received(this.activeMs);
+    this.flow.client.bytesIn += chunk.length;
+    this.#chunk = chunk;
+    this.proceed();
+    this.#takeChunk();
+    this.#throttle();
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
     this.#core.backlogs.progressed(this);
     this.#core.backlogs.grew(this);
@@ -176,18 +194,46 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   drained(): void {
     this.#core.backlogs.progressed(this);
     if (!this.closed) this.#replies.pump();
-    this.#process();
+    this.proceed();
   }
 
-  #process(): void {
-    if (this.#processing || this.closed) return;
-    this.#processing = true;
-    try {
-      if (this.#parser.buffered > 0) this.#pace.start();
-      while (this.#mayStart() && this.#next()) if (this.#parser.buffered > 0) this.#pace.count();
-    } finally {
-      this.#processing = false;
+  /** Starts the requests that can start, as soon as the scheduler allows it. */
+  proceed(): void {
+    if (this.#isScheduled || this.closed) return;
+    if (!this.#hasInput || !this.#mayStart()) {
+      this.#rest();
+      return;
     }
+    this.#isScheduled = true;
+    this.flow.run(this.#step);
+  }
+
+  get #hasInput(): boolean {
+    if (this.#chunk !== undefined || this.#waiting !== undefined) return true;
+    return this.#parser.buffered > 0 || this.hasSentAll;
+  }
+
+  #takeChunk(): void {
+    if (this.#chunk !== undefined) this.#parser.append(this.#chunk);
+    this.#chunk = undefined;
+  }
+
+  readonly #step = (): boolean => {
+    this.#takeChunk();
+    this.#lacksRoom = false;
+    if ((this.#mayStart() && this.#next() && this.#hasInput) || this.#lacksRoom) return true;
+    this.#isScheduled = false;
+    this.#rest();
+    return false;
+  };
+
+  /** Asks for room in the log. After false, the request is tried again when there is room. */
+  maySubmit(kind: string, bytes: number): boolean {
+    this.#lacksRoom = !this.flow.maySubmit(kind, bytes);
+    return !this.#lacksRoom;
+  }
+
+  #rest(): void {
     this.#sendReads();
     this.#throttle();
     if (this.hasSentAll) this.#stopWaiting();
@@ -200,7 +246,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   #mayStart(): boolean {
     if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom && !this.#preconditions.isWaiting && !this.#pace.isResting;
+    return this.#replies.hasRoom && !this.#preconditions.isWaiting;
   }
 
   /** Starts one request. Returns false if there is none, or if it has to wait. */
@@ -220,19 +266,26 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     }
     const started = this.#start(request);
     this.#waiting = started ? undefined : request;
-    if (started) this.#preconditions.started();
-    return started;
+    if (!started) return false;
+    this.#preconditions.started();
+    this.#isShown = false;
+    return true;
   }
 
   /** Pauses the socket while no request can start and too much input is buffered. */
   #throttle(): void {
-    const readsAhead = !this.#parser.limited && this.#replies.isFull;
-    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
-    const full = !this.#mayStart() && this.#parser.buffered > bytesMax;
+    const full = this.#parser.buffered > HELD_BYTES_MAX && this.#hasReadEnough();
     if (full === this.#paused || this.closed) return;
     this.#paused = full;
     if (full) this.#wire.pause();
     else this.#wire.resume();
+  }
+
+  #hasReadEnough(): boolean {
+    if (this.flow.isHeld) return true;
+    const readsAhead = !this.#parser.limited && this.#replies.isFull;
+    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
+    return !this.#mayStart() && this.#parser.buffered > bytesMax;
   }
 
   #start(request: Request): boolean {
@@ -253,7 +306,8 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       this.#answer(spec, failure, size);
       return true;
     }
-    if (this.server.monitors.size > 0) showCommand(this, spec, request);
+    if (this.server.monitors.size > 0 && !this.#isShown) showCommand(this, spec, request);
+    this.#isShown = true;
     if (spec.name === 'exec') return this.#exec(spec, size);
     if (this.multi.open !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
       this.#answer(spec, this.multi.hold(spec, request), size);
@@ -283,19 +337,21 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#blocking = slot;
+    const retry = (): void => {
+      const reply = runLocal(this, spec, argv);
+      if (reply === WRONG_PASSWORD) recordDeniedLogin(this, argv);
+      this.#parser.limited = !this.authenticated;
+      this.#settle(slot, reply);
+    };
     readIndex(this.server.replica, {
-      reached: () => {
-        const reply = runLocal(this, spec, argv);
-        if (reply === WRONG_PASSWORD) recordDeniedLogin(this, argv);
-        this.#parser.limited = !this.authenticated;
-        this.#settle(slot, reply);
-      },
+      reached: () => this.flow.run(retry),
       // Without a read index, the password is not known to be wrong.
       failed: () => this.#settle(slot, LOGIN_LATER),
     });
   }
 
   #read(spec: SessionCommand, request: Request, size: number): boolean {
+    if (this.#logged > 0 && !this.maySubmit(kindOf(spec, request), size)) return false;
     if (spec.watches) this.#watching++;
     if (this.#logged > 0) {
       this.#submit(spec, request, size, true);
@@ -311,7 +367,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   #write(spec: SessionCommand, request: Request, size: number): boolean {
-    if (this.#reading > 0) return false;
+    if (this.#reading > 0 || !this.maySubmit(kindOf(spec, request), size)) return false;
     const slot = this.#submit(spec, request, size, false);
     if (spec.blocks?.(slot.argv ?? []) === true) this.#blocking = slot;
     return true;
@@ -333,7 +389,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#logged++;
     this.#replies.push(slot);
     slot.command = command;
-    slot.sequence = this.server.replica.submit(command, slot);
+    slot.sequence = this.flow.submit(command, slot);
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -345,6 +401,10 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     if (transaction === undefined) {
       this.#answer(spec, error('ERR EXEC without MULTI'), size);
       return true;
+    }
+    const isLogged = hasData && !transaction.failed && !dirty;
+    if (isLogged && !this.maySubmit(kindOfTransaction(transaction), transaction.sizeBytes)) {
+      return false;
     }
     this.multi.discard();
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
@@ -481,7 +541,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   // ---- subscriptions ----------------------------------------------------------------------
 
   get subscribed(): boolean {
-    return !this.#subscriptions.isEmpty;
+    return this.#subscriptions.size > 0;
   }
 
   get monitoring(): boolean {
@@ -511,12 +571,13 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   #unsubscribeAll(): void {
     if (!this.subscribed) return;
-    this.#subscriptions.clear();
+    this.#subscriptions.dropSome(this.#subscriptions.size);
     this.#announce();
   }
 
   #announce(): void {
     this.#hasAnnounced = true;
+    this.flow.client.watches = this.#subscriptions.size;
     this.#core.announcer.changedClient(this.id);
   }
 
@@ -574,6 +635,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       return;
     }
     const reply = outcome.result as Reply;
+    if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
     slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, this);
     else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
@@ -592,15 +654,11 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     if (this.closed) return;
     if (this.#blocking === slot) this.#blocking = undefined;
     this.#complete(slot, reply);
-    this.#process();
+    this.proceed();
   }
 
   read(batch: ReadBatch, times: ReadTimes): void {
     this.#reads.push(batch, times);
-  }
-
-  readsAnswered(): void {
-    this.#process();
   }
 
   answerRead(slot: ReadSlot, times: ReadTimes): void {
@@ -626,7 +684,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       if (reply !== undefined && !this.closed) this.#replies.complete(slot, reply);
     }
     if (reply === undefined) this.destroy();
-    this.#process();
+    this.proceed();
   }
 
   #sendReads(): void {
@@ -643,7 +701,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     return slot instanceof LoggedSlot && this.#core.isApplying(slot.sequence);
   }
 
-  deliver(message: PushReply | StatusReply, ahead = false): void {
+  deliver(message: Message, ahead = false): void {
     if (this.closed) return;
     // As in newer Redis versions, a command's sender gets the reply before the messages it caused.
     // An invalidation must not overtake the reply that it invalidates.
@@ -683,8 +741,23 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.setLockInterest(NO_INTEREST);
     this.monitoring = false;
     this.server.watches.clear(this.multi);
-    this.#unsubscribeAll();
     this.#lease.end();
     this.#core.forget(this, this.#blocking);
+    this.flow.close();
+    this.#outputFlow.close();
+    this.#leave();
+  }
+
+  /** The client stays known to the scheduler until its subscriptions are removed. */
+  #leave(): void {
+    const { client } = this.flow;
+    const { subscribed } = this;
+    const hasMore = this.#subscriptions.dropSome();
+    if (subscribed) this.#announce();
+    if (!hasMore) {
+      client.end();
+      return;
+    }
+    client.newFlow().run(() => this.#subscriptions.dropSome() || client.end());
   }
 }

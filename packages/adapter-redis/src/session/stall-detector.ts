@@ -3,7 +3,7 @@ import { type CommandSpec, hasFlag } from '../state/command.ts';
 
 const BEAT_MS = 100;
 /** After a longer gap between beats, clients may have timed out. */
-const STALL_MS = 300;
+export const STALL_MS = 300;
 /** Time after a stall in which a request may have come from the backlog of a socket. */
 const BACKLOG_MS = 500;
 /** A socket reports its end one event loop iteration after its last data. */

@@ -1,6 +1,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { PubSub, Subscriber, SubscriptionKind } from '../local/pubsub.ts';
 
+/** Per step after the connection has closed. */
+const DROPPED_MAX = 256;
+
 /** The channels and patterns of one connection, kept in step with the member's table. */
 export class Subscriptions {
   readonly #pubsub: PubSub;
@@ -16,9 +19,9 @@ export class Subscriptions {
     this.#subscriber = subscriber;
   }
 
-  get isEmpty(): boolean {
+  get size(): number {
     const { channel, pattern, shard } = this.#names;
-    return channel.size + pattern.size + shard.size === 0;
+    return channel.size + pattern.size + shard.size;
   }
 
   get counts(): Record<SubscriptionKind, number> {
@@ -41,9 +44,15 @@ export class Subscriptions {
     return [...this.#names[kind]];
   }
 
-  clear(): void {
+  /** Removes up to `count` subscriptions. Returns true if some are left. */
+  dropSome(count = DROPPED_MAX): boolean {
+    let left = count;
     for (const kind of ['channel', 'pattern', 'shard'] as const) {
-      for (const name of this.names(kind)) this.delete(kind, name);
+      for (const name of this.#names[kind]) {
+        if (left-- === 0) return true;
+        this.delete(kind, name);
+      }
     }
+    return false;
   }
 }

@@ -138,3 +138,19 @@ export function flatItems<T, R extends Reply>(
   for (const row of rows) for (const item of shown(row)) items.push(item);
   return items;
 }
+
+/** Overhead per item of a reply. */
+const ITEM_BYTES = 16;
+
+/** Estimates a reply's size on the wire. Apply charges by it, so a change needs a feature level. */
+export function replyBytes(reply: Reply): number {
+  if (typeof reply === 'string') return reply.length;
+  if (typeof reply !== 'object' || reply === null) return 0;
+  if ('kind' in reply) {
+    if ('items' in reply) return replyBytes(reply.items);
+    return 'text' in reply ? reply.text.length : 0;
+  }
+  let bytes = 0;
+  for (const item of reply) bytes += ITEM_BYTES + replyBytes(item);
+  return bytes;
+}

@@ -17,6 +17,7 @@ import {
   type StateView,
 } from '@lockstep/state-machine';
 import { keyspaceOf, redisKeyspaces } from '../../state/keyspaces.ts';
+import { decodeLockDetails } from '../../state/lock-session.ts';
 import {
   FORCED_RELEASE,
   isClientLock,
@@ -123,7 +124,10 @@ class RedisLockInspector implements LockInspector {
     const readers = value.kind === 'string' ? [] : redissonHolders(value);
     if (readers.length > 1) return readers.map((one) => ({ owner: one, token, leaseMsLeft }));
     const ageMs = note ? clusterMs - note.acquiredAt : this.#events.clock.ageOf(token, clusterMs);
-    return [{ owner, token, ageMs, lease: this.#state.lease(lease)?.id.toString(), leaseMsLeft }];
+    const { id, handle: leaseHandle, ttlMs: leaseTtlMs } = this.#state.lease(lease) ?? {};
+    const identifier = (note && decodeLockDetails(note.meta).meta) || undefined;
+    const holder = { owner, token, ageMs, identifier };
+    return [{ ...holder, lease: id?.toString(), leaseMsLeft, leaseHandle, leaseTtlMs }];
   }
 
   queue(joined: string, clusterMs: number, limit: number): LockParty[] {

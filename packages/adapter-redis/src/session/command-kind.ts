@@ -1,0 +1,54 @@
+// The scheduler expects commands of one kind to cost about the same.
+import type { ByteString } from '@lockstep/model';
+import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
+import type { Request } from '../wire/codec.ts';
+import { mayRunScript } from './administration.ts';
+
+/** Commands with more arguments get a kind for each power of two. */
+const FEW_WORDS = 16;
+/** A script is told from others by its length and about this many of its bytes. */
+const SAMPLES = 32;
+const SCRIPT_KINDS_MAX = 1024;
+/** Only the first commands of a transaction enter its kind. */
+const NAMED_COMMANDS_MAX = 4;
+
+/** Saves a new string for each request. */
+const scriptKinds = new Map<number, string>();
+
+export const sized = (kind: string, words: number): string =>
+  words <= FEW_WORDS ? kind : `${kind} ${32 - Math.clz32(words)}`;
+
+/** The argument `at` is a script, a digest or a function's name. */
+function scriptKind({ buffer, ranges }: Request, at: number): string {
+  const start = ranges[2 * at]!;
+  const end = ranges[2 * at + 1]!;
+  const stride = Math.max(1, Math.floor((end - start) / SAMPLES));
+  let hash = end - start;
+  for (let i = start; i < end; i += stride) hash = Math.imul(hash ^ buffer[i]!, 0x01000193);
+  hash >>>= 2;
+  const known = scriptKinds.get(hash);
+  if (known !== undefined) return known;
+  if (scriptKinds.size >= SCRIPT_KINDS_MAX) scriptKinds.clear();
+  const kind = `script ${hash}`;
+  scriptKinds.set(hash, kind);
+  return kind;
+}
+
+function kindOfWords(argv: readonly ByteString[]): string {
+  const [name = '', script = ''] = argv;
+  if (!/^(?:eval|fcall)/i.test(name)) return name.slice(0, SAMPLES);
+  return `${script.length}${script.slice(-SAMPLES)}`;
+}
+
+export function kindOf(spec: SessionCommand, request: Request): string {
+  if (spec.wraps === undefined) {
+    return sized(mayRunScript(spec) ? scriptKind(request, 1) : spec.name, request.count);
+  }
+  const argv = request.argv();
+  return sized(`guard ${kindOfWords(argv.slice(spec.wraps(argv)))}`, request.count);
+}
+
+export function kindOfTransaction({ held, words }: OpenTransaction): string {
+  const kinds = held.slice(0, NAMED_COMMANDS_MAX).map(({ argv }) => kindOfWords(argv));
+  return sized(`exec ${kinds.join(' ')}`, words);
+}
