@@ -11,6 +11,7 @@ import { READS } from './catalogue/reads.ts';
 import { SHARING } from './catalogue/sharing.ts';
 import { SNAPSHOTS } from './catalogue/snapshots.ts';
 import { STORAGE } from './catalogue/storage.ts';
+import { TENANTS } from './catalogue/tenants.ts';
 import { TIME } from './catalogue/time.ts';
 import type { Mutant } from './mutant.ts';
 
@@ -30,4 +31,5 @@ export const MUTANTS: readonly Mutant[] = [
   CONSUL,
   ADAPTERS,
   SHARING,
+  TENANTS,
 ].flat();

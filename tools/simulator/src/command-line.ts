@@ -12,6 +12,7 @@ export const USAGE = `npm run simulate -- [options]
   --bridge          bridged locks in every seed, not only in a third of those from 1000000 on
   --consul          Consul clients in every seed, not only in a third of those from 2000000 on
   --careless        careless clients in every seed, not only in a quarter of those from 5000000 on
+  --tenants         tenants in every seed, not only in a third of those from 5000000 on
   --replay FILE     the run that a replay file spells out
   --shrink          makes a failing run smaller and writes its replay file
   --out FOLDER      where replay files go: of failing seeds, or of the one seed asked for
@@ -30,6 +31,7 @@ export interface Plan {
   readonly bridge: boolean;
   readonly consul: boolean;
   readonly careless: boolean;
+  readonly tenants: boolean;
   readonly digest: boolean;
   readonly shrink: boolean;
   readonly out: string | undefined;
@@ -61,13 +63,15 @@ export function planOf(argv: readonly string[], nowSeconds: number): Plan | unde
       bridge: flag,
       consul: flag,
       careless: flag,
+      tenants: flag,
       help: flag,
     },
   });
   if (values.help) return undefined;
-  const { verbose, marks, bridge, consul, careless, digest, shrink, replay, out } = values;
+  const { verbose, marks, bridge, consul, careless, tenants, digest, shrink, replay, out } = values;
   const profile = profileOf(values.profile);
-  const common = { verbose, marks, bridge, consul, careless, digest, shrink, replay, out, profile };
+  const workloads = { bridge, consul, careless, tenants };
+  const common = { ...workloads, verbose, marks, digest, shrink, replay, out, profile };
   const kinds = values.only === undefined ? undefined : kindsOf(values.only);
   const minutes = minutesOf(values.minutes);
   const from = values.from === 'now' ? nowSeconds : whole('--from', values.from);

@@ -5,14 +5,19 @@ import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
-import { type Settings, withBridge, withCareless, withConsul } from './settings.ts';
+import { type Settings, withBridge, withCareless, withConsul, withTenants } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PROGRESS_MS = 10_000;
 /** The flags that add a workload to every seed. */
-const WORKLOADS = { bridge: withBridge, consul: withConsul, careless: withCareless };
+const WORKLOADS = {
+  bridge: withBridge,
+  consul: withConsul,
+  careless: withCareless,
+  tenants: withTenants,
+};
 
 const forcedBy = (plan: Plan) =>
   (Object.keys(WORKLOADS) as (keyof typeof WORKLOADS)[]).filter((flag) => plan[flag]);

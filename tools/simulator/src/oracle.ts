@@ -19,6 +19,7 @@ import { MachineWatch } from './invariants/machines.ts';
 import { watchObservers } from './invariants/observers.ts';
 import { Promises } from './invariants/promises.ts';
 import { Streams } from './invariants/streams.ts';
+import { Tenants } from './invariants/tenants.ts';
 import { Tokens } from './invariants/tokens.ts';
 import { Versions } from './invariants/versions.ts';
 import type { SimNode } from './node.ts';
@@ -40,6 +41,7 @@ export class Oracle implements Observer {
   readonly bridgedLocks: readonly BridgedLock[];
   /** Undefined in a run without Consul clients. */
   readonly consul: { readonly keys: ConsulKeys; readonly locks: ConsulLocks } | undefined;
+  readonly #tenants: Tenants | undefined;
   /** How often each coverage probe was reached. */
   readonly probes = new Map<string, number>();
   readonly counts = new Map<string, number>();
@@ -77,6 +79,7 @@ export class Oracle implements Observer {
     this.consul = settings.consulClients
       ? { keys: new ConsulKeys(world, this.history), locks: new ConsulLocks(world, this.history) }
       : undefined;
+    this.#tenants = settings.hasTenants ? new Tenants(world) : undefined;
     this.versions = new Versions(world, this.promises.registers);
   }
 
@@ -105,7 +108,9 @@ export class Oracle implements Observer {
       stream: this.#stream,
     };
     const watch = new MachineWatch(options, node, life);
-    return watch.attach(make(watch.sink(checkpoint)));
+    const machine = watch.attach(make(watch.sink(checkpoint)));
+    this.#tenants?.attach(`member ${node.id}`, life, machine);
+    return machine;
   }
 
   opened(node: SimNode, replica: MemberReplica): void {

@@ -63,6 +63,8 @@ export interface Settings {
   readonly carelessClients?: number;
   /** The first part of `faultsMs`, in which no fault strikes. Default: 0. */
   readonly calmMs?: number;
+  /** An operator divides the names between two tenants, and some clients act for them. */
+  readonly hasTenants?: boolean;
 }
 
 export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
@@ -72,7 +74,8 @@ export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
   Array.from({ length: observers }, (_, at) => members + at + 1);
 
 export function drawSettings(world: World): Settings {
-  const drawn = drawBasics(world);
+  const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
+  const drawn = { ...drawBasics(world), hasTenants };
   const isCareless = world.seed >= CARELESS_FROM && world.stream('careless clients').chance(0.25);
   return isCareless ? withCareless(drawn) : drawn;
 }
@@ -150,6 +153,8 @@ const VARIED_BRIDGES_FROM = 3_000_000;
 const FIRST_LEVEL_FROM = 4_000_000;
 /** Lower seeds have no careless clients, and their work takes no time. */
 const CARELESS_FROM = 5_000_000;
+/** Lower seeds have no tenants, so that their runs do not change. */
+const TENANTS_FROM = 5_000_000;
 const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
@@ -166,6 +171,8 @@ export function withBridge(settings: Settings): Settings {
 export function withConsul(settings: Settings): Settings {
   return { ...settings, consulClients: settings.consulClients || 2 };
 }
+
+export const withTenants = (settings: Settings): Settings => ({ ...settings, hasTenants: true });
 
 /**
  * Adds careless clients, and a calm period before the faults. The network, disks and limits are

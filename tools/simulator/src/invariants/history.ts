@@ -227,4 +227,4 @@ function textOf(value: unknown): string {
 }
 
 /** Commands that are void for these reasons did run, and were rolled back. */
-export const UNDONE: readonly string[] = ['budget', 'no-space', 'bridged'];
+export const UNDONE: readonly string[] = ['budget', 'no-space', 'bridged', 'denied'];

@@ -1,4 +1,4 @@
-import type { Sequence } from '@lockstep/model';
+import { decodeCommand, encodeCommand, type Principal, type Sequence } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SimNode } from '../node.ts';
@@ -15,6 +15,8 @@ export interface ClientContext {
   /** Unique among the clients of a run. */
   readonly name: string;
   readonly waits: WaitTable;
+  /** Chooses the principal of each command. By default the client is anonymous. */
+  readonly principal?: (replica: MemberReplica) => Principal;
 }
 
 /** Receives the waiter's result, or undefined if there is none. */
@@ -91,7 +93,14 @@ export abstract class Client {
     answered: (outcome: CommandOutcome | undefined) => void,
   ): Sequence {
     const { node, oracle } = this.context;
-    return oracle.commands.submit(node, replica, command, answered);
+    const principal = this.context.principal?.(replica);
+    if (!principal) return oracle.commands.submit(node, replica, command, answered);
+    const stamped = encodeCommand({ ...decodeCommand(command), principal });
+    return oracle.commands.submit(node, replica, stamped, (outcome) => {
+      if (outcome)
+        oracle.count(`tenant's command: ${outcome.kind === 'void' ? outcome.reason : 'done'}`);
+      answered(outcome);
+    });
   }
 
   /** Values that no other request uses. */

@@ -30,6 +30,7 @@ import { RedisRepeatingClient } from './redis-repeating-client.ts';
 import { RedisSubscriber } from './redis-subscriber.ts';
 import { RedisSubscriberCounter } from './redis-subscriber-counter.ts';
 import { RenewingClient } from './renewing-client.ts';
+import { actingForTenants, TenantOperator } from './tenant-operator.ts';
 import { OpenSessions, ZooKeeperClient } from './zookeeper-client.ts';
 import { ZooKeeperLockClient } from './zookeeper-lock-client.ts';
 import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
@@ -77,9 +78,10 @@ export class Workload {
   }
 
   #clientsOf(node: SimNode): Client[] {
-    const { clientsPerNode, thinkMs } = this.#settings;
+    const { clientsPerNode, thinkMs, hasTenants } = this.#settings;
     const clients: Client[] = [];
-    for (let i = 0; i < 3 * clientsPerNode; i++) {
+    const anonymous = 3 * clientsPerNode;
+    for (let i = 0; i < anonymous + (hasTenants ? 3 : 0); i++) {
       const name = `${node.id}-${i}`;
       const context: ClientContext = {
         world: this.#world,
@@ -89,6 +91,9 @@ export class Workload {
         thinkMs,
         name,
         waits: this.waits,
+        ...(i >= anonymous && {
+          principal: actingForTenants(this.#world.stream(`tenant:${name}`)),
+        }),
       };
       if (i % 3 === 0) clients.push(new EtcdClient(context));
       else if (i % 3 === 1) clients.push(new ZooKeeperClient(context, this.#sessions));
@@ -145,6 +150,7 @@ export class Workload {
       clients.push(new ConsulWatcher(context(`cw${i}`)));
     }
     if (consul > 0) clients.push(new ConsulBridgeClient(context('cb')));
+    if (settings.hasTenants) clients.push(new TenantOperator(context('tenants')));
     for (let i = 0; i < (settings.carelessClients ?? 0); i++) {
       clients.push(new CarelessClient(context(`careless${i}`)));
       for (const protocol of PROTOCOLS) {
