@@ -5,6 +5,7 @@
 //
 // It connects and prints one line. Each input line "SETTLE_MS MEASURE_MS" then runs one turn and
 // prints the result as JSON. The first failed operation ends the program.
+// With BENCH_SECRET in the environment, the clients log in as the tenant "bench".
 package main
 
 import (
@@ -86,6 +87,9 @@ func main() {
 	value := bytes.Repeat([]byte("v"), must(strconv.Atoi(os.Args[3])))
 	addresses := os.Args[4:]
 	run := fmt.Sprintf("bench-%d", os.Getpid())
+	if secret != "" {
+		run = tenant + "/" + run
+	}
 	for id := range operations {
 		own := fmt.Sprintf("%s-%d", run, id)
 		operations[id] = workloads[os.Args[1]](client{addresses[id%len(addresses)], run, own, value})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log"
+	"os"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -20,9 +21,12 @@ type client struct {
 	value       []byte
 }
 
+const tenant = "bench"
+
 var (
-	ctx = context.Background()
-	acl = zk.WorldACL(zk.PermAll)
+	secret = os.Getenv("BENCH_SECRET")
+	ctx    = context.Background()
+	acl    = zk.WorldACL(zk.PermAll)
 	// Each function ends one session, so that it does not expire during a later measurement.
 	sessions []func()
 	release  = redis.NewScript(
@@ -30,12 +34,19 @@ var (
 )
 
 func (c client) etcd() *clientv3.Client {
-	return must(clientv3.New(clientv3.Config{Endpoints: []string{c.address}, Logger: zap.NewNop()}))
+	config := clientv3.Config{Endpoints: []string{c.address}, Logger: zap.NewNop()}
+	if secret != "" {
+		config.Username, config.Password = tenant, secret
+	}
+	return must(clientv3.New(config))
 }
 
 func (c client) zookeeper() *zk.Conn {
 	connection, _, err := zk.Connect([]string{c.address}, 30*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
 	check(err)
+	if secret != "" {
+		check(connection.AddAuth("digest", []byte(tenant+":"+secret)))
+	}
 	sessions = append(sessions, connection.Close)
 	return connection
 }
@@ -43,6 +54,7 @@ func (c client) zookeeper() *zk.Conn {
 func (c client) redis() *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: c.address, PoolSize: 1, Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute,
+		Password: secret,
 	})
 }
 

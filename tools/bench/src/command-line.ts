@@ -6,7 +6,7 @@ import { pickRows, ROWS } from './headline/rows.ts';
 const DETAILED = ['core', 'ceilings', 'etcd', 'zookeeper', 'redis', 'hand-over'] as const;
 export const PARTS = ['headline', ...DETAILED] as const;
 const DETAILED_OPTIONS = ['clients', 'only', 'leases', 'one-member', 'no-rival', 'history'];
-const HEADLINE_OPTIONS = ['rows', 'turns', 'against', 'chart', 'each-turn'];
+const HEADLINE_OPTIONS = ['rows', 'turns', 'against', 'tenants', 'chart', 'each-turn'];
 
 const USAGE = `npm run bench -- [options] [PART …]
   PART              headline (default), all, or a detailed part:
@@ -21,6 +21,7 @@ Headline:
   --rows A,B        rows whose id starts with A or B
   --turns N         turns of each side in a row (default 7)
   --against FILE    compare with another build's apps/lockstep/dist/main.js, not the baselines
+  --tenants N       our cluster has N tenants, and its clients log in as one of them
   --each-turn       also print the rates of each turn
   --chart FILE      draw the ratios as SVG
 
@@ -52,6 +53,7 @@ const OPTIONS = {
   rows: { type: 'string', default: '' },
   turns: { type: 'string', default: '7' },
   against: { type: 'string' },
+  tenants: { type: 'string', default: '0' },
   'each-turn': { type: 'boolean', default: false },
   chart: { type: 'string' },
   help: { type: 'boolean', default: false },
@@ -103,6 +105,7 @@ export function readCommandLine() {
       throw new Error('--history records one part; name one of etcd, zookeeper, redis');
     }
     if (!/^[1-9]\d*$/.test(values.turns)) throw new Error('--turns is a whole number above 0');
+    if (!/^\d+$/.test(values.tenants)) throw new Error('--tenants is a whole number');
     if (Number(seconds) === 0) throw new Error('--seconds is a number above 0');
     if (values.against !== undefined && !existsSync(values.against)) {
       throw new Error(`--against: there is no file '${values.against}'`);

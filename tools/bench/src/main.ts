@@ -317,6 +317,7 @@ if (wants('headline')) {
     nodeArgs,
     flags: ['--etcd-grpc', values['etcd-grpc']],
     against: values.against && resolve(values.against),
+    tenants: Number(values.tenants),
     chart: values.chart,
     printsTurns: values['each-turn'],
   }).catch((error: Error) => {

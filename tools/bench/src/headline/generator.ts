@@ -44,7 +44,8 @@ export async function startGenerator(side: Side, load: Load): Promise<Generator>
   const used = { leader: ports.slice(0, 1), follower: ports.slice(-1), spread: ports };
   const addresses = used[load.members].map((port) => `127.0.0.1:${port}`);
   const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
-  const child = spawn(PROGRAM, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const env = { ...process.env, BENCH_SECRET: side.secret ?? '' };
+  const child = spawn(PROGRAM, args, { env, stdio: ['pipe', 'pipe', 'inherit'] });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const read = async (): Promise<string> => {
     const { done, value } = await lines.next();

@@ -7,6 +7,7 @@ import { buildGenerator, type Generator, type Load, startGenerator } from './gen
 import type { Row } from './rows.ts';
 import { type Side, startBaseline, startLockstepSide } from './sides.ts';
 import { formatResult, formatTurns, HEADER, type Pair, type Result } from './table.ts';
+import { addTenants } from './tenants.ts';
 
 export interface HeadlineOptions {
   readonly rows: readonly Row[];
@@ -18,6 +19,8 @@ export interface HeadlineOptions {
   readonly flags: readonly string[];
   /** Another build's main.js, which replaces every baseline. */
   readonly against: string | undefined;
+  /** How many tenants our cluster has. Its clients log in as one of them. */
+  readonly tenants?: number;
   readonly chart: string | undefined;
   readonly printsTurns: boolean;
 }
@@ -87,8 +90,10 @@ export async function benchHeadline(options: HeadlineOptions): Promise<void> {
       LOCKSTEP,
       baseline === 'consul',
     );
-    const sides = [ours, other] as const;
     try {
+      const { tenants = 0 } = options;
+      const login = tenants > 0 && { secret: await addTenants(ours.admin[0]!, tenants) };
+      const sides = [{ ...ours, ...login }, other] as const;
       await warmUp(sides, rows, options);
       for (const row of rows) {
         const result = await measure(sides, row, options);
@@ -97,7 +102,7 @@ export async function benchHeadline(options: HeadlineOptions): Promise<void> {
         results.push(result);
       }
     } finally {
-      await Promise.all(sides.map((side) => side.stop()));
+      await Promise.all([ours.stop(), other.stop()]);
     }
   }
   if (options.chart !== undefined) writeFileSync(options.chart, drawChart(results));

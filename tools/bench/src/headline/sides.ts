@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import {
+  type LockstepServers,
   type Servers,
   startConsul,
   startEtcd,
@@ -17,9 +18,13 @@ import {
 import type { Baseline, Protocol } from './rows.ts';
 
 export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
+  /** The secret of the tenant `bench`, as which the clients log in. */
+  readonly secret?: string;
   /** The client ports of all members, the leader's first. */
   ports(protocol: Protocol): Promise<readonly number[]>;
 }
+
+export type LockstepSide = Side & Pick<LockstepServers, 'admin'>;
 
 export const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
 const BUILD_ETCD = fileURLToPath(
@@ -60,7 +65,9 @@ const rotate = (ports: readonly number[], first: number): number[] => [
   ...ports.slice(0, first),
 ];
 
-export async function startLockstepSide(...args: Parameters<typeof startLockstep>): Promise<Side> {
+export async function startLockstepSide(
+  ...args: Parameters<typeof startLockstep>
+): Promise<LockstepSide> {
   const servers = await startLockstep(...args);
   return {
     ...servers,
