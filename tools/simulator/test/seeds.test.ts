@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed } from '../src/index.ts';
-import { type Settings, withBridge, withConsul } from '../src/settings.ts';
+import { type Settings, withBridge, withConsul, withTenants } from '../src/settings.ts';
 
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
@@ -111,6 +111,15 @@ describe('a simulated cluster', () => {
       ),
     ];
     expectOneRunToReach(wanted, adjust);
+  });
+
+  it('keeps tenants apart and counts their usage, while they are changed', () => {
+    const few = { members: 3, clientsPerNode: 1, doorClients: 0, thinkMs: 100, faultsMs: 8000 };
+    const wanted = [
+      ...['add', 'prefixes', 'rotation'].map((change) => `tenant ${change}: done`),
+      ...['done', 'denied', 'no-space'].map((outcome) => `tenant's command: ${outcome}`),
+    ];
+    expectOneRunToReach(wanted, (settings) => ({ ...withTenants(settings), ...few }));
   });
 
   it('is one history for one seed', () => {

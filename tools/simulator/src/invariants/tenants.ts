@@ -44,7 +44,10 @@ export class Tenants {
         },
         result: (origin, incarnation, sequence, outcome) => {
           const command = commandOf(entry, origin, incarnation, sequence);
-          const tenant = command && tenantOf(machine, decodeCommand(command).principal);
+          // An empty command only uses up its sequence number.
+          const tenant = command?.length
+            ? tenantOf(machine, decodeCommand(command).principal)
+            : undefined;
           const fault = tenant && faultOf(machine, tenant, events);
           if (fault && life.alive) {
             this.#world.fail(

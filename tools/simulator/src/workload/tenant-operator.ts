@@ -31,7 +31,7 @@ const PREFIXES: readonly Prefix[] = [
   ...prefixesOf('consul', 'job/ leader d/a/ d/b/'),
 ];
 
-/** Chooses a client's principals: mostly those of one tenant, sometimes another or a revoked one. */
+/** Chooses a client's principals: mostly one tenant's, sometimes the other's or a revoked one. */
 export function actingForTenants(stream: Stream): (replica: MemberReplica) => Principal {
   const usual = stream.pick(TENANTS);
   return ({ state }) => {
