@@ -8,6 +8,7 @@ import { zookeeperExtension } from './procedures/extension.ts';
 export const zookeeperAdapter: Adapter<ZookeeperServerOptions> = {
   name: 'zookeeper',
   extension: zookeeperExtension,
+  enforcesTenants: true,
   keys: [zookeeperKeyStore],
   nameLease: nameSession,
   open: startZookeeperServer,

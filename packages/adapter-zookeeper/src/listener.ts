@@ -2,7 +2,9 @@ import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
+  commonNameOf,
   distinguishedNameOf,
+  isAdministratorSocket,
   isTrustedSocket,
   type Listener,
   type ListenOptions,
@@ -148,6 +150,8 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     trusted: isTrustedSocket(socket),
     certificateName,
     certificateAliases,
+    commonName: isVerified ? commonNameOf(socket.getPeerCertificate()) : undefined,
+    isAdministrator: isAdministratorSocket(socket),
     write: (chunks) => output.write(chunks),
     end: () => output.end(),
     allowHalfOpen() {

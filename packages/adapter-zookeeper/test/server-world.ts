@@ -77,8 +77,8 @@ export class ServerWorld implements Host {
   }
 
   /** A connection on which nothing was sent yet. */
-  dial(): Client {
-    return new Client(this);
+  dial(wire: Partial<Wire> = {}): Client {
+    return new Client(this, wire);
   }
 
   /** A client with an open session. */
@@ -114,7 +114,8 @@ export class Client implements Wire {
   #xid = 0;
   #segment: Buffer[] | undefined;
 
-  constructor(host: Host) {
+  constructor(host: Host, wire: Partial<Wire> = {}) {
+    Object.assign(this, wire);
     this.host = host;
     const session = host.server.accept(this);
     if (session === undefined) throw new Error('connection refused');

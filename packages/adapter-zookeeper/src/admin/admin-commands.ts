@@ -26,6 +26,13 @@ import { serverMode, serverOf } from './server-mode.ts';
 type Answer = Readonly<Record<string, unknown>>;
 type Command = (server: Server, query: URLSearchParams) => Answer | Sliced<Answer>;
 
+/** AdminServer has no login. After `auth enable`, it answers only what names no node or client. */
+const PUBLIC: ReadonlySet<string> = new Set([
+  ...['ruok', 'is_read_only', 'server_stats', 'stats', 'monitor', 'configuration', 'watch_summary'],
+  ...['leader', 'voting_view', 'observers', 'zabstate'],
+]);
+const CLOSED = 'This cluster requires authentication; use lockstep clients or lockstep locks';
+
 const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
   Symbol.iterator in answer;
 
@@ -44,6 +51,9 @@ export function beginCommand(
   const pieces = (answer: Answer) => jsonPieces({ error: null, ...answer, command }, '  ');
   if (run === undefined) {
     return JSON.stringify({ command: name, error: `Unknown command: ${name}` }, null, 2);
+  }
+  if (server.gate.requiresLogin && !PUBLIC.has(command)) {
+    return JSON.stringify({ command, error: CLOSED }, null, 2);
   }
   const answer = run(server, query);
   if (!isSliced(answer)) return [...pieces(answer)].join('');
@@ -132,7 +142,7 @@ function connectionRow(session: Session): Answer {
 
 function* connectionsBy(server: Server, row: (session: Session) => Answer): Sliced<Answer> {
   const of = (isSecure: boolean): Sliced<Answer[]> =>
-    mapSliced(server.connections, (session) =>
+    mapSliced(server.gate.requiresLogin ? [] : server.connections, (session) =>
       (session.wire.isSecure === true) === isSecure ? row(session) : undefined,
     );
   return { connections: yield* of(false), secure_connections: yield* of(true) };

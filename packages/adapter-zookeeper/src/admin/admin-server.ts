@@ -10,6 +10,7 @@ import { runtimeFamilies } from './runtime-measures.ts';
 
 const PREFIX = '/commands';
 const METRICS = '/metrics';
+const TENANT_SAMPLES = /^.*[{,]tenant=".*\n/gm;
 const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
@@ -74,7 +75,8 @@ async function metricsPage(server: Server): Promise<Page> {
   const member = await server.settings.memberMetrics?.().catch(() => undefined);
   const runtime = member === undefined ? [] : runtimeFamilies(member);
   const text = await prometheusText([...own, ...runtime]);
-  return { status: 200, type: PLAIN, text: text + (member ?? '') };
+  const shown = server.gate.requiresLogin ? member?.replace(TENANT_SAMPLES, '') : member;
+  return { status: 200, type: PLAIN, text: text + (shown ?? '') };
 }
 
 const FOREIGN_PAGE: Page = {

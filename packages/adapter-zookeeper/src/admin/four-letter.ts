@@ -15,12 +15,14 @@ type Word = (server: Server, argument: Buffer) => WordAnswer;
 
 /** Words that are answered even while the member is not serving requests. */
 const ALWAYS: ReadonlySet<string> = new Set(['ruok', 'conf', 'envi', 'isro', 'dirs']);
+/** Words that change nothing and name no path, session or client. */
+const PUBLIC: ReadonlySet<string> = new Set(['ruok', 'isro', 'srvr', 'mntr', 'conf', 'wchs']);
 
 /**
  * Answers a four-letter word on a new connection. Returns undefined for an unknown word; the caller
  * then reads the bytes as a frame length.
  */
-export function answerWord(word: string, server: Server, argument: Buffer): WordAnswer | undefined {
+export function answerWord(word: string, server: Server, argument: Buffer, showsAll: boolean): WordAnswer | undefined {
   const answer = WORDS.get(word);
   if (answer === undefined) return undefined;
   const { words } = server.settings;
@@ -28,7 +30,9 @@ export function answerWord(word: string, server: Server, argument: Buffer): Word
   if (!ALWAYS.has(word) && access(server) === undefined) {
     return 'This ZooKeeper instance is not currently serving requests\n';
   }
-  return answer(server, argument);
+  if (showsAll || PUBLIC.has(word)) return answer(server, argument);
+  if (word === 'stat') return stat(server, []);
+  return `${word} is not executed because it needs an admin certificate.\n`;
 }
 
 /** The answer to `isro`; undefined when not serving. Read-only clients search for `rw`. */
@@ -92,8 +96,8 @@ function connectionHead(session: Session): string {
   return ` ${addressOf(session)}[${reading}](${counts}`;
 }
 
-function* stat(server: Server): Sliced<Buffer[]> {
-  const clients = yield* mapSliced(server.connections, (session) => `${connectionHead(session)})`);
+function* stat(server: Server, sessions: Iterable<Session>): Sliced<Buffer[]> {
+  const clients = yield* mapSliced(sessions, (session) => `${connectionHead(session)})`);
   const head = [`Zookeeper version: ${server.settings.version}`, 'Clients:'];
   return yield* manyLines([head, clients, '', serverLines(server)]);
 }
@@ -271,7 +275,7 @@ const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([
   ['ruok', () => 'imok'],
   ['isro', (server) => access(server) ?? 'null'],
   ['srvr', srvr],
-  ['stat', stat],
+  ['stat', (server) => stat(server, server.connections)],
   ['cons', cons],
   ['conf', conf],
   ['envi', envi],

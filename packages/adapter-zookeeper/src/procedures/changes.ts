@@ -1,9 +1,11 @@
 import {
+  ANONYMOUS,
   type BinaryReader,
   BinaryWriter,
   type ByteString,
   type CommandSession,
   invariant,
+  type Principal,
   ProcedureFamily,
   probe,
   writeCommandHead,
@@ -144,9 +146,10 @@ export function changeCommand(
   session: CommandSession,
   identities: Uint8Array,
   operation: Exclude<TreeOperation, { kind: 'check' }>,
+  principal: Principal = ANONYMOUS,
 ): Uint8Array {
   const { id, version } = PROCEDURES[operation.kind];
-  writeCommandHead(scratch, id, version, 0, session).bytes(identities);
+  writeCommandHead(scratch, id, version, principal, session).bytes(identities);
   encodeOperation(scratch, operation);
   return scratch.cut();
 }
@@ -155,8 +158,9 @@ export function multiCommand(
   session: CommandSession,
   identities: Uint8Array,
   operations: readonly TreeOperation[],
+  principal: Principal = ANONYMOUS,
 ): Uint8Array {
-  writeCommandHead(scratch, multi.id, multi.version, 0, session).bytes(identities);
+  writeCommandHead(scratch, multi.id, multi.version, principal, session).bytes(identities);
   scratch.varint(operations.length);
   for (const operation of operations) encodeOperation(scratch, operation);
   return scratch.cut();

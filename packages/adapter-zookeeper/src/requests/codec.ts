@@ -34,6 +34,8 @@ export interface ReadRequest {
   readonly type: number;
   readonly path: ByteString;
   readonly watch: boolean;
+  /** Set for a node outside a tenant's prefixes. */
+  readonly shows?: 'nothing' | 'existence';
 }
 
 export interface SetWatchesRequest {
@@ -44,6 +46,8 @@ export interface SetWatchesRequest {
   readonly child: readonly ByteString[];
   readonly persistent: readonly ByteString[];
   readonly recursive: readonly ByteString[];
+  /** The error of the reply, if some of the client's paths were left out. */
+  readonly error?: number;
 }
 
 export interface CloseRequest {
@@ -92,7 +96,7 @@ export type Request =
   | { readonly kind: 'sasl'; readonly token: Uint8Array }
   | { readonly kind: 'ping' | 'whoAmI' }
   /** Answered with an error, in request order. */
-  | { readonly kind: 'refused'; readonly error: number }
+  | { readonly kind: 'refused'; readonly error: number; readonly closes?: true }
   /** An unknown type: answered with -6 and zxid -1, then the connection is closed. */
   | { readonly kind: 'unknown' };
 

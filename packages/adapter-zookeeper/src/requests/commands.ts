@@ -1,4 +1,4 @@
-import type { CommandSession } from '@lockstep/model';
+import type { CommandSession, Principal } from '@lockstep/model';
 import { changeCommand, multiCommand } from '../procedures/changes.ts';
 import { closeSessionCommand } from '../procedures/sessions.ts';
 import type { Request } from './codec.ts';
@@ -8,14 +8,15 @@ export function commandOf(
   request: Request,
   session: CommandSession,
   identities: Uint8Array,
+  principal: Principal,
 ): Uint8Array | undefined {
   switch (request.kind) {
     case 'closeSession':
       return closeSessionCommand(session);
     case 'multi':
-      return multiCommand(session, identities, request.operations);
+      return multiCommand(session, identities, request.operations, principal);
     case 'change':
-      return changeCommand(session, identities, request.operation);
+      return changeCommand(session, identities, request.operation, principal);
     default:
       return undefined;
   }

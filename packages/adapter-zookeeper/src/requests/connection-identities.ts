@@ -21,15 +21,16 @@ const SCHEME_SHOWN_MAX = 40;
 const NO_USERS =
   "this member has no SASL users; name ZooKeeper's JAAS file with --zookeeper-jaas-file";
 
-type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
+export type Proof = Extract<Request, { kind: 'auth' | 'sasl' }>;
 
-/** A connection's identities, starting with its address and certificate. None is ever removed. */
+/** A connection's identities, starting with its address and certificate. */
 export class ConnectionIdentities {
   readonly #options: AuthenticationOptions;
   readonly #settings: ServerSettings;
   readonly #address: string;
   #list: readonly Identity[];
   #encoded: Uint8Array;
+  #tenant: Identity | undefined;
   #sasl: DigestMd5Exchange | undefined;
 
   constructor(wire: WireNames, settings: ServerSettings) {
@@ -50,15 +51,32 @@ export class ConnectionIdentities {
 
   /** The first name that the client gave or proved. A digest's password is not verified. */
   get user(): ByteString | undefined {
+    if (this.#tenant !== undefined) return this.#tenant.id;
     return visibleIdentities(this.#list).find(({ scheme, id }) => scheme !== 'ip' && id !== '')?.id;
+  }
+
+  /** It proved to be a SASL user or a super user. Any client can claim another digest identity. */
+  get isOwnUser(): boolean {
+    return this.#list.some(
+      ({ scheme, isHidden }) => (scheme === 'sasl' || scheme === 'super') && isHidden !== true,
+    );
+  }
+
+  /** A digest changes with the secret, so a tenant also gets `sasl:NAME` for its ACLs. */
+  setTenant(name: string, secret: string | undefined): void {
+    this.#list = this.#list.filter((one) => one !== this.#tenant);
+    this.#tenant = { scheme: 'sasl', id: name };
+    this.#add([this.#tenant]);
+    if (secret !== undefined) this.#authenticate('digest', Buffer.from(`${name}:${secret}`));
   }
 
   /** Whether the current identities allow a request of this type; see `requiredSchemes`. */
   allows(type: number): boolean {
     const { requiredSchemes } = this.#options;
     if (requiredSchemes === undefined || type === OpCode.Auth || type === OpCode.Sasl) return true;
+    if (this.#tenant !== undefined) return true;
     if (this.#list.some(({ scheme }) => requiredSchemes.includes(scheme))) return true;
-    this.#report('request', `zoo.cfg requires a login by ${requiredSchemes.join(' or ')}`);
+    this.report('request', `zoo.cfg requires a login by ${requiredSchemes.join(' or ')}`);
     return false;
   }
 
@@ -71,7 +89,7 @@ export class ConnectionIdentities {
     if (request.kind === 'auth') {
       const isProven = this.#authenticate(request.scheme, request.credentials);
       const scheme = JSON.stringify(request.scheme.slice(0, SCHEME_SHOWN_MAX));
-      if (!isProven) this.#report('login', `the auth packet of scheme ${scheme} is not accepted`);
+      if (!isProven) this.report('login', `the auth packet of scheme ${scheme} is not accepted`);
       const error = isProven ? ErrorCode.Ok : ErrorCode.AuthFailed;
       frames.int(error).end();
       return error;
@@ -95,14 +113,14 @@ export class ConnectionIdentities {
   #exchange(token: Uint8Array): { error: number; token: Uint8Array | null } {
     const { saslUsers } = this.#options;
     if (saslUsers === undefined) {
-      this.#report('SASL login', NO_USERS);
+      this.report('SASL login', NO_USERS);
       return { error: ErrorCode.Ok, token: null };
     }
     const { random, replica } = this.#settings;
     this.#sasl ??= new DigestMd5Exchange(saslUsers, random);
     const step = this.#sasl.take(token);
     if ('failure' in step) {
-      this.#report('SASL login', step.failure);
+      this.report('SASL login', step.failure);
       return { error: this.#saslFailure(), token: null };
     }
     if (step.user !== undefined) {
@@ -117,7 +135,7 @@ export class ConnectionIdentities {
     return allowsFailedSasl ? ErrorCode.Ok : ErrorCode.AuthFailed;
   }
 
-  #report(what: string, why: string): void {
+  report(what: string, why: string): void {
     this.#options.onFailure?.(`A ZooKeeper ${what} from ${this.#address} failed: ${why}.`);
   }
 

@@ -42,8 +42,18 @@ export interface ReadResult {
   readonly writeBody?: ((frames: FrameWriter) => void) | undefined;
 }
 
+const STAT_BYTES = 68;
+/** A stat of zeros: the real one counts the nodes and changes of other tenants. */
+const EXISTS: ReadResult = {
+  error: ErrorCode.Ok,
+  writeBody(frames) {
+    for (let at = 0; at < STAT_BYTES; at += 4) frames.int(0);
+  },
+};
+
 export function evaluateRead(state: StateView, request: ReadRequest, reader: Reader): ReadResult {
   const path = request.path === '' ? '/' : request.path;
+  if (request.shows === 'nothing') return { error: ErrorCode.NoAuth };
   if (request.type === OpCode.GetEphemerals) return readEphemerals(state, request.path, reader);
   const node = path === CONFIG_PATH ? configNode(state, reader) : findNode(state, path);
   const allowed = (permission: number, target: NodeValue) =>
@@ -55,6 +65,7 @@ export function evaluateRead(state: StateView, request: ReadRequest, reader: Rea
     const watch = request.type === OpCode.Exists ? ({ watch: 'data' } as const) : {};
     return { error: ErrorCode.NoNode, ...watch };
   }
+  if (request.shows === 'existence') return EXISTS;
   if (request.type === OpCode.GetAcl) return readAcl(node, allowed);
   if (!allowed(Permission.Read, node)) return { error: ErrorCode.NoAuth };
   return readNode(state, request.type, path, node);

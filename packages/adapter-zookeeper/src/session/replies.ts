@@ -53,6 +53,9 @@ export function writeReply(session: Session, pending: Pending): Then | Sliced<Th
     case 'closeSession':
       head(frames, xid, session.readOnly ? server.zxid : pending.zxid, ErrorCode.Ok).end();
       return 'finish';
+    case 'refused':
+      head(frames, xid, server.zxid, request.error).end();
+      return request.closes === true ? 'finish' : 'go-on';
     case 'unknown':
       head(frames, xid, -1, ErrorCode.Unimplemented).end();
       return 'finish';
@@ -193,7 +196,7 @@ function* inSlices(
 function* restoreWatches(session: Session, xid: number, request: SetWatchesRequest): Sliced<Then> {
   yield* catchUp(session, request);
   while (session.output.events.writeSome()) yield;
-  head(session.frames, xid, session.server.zxid, ErrorCode.Ok).end();
+  head(session.frames, xid, session.server.zxid, request.error ?? ErrorCode.Ok).end();
   return 'go-on';
 }
 
@@ -211,9 +214,6 @@ function writeConnectionReply(session: Session, { head: asked, request, result }
   const { watches } = server;
   const reply = (error: number) => head(frames, asked.xid, server.zxid, error);
   switch (request.kind) {
-    case 'refused':
-      reply(request.error).end();
-      return;
     case 'reconfig': {
       const { error } = result as OperationResult;
       const config = evaluateRead(server.state, CONFIG_READ, session);

@@ -5,6 +5,7 @@ import type { Request } from '../requests/codec.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { Session } from './session.ts';
 
+const NO_AUTH = { error: ErrorCode.NoAuth };
 const NO_SPACE = { error: ErrorCode.QuotaExceeded };
 
 /** What the reply and the statistics need from a request's frame. */
@@ -53,7 +54,8 @@ export class Pending implements CommandWaiter, ReadIndexWaiter {
   applied(outcome: CommandOutcome): void {
     if (outcome.kind === 'done') this.session.settle(this, outcome.result);
     else if (outcome.reason === 'no-space') this.session.settle(this, NO_SPACE);
-    else if (outcome.reason === 'bridged') this.session.settle(this, { error: ErrorCode.NoAuth });
+    else if (outcome.reason === 'bridged') this.session.settle(this, NO_AUTH);
+    else if (outcome.reason === 'denied') this.session.settle(this, NO_AUTH);
     else if (outcome.reason === 'budget') this.session.settle(this, { error: ErrorCode.ApiError });
     else this.session.close();
   }

@@ -9,6 +9,7 @@ import {
 } from '@lockstep/model';
 import { type Clients, clientsOf, type EventSink, hasJoined } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
+import { gateOf, type TenantGate } from '@lockstep/tenants';
 import { Availability } from '../local/availability.ts';
 import { ConnectionTokens } from '../local/connection-tokens.ts';
 import { Reaper } from '../local/reaper.ts';
@@ -36,7 +37,7 @@ interface CatchingUp {
 const WATCHES_DROPPED_AT_ONCE_MAX = 1000;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
-export type AnswerWord = (word: string, server: Server, argument: Buffer) => WordAnswer | undefined;
+export type AnswerWord = (word: string, server: Server, argument: Buffer, showsAll: boolean) => WordAnswer | undefined;
 
 /** Text, or sliced work for an answer that grows with the store. */
 export type WordAnswer = string | Sliced<Buffer[]>;
@@ -49,6 +50,9 @@ export class Server implements EventSink {
     this.statistics.watchCounts[type].add(watchers),
   );
   readonly clients: Clients;
+  readonly gate: TenantGate;
+  /** A tenant's ACLs may also name its identity `sasl:NAME`. */
+  readonly tenantAclSchemes: ReadonlySet<string>;
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
   readonly availability = new Availability();
@@ -77,6 +81,8 @@ export class Server implements EventSink {
     const { replica, clock, tickMs } = settings;
     this.startedMs = clock.monotonicMs();
     this.clients = clientsOf(replica, settings);
+    this.gate = gateOf(replica, clock);
+    this.tenantAclSchemes = new Set([...settings.aclSchemes, 'sasl']);
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
     this.backlogs = new Backlogs(clock);
@@ -232,8 +238,9 @@ export class Server implements EventSink {
     return typeof answer === 'object' ? Buffer.concat(runWhole(answer)).toString('latin1') : answer;
   }
 
-  beginWord(word: string, argument: Buffer): WordAnswer | undefined {
-    return this.#answerWord(word, this, argument);
+  /** Without `showsAll`, no answer names a path, a session or a client. */
+  beginWord(word: string, argument: Buffer, showsAll = !this.gate.requiresLogin): WordAnswer | undefined {
+    return this.#answerWord(word, this, argument, showsAll);
   }
 
   transaction({ events }: AppliedTransaction): void {

@@ -12,7 +12,7 @@ import { ConnectionStatistics } from '../local/statistics.ts';
 import type { WatchEvent, Watcher } from '../local/watches.ts';
 import { needsOf, type Request, readRequest } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
-import { ConnectionIdentities } from '../requests/connection-identities.ts';
+import { ConnectionIdentities, type Proof } from '../requests/connection-identities.ts';
 import { QUEUED_READS_MAX, readCostOf, writeKindOf } from '../requests/costs.ts';
 import { joinsLongQueue } from '../requests/long-queue.ts';
 import { type AclAuthor, type Identity, permits } from '../state/acl.ts';
@@ -23,6 +23,7 @@ import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { type FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
 import { Permission, Xid } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
+import { Access, type TenantLogin } from './access.ts';
 import { Handshake } from './handshake.ts';
 import { Output } from './output.ts';
 import { reconfigure } from './reconfiguration.ts';
@@ -40,6 +41,8 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 const LINGER_MS = 5000;
 /** A connection that the scheduler holds back is not read beyond this. */
 const READ_AHEAD_BYTES = 64 * 1024;
+/** Limit on the requests that wait for a login. */
+const EARLY_BYTES_MAX = 1024 * 1024;
 
 /**
  * One connection. Its requests run in its flow, and are answered strictly in order. A write does
@@ -69,6 +72,12 @@ export class Session implements Watcher, AclAuthor {
 
   #command: CommandSession = { lease: 0, epoch: 0 };
   readonly #identities: ConnectionIdentities;
+  readonly #access: Access;
+  /** A tenant's login that is under way. Once it has a result, this is the step that answers it. */
+  #login: 'waiting' | (() => void) | undefined;
+  /** Some clients restore their watches before they log in again. Those requests wait here. */
+  readonly #early: [RequestHead, Request][] = [];
+  #earlyBytes = 0;
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
@@ -103,6 +112,7 @@ export class Session implements Watcher, AclAuthor {
       describe: () => ({ user: this.#identities.user, leases: this.lease ? [this.lease] : [] }),
       close: () => this.close(),
     });
+    this.#access = new Access(this, this.#identities);
     this.flow = this.client.newFlow();
     this.output = new Output(this, () => {
       if (this.#paused || this.#waitsForClient) this.#postPump();
@@ -117,7 +127,8 @@ export class Session implements Watcher, AclAuthor {
 
   /** Schemes that ACLs may name here. */
   get schemes(): ReadonlySet<string> {
-    return this.server.settings.aclSchemes;
+    const { aclSchemes } = this.server.settings;
+    return this.client.tenant === undefined ? aclSchemes : this.server.tenantAclSchemes;
   }
 
   get ensemble(): Ensemble | undefined {
@@ -251,14 +262,32 @@ export class Session implements Watcher, AclAuthor {
     const next = queue.startable;
     if (next !== undefined) this.#start(next);
     const hasAnswer = queue.hasReady || output.isInReply;
-    return hasAnswer || this.#input.length > 0 || queue.startable !== undefined;
+    return hasAnswer || this.#hasRequests;
+  }
+
+  /** Whether anything is left to read or to start. */
+  get #hasRequests(): boolean {
+    return (
+      this.#input.length > 0 ||
+      this.queue.startable !== undefined ||
+      this.#early.length > 0 ||
+      typeof this.#login === 'function'
+    );
   }
 
   /** False if there is no frame to read now. */
   #readFrame(): boolean {
+    if (typeof this.#login === 'function') {
+      this.#login();
+      return true;
+    }
     if (this.#isBlocked() || (this.#phase === 'handshake' && this.#answerWord())) return false;
     // A reply follows all earlier events.
     if (this.output.events.writeSome()) return true;
+    if (this.#early.length > 0 && !this.#access.mustLogIn) {
+      this.#admit(...this.#early.shift()!);
+      return true;
+    }
     const frame = this.#input.next();
     if (frame === 'incomplete') return false;
     if (frame === 'oversized') {
@@ -282,6 +311,7 @@ export class Session implements Watcher, AclAuthor {
     return (
       (this.#isRenewed && this.server.outage.isOn) ||
       output.isCutOff ||
+      this.#login !== undefined ||
       queue.count >= LIMITS.connectionRequestsInFlightMax ||
       queue.bytes >= LIMITS.connectionBytesInFlightMax ||
       queue.readCost >= QUEUED_READS_MAX ||
@@ -309,8 +339,7 @@ export class Session implements Watcher, AclAuthor {
 
   /** Resumes reading in a later callback, so that nothing is submitted from inside apply. */
   #postPump(): void {
-    const hasWork = this.#input.length > 0 || this.queue.startable !== undefined;
-    if (this.#pumpPosted || !(hasWork || this.#paused || this.#waitsForClient)) return;
+    if (this.#pumpPosted || !(this.#hasRequests || this.#paused || this.#waitsForClient)) return;
     this.#pumpPosted = true;
     this.server.settings.scheduler.post(() => {
       this.#pumpPosted = false;
@@ -325,7 +354,7 @@ export class Session implements Watcher, AclAuthor {
     // `stmk` is followed by an 8-byte mask.
     const bytes = this.#input.peek(word === 'stmk' ? 12 : 4);
     if (bytes === undefined) return true;
-    const answer = this.server.beginWord(word, bytes.subarray(4));
+    const answer = this.server.beginWord(word, bytes.subarray(4), this.#access.maySeeEverything);
     if (answer === undefined) return false;
     this.client.requests++;
     const send = (chunks: readonly Buffer[]): void => {
@@ -358,7 +387,12 @@ export class Session implements Watcher, AclAuthor {
     this.#command = { lease: handle, epoch };
     this.confirmedAtMs = this.renewedAtMs = submittedMs;
     this.server.register(this);
-    this.#postPump();
+    this.#beginRequests();
+  }
+
+  #beginRequests(): void {
+    if (this.#access.enterByCertificate()) this.#postPump();
+    else this.close();
   }
 
   /** Opens without the log. `handle` is 0 if the client has no replicated session. */
@@ -368,7 +402,7 @@ export class Session implements Watcher, AclAuthor {
     this.lease = handle;
     this.sessionId = id;
     this.timeoutMs = ttlMs;
-    this.#postPump();
+    this.#beginRequests();
   }
 
   #accept(frame: Buffer): void {
@@ -393,14 +427,45 @@ export class Session implements Watcher, AclAuthor {
       if (!(error instanceof JuteError)) throw error;
       request = { kind: 'refused', error: ErrorCode.Marshalling };
     }
-    this.#dispatch(head, request);
+    if (request.kind === 'auth' || request.kind === 'sasl') this.#authenticate(xid, request);
+    else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
+      this.#early.push([head, request]);
+      this.#earlyBytes += head.bytes;
+      const isFull = this.#early.length > LIMITS.connectionRequestsInFlightMax;
+      if (isFull || this.#earlyBytes > EARLY_BYTES_MAX) this.close();
+    } else {
+      // No login came first, so the waiting requests are refused before this one is answered.
+      if (this.#early.length > 0 && request.kind !== 'ping') {
+        for (const early of this.#early.splice(0)) this.#admit(...early);
+      }
+      this.#admit(head, request);
+    }
   }
 
-  #dispatch(head: RequestHead, request: Request): void {
-    if (request.kind === 'auth' || request.kind === 'sasl') {
-      this.#identify(this.#identities.answer(this.frames, head.xid, request));
-      return;
+  #authenticate(xid: number, request: Proof): void {
+    const login = this.#access.loginOf(request);
+    if (login !== undefined) this.#logIn(xid, login);
+    else {
+      this.#identify(this.#identities.answer(this.frames, xid, request));
+      this.#access.noteIdentities();
     }
+  }
+
+  #logIn(xid: number, login: TenantLogin): void {
+    this.#login = 'waiting';
+    this.#access.verify(login, (principal) => {
+      this.#login = () => {
+        this.#login = undefined;
+        const error = this.#access.logIn(login, principal) ? ErrorCode.Ok : ErrorCode.AuthFailed;
+        this.frames.begin().int(xid).long(0).int(error).end();
+        this.#identify(error);
+      };
+      this.#postPump();
+    });
+  }
+
+  #admit(head: RequestHead, asked: Request): void {
+    const request = this.#access.admit(head.type, asked);
     const needs = this.readOnly
       ? undefined
       : needsOf(request, this.server.settings.linearizableReads);
@@ -413,7 +478,7 @@ export class Session implements Watcher, AclAuthor {
     if (this.#isUnhurried && !this.queue.isEmpty) this.server.settings.replica.hurry?.();
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
-      pending.command = commandOf(request, this.#command, this.#identities.encoded);
+      pending.command = commandOf(request, this.#command, this.#identities.encoded, this.#access.principal);
     } else pending.readCost = readCostOf(this.server.state, request, head.bytes);
     this.server.statistics.outstanding++;
     this.queue.push(pending);
@@ -535,6 +600,7 @@ export class Session implements Watcher, AclAuthor {
   notify(event: WatchEvent): void {
     if (this.#phase !== 'open' && this.#phase !== 'closing') return;
     if (this.output.isCutOff || !permits(event.acl, Permission.Read, this.#listIdentities)) return;
+    if (!this.#access.mayBeNotifiedOf(event.path)) return;
     this.countSent();
     this.output.addEvent(event);
   }

@@ -7,6 +7,10 @@ export interface Wire {
   readonly certificateName?: string | undefined;
   /** Other spellings of that subject, which stored ACLs may have. */
   readonly certificateAliases?: readonly string[];
+  /** Its common name, which can name a tenant. */
+  readonly commonName?: string | undefined;
+  /** See `isAdministratorSocket`. */
+  readonly isAdministrator?: boolean | undefined;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
   /** Writes all chunks together. The caller must not modify them afterwards. */
