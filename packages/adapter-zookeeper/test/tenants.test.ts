@@ -1,4 +1,11 @@
-import { type AddedTenant, addSecret, addTenant, changeTenant, revokeSecrets, setAuth } from '@lockstep/tenants/testing';
+import {
+  type AddedTenant,
+  addSecret,
+  addTenant,
+  changeTenant,
+  revokeSecrets,
+  setAuth,
+} from '@lockstep/tenants/testing';
 import { describe, expect, test } from 'vitest';
 import { ADMIN_COMMANDS, answerCommand } from '../src/admin/admin-commands.ts';
 import { FOUR_LETTER_WORDS, type ZookeeperServerOptions } from '../src/index.ts';
@@ -38,7 +45,10 @@ const read = (client: Client, path: string): number =>
   client.ask(OpCode.GetData, body.read(path)).error;
 
 type Case = readonly [type: number, write: (parent: string) => Body];
-const inMulti = ([type, write]: Case): Case => [OpCode.Multi, (at) => body.multi([type, write(at)])];
+const inMulti = ([type, write]: Case): Case => [
+  OpCode.Multi,
+  (at) => body.multi([type, write(at)]),
+];
 const inMultiRead = ([type, write]: Case): Case => [
   OpCode.MultiRead,
   (at) => body.multi([type, write(at)]),
@@ -46,7 +56,8 @@ const inMultiRead = ([type, write]: Case): Case => [
 const restore = (type: number, lists: number): Case[] =>
   Array.from({ length: lists }, (_, list) => [
     type,
-    (at) => body.setWatches(0, ...Array.from({ length: lists }, (_, i) => (i === list ? [at] : []))),
+    (at) =>
+      body.setWatches(0, ...Array.from({ length: lists }, (_, i) => (i === list ? [at] : []))),
   ]);
 const changes = (tag: string): Case[] => [
   [OpCode.Create, (at) => body.create(`${at}/a${tag}`)],
@@ -65,7 +76,9 @@ const READS: Case[] = [
   ...[OpCode.Exists, OpCode.GetData, OpCode.GetChildren, OpCode.GetChildren2].map(
     (type): Case => [type, (at) => body.read(at, true)],
   ),
-  ...[OpCode.GetAcl, OpCode.GetAllChildrenNumber, OpCode.Sync].map((type): Case => [type, body.path]),
+  ...[OpCode.GetAcl, OpCode.GetAllChildrenNumber, OpCode.Sync].map(
+    (type): Case => [type, body.path],
+  ),
   inMulti([OpCode.Check, body.version]),
   inMultiRead([OpCode.GetData, body.read]),
   inMultiRead([OpCode.GetChildren, body.read]),
@@ -134,7 +147,9 @@ describe('isolation', () => {
 
   test('a multi with one foreign operation changes nothing', async () => {
     const { b } = await twoTenants();
-    const creates = ['/web/new', '/pay/new'].map((path) => [OpCode.Create, body.create(path)] as const);
+    const creates = ['/web/new', '/pay/new'].map(
+      (path) => [OpCode.Create, body.create(path)] as const,
+    );
     const reply = b.ask(OpCode.Multi, body.multi(...creates));
     expect(readMulti(reply.body).map(({ error }) => error)).toEqual([Ok, NoAuth]);
     expect(read(b, '/web/new')).toBe(ErrorCode.NoNode);
@@ -152,7 +167,9 @@ describe('isolation', () => {
     expect(b.ask(OpCode.GetData, body.read('/zookeeper/config', true)).error).toBe(Ok);
     expect(b.ask(OpCode.Reconfig, body.reconfig({ leaving: '1' })).error).toBe(NoAuth);
     expect(b.ask(999).error).toBe(NoAuth);
-    expect(world.server.gate.refusals()).toContainEqual(expect.objectContaining({ name: '/teams' }));
+    expect(world.server.gate.refusals()).toContainEqual(
+      expect.objectContaining({ name: '/teams' }),
+    );
   });
 
   test('a watch from before the login reports only its own nodes', async () => {
@@ -165,7 +182,7 @@ describe('isolation', () => {
     expect(summary(client.take())).toEqual(['created /web/new']);
   });
 
-  test("its own watches are restored beside a foreign one", async () => {
+  test('its own watches are restored beside a foreign one', async () => {
     const { b, as, web } = await twoTenants();
     const watches = body.setWatches(0, [], ['/pay/salary', '/web/new'], []);
     expect(b.ask(OpCode.SetWatches, watches).error).toBe(NoAuth);
@@ -207,7 +224,11 @@ describe('login', () => {
     await setAuth(world.replica, true);
     const [client, other] = ['payroll', 'pay'].map((commonName) => world.dial({ commonName }));
     for (const one of [client, other]) one.handshake();
-    expect([read(client, '/pay'), read(client, '/web'), read(other, '/pay')]).toEqual([Ok, NoAuth, NoAuth]);
+    expect([read(client, '/pay'), read(client, '/web'), read(other, '/pay')]).toEqual([
+      Ok,
+      NoAuth,
+      NoAuth,
+    ]);
     expect(auth(client, web.secret)).toBe(Ok);
     expect([read(client, '/pay'), read(client, '/web')]).toEqual([NoAuth, Ok]);
   });
@@ -217,7 +238,10 @@ describe('login', () => {
     const creator = [{ perms: 31, scheme: 'auth', id: '' }];
     expect(a.ask(OpCode.Create, body.create('/pay/mine', '', 0, creator)).error).toBe(Ok);
     const newer = as(await addSecret(world.replica, 'pay'));
-    await changeTenant(world.replica, { name: 'pay', removeCredentials: [pay.principal - 2 ** 30] });
+    await changeTenant(world.replica, {
+      name: 'pay',
+      removeCredentials: [pay.principal - 2 ** 30],
+    });
     world.settle();
     expect([a.closed, newer.closed]).toEqual(['destroy', undefined]);
     expect([read(newer, '/pay/mine'), read(world.connect(), '/pay/mine')]).toEqual([Ok, NoAuth]);
@@ -241,7 +265,12 @@ describe('after auth enable', () => {
   test('only tenants, administrators and verified users are served', async () => {
     const { world, a, auth } = await twoTenants({ authentication: { superDigest } });
     const connect = (): Client[] => {
-      const clients = [world.dial(), world.dial(), world.dial(), world.dial({ isAdministrator: true })];
+      const clients = [
+        world.dial(),
+        world.dial(),
+        world.dial(),
+        world.dial({ isAdministrator: true }),
+      ];
       for (const one of clients) one.handshake();
       auth(clients[1], 'ada:any');
       auth(clients[2], 'super:root');
@@ -251,12 +280,23 @@ describe('after auth enable', () => {
     expect(before.map((one) => read(one, '/pay'))).toEqual([Ok, Ok, Ok, Ok]);
     await setAuth(world.replica, true);
     world.settle();
-    expect([...before, a].map(({ closed }) => closed !== undefined)).toEqual([true, true, false, false, false]);
+    expect([...before, a].map(({ closed }) => closed !== undefined)).toEqual([
+      true,
+      true,
+      false,
+      false,
+      false,
+    ]);
     const after = connect();
     expect(after.map((one) => read(one, '/pay'))).toEqual([NoAuth, NoAuth, Ok, Ok]);
-    const cases = [...READS, ...WRITES].filter(([type]) => type !== OpCode.SetWatches && type !== OpCode.SetWatches2);
+    const cases = [...READS, ...WRITES].filter(
+      ([type]) => type !== OpCode.SetWatches && type !== OpCode.SetWatches2,
+    );
     expect(outcomes(after[0], cases, '/pay/salary')).toEqual([NoAuth]);
-    expect([OpCode.Ping, OpCode.CloseSession].map((type) => after[0].ask(type).error)).toEqual([Ok, Ok]);
+    expect([OpCode.Ping, OpCode.CloseSession].map((type) => after[0].ask(type).error)).toEqual([
+      Ok,
+      Ok,
+    ]);
   });
 
   test('watches that arrive before the login wait for it', async () => {
@@ -272,7 +312,8 @@ describe('after auth enable', () => {
       client.send(OpCode.Exists, body.read('/pay'));
       return summary(client.take());
     };
-    const logIn = (client: Client) => client.send(OpCode.Auth, body.auth('digest', `pay:${pay.secret}`), Xid.Auth);
+    const logIn = (client: Client) =>
+      client.send(OpCode.Auth, body.auth('digest', `pay:${pay.secret}`), Xid.Auth);
     expect(begin(logIn)).toEqual(['-4 ok', 'changed /pay/salary', '-8 ok', '1 ok']);
     expect(begin(() => {})).toEqual([`-8 error ${NoAuth}`, `1 error ${NoAuth}`]);
   });

@@ -22,7 +22,12 @@ const PUBLIC: ReadonlySet<string> = new Set(['ruok', 'isro', 'srvr', 'mntr', 'co
  * Answers a four-letter word on a new connection. Returns undefined for an unknown word; the caller
  * then reads the bytes as a frame length.
  */
-export function answerWord(word: string, server: Server, argument: Buffer, showsAll: boolean): WordAnswer | undefined {
+export function answerWord(
+  word: string,
+  server: Server,
+  argument: Buffer,
+  showsAll: boolean,
+): WordAnswer | undefined {
   const answer = WORDS.get(word);
   if (answer === undefined) return undefined;
   const { words } = server.settings;

@@ -72,7 +72,9 @@ function may(within: Confinement, use: Use, path: ByteString): boolean {
 /** Libraries check that each ancestor of a node exists before they create it. */
 const isAncestor = ({ tenant }: Confinement, path: ByteString): boolean =>
   !maySee(tenant, path) &&
-  tenant.prefixes('read', ZOOKEEPER_NAMES).some((one) => path === '/' || one.startsWith(`${path}/`));
+  tenant
+    .prefixes('read', ZOOKEEPER_NAMES)
+    .some((one) => path === '/' || one.startsWith(`${path}/`));
 
 function mayApply(within: Confinement, operation: TreeOperation): boolean {
   // `/pay` with a sequence number appended is outside `/pay`.
@@ -89,7 +91,9 @@ export function confine(within: Confinement, request: Request): Request {
       return mayApply(within, request.operation) ? request : NO_AUTH;
     case 'multi': {
       const refuse = (one: TreeOperation) => ({ ...one, refusal: ErrorCode.NoAuth });
-      const operations = request.operations.map((one) => (mayApply(within, one) ? one : refuse(one)));
+      const operations = request.operations.map((one) =>
+        mayApply(within, one) ? one : refuse(one),
+      );
       return { ...request, operations };
     }
     case 'read':
@@ -127,7 +131,7 @@ function confineRead(within: Confinement, request: ReadRequest): Request {
 
 /**
  * Clients ignore an error in this reply, and would wait for ever for the watches that it refused.
- * So the tenant's own watches are restored beside a foreign one, and its limit closes the connection.
+ * So a foreign path does not stop the others, and the limit on watches closes the connection.
  */
 function confineWatches(within: Confinement, request: SetWatchesRequest): Request {
   let error: number = ErrorCode.Ok;
@@ -141,5 +145,7 @@ function confineWatches(within: Confinement, request: SetWatchesRequest): Reques
   const { kind, since, data, exist, child, persistent, recursive } = request;
   const oneShot = { data: own(data), exist: own(exist), child: own(child) };
   const lasting = { persistent: own(persistent), recursive: own(recursive) };
-  return fits ? { kind, since, ...oneShot, ...lasting, error } : { ...TOO_MANY_WATCHES, closes: true };
+  return fits
+    ? { kind, since, ...oneShot, ...lasting, error }
+    : { ...TOO_MANY_WATCHES, closes: true };
 }

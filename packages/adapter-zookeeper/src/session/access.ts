@@ -70,7 +70,10 @@ export class Access {
     const { authentication } = this.#session.server.settings;
     const text = toByteString(credentials.subarray(0, CREDENTIALS_BYTES_MAX));
     const colon = text.indexOf(':');
-    const login = { name: colon > 0 ? text.slice(0, colon) : undefined, secret: text.slice(colon + 1) };
+    const login = {
+      name: colon > 0 ? text.slice(0, colon) : undefined,
+      secret: text.slice(colon + 1),
+    };
     if (!this.#gate.claims(login.secret, login.name)) return undefined;
     const id = digestIdentity(credentials, authentication.digestAlgorithm);
     return isSuperDigest(id, authentication) ? undefined : login;
@@ -129,7 +132,8 @@ export class Access {
     if (rule === 'session') return this.#isSessionForeign(tenant) ? NO_AUTH : request;
     if (rule !== 'paths') return NO_AUTH;
     const mayWatch = (): boolean => this.#gate.mayWatch(this.principal);
-    const refused = (path: ByteString): void => this.#gate.noteRefusal(tenant, ZOOKEEPER_NAMES, path);
+    const refused = (path: ByteString): void =>
+      this.#gate.noteRefusal(tenant, ZOOKEEPER_NAMES, path);
     return confine({ tenant, mayWatch, refused }, request);
   }
 

@@ -37,7 +37,12 @@ interface CatchingUp {
 const WATCHES_DROPPED_AT_ONCE_MAX = 1000;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
-export type AnswerWord = (word: string, server: Server, argument: Buffer, showsAll: boolean) => WordAnswer | undefined;
+export type AnswerWord = (
+  word: string,
+  server: Server,
+  argument: Buffer,
+  showsAll: boolean,
+) => WordAnswer | undefined;
 
 /** Text, or sliced work for an answer that grows with the store. */
 export type WordAnswer = string | Sliced<Buffer[]>;
@@ -239,7 +244,11 @@ export class Server implements EventSink {
   }
 
   /** Without `showsAll`, no answer names a path, a session or a client. */
-  beginWord(word: string, argument: Buffer, showsAll = !this.gate.requiresLogin): WordAnswer | undefined {
+  beginWord(
+    word: string,
+    argument: Buffer,
+    showsAll = !this.gate.requiresLogin,
+  ): WordAnswer | undefined {
     return this.#answerWord(word, this, argument, showsAll);
   }
 

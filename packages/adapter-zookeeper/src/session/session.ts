@@ -478,7 +478,12 @@ export class Session implements Watcher, AclAuthor {
     if (this.#isUnhurried && !this.queue.isEmpty) this.server.settings.replica.hurry?.();
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
-      pending.command = commandOf(request, this.#command, this.#identities.encoded, this.#access.principal);
+      pending.command = commandOf(
+        request,
+        this.#command,
+        this.#identities.encoded,
+        this.#access.principal,
+      );
     } else pending.readCost = readCostOf(this.server.state, request, head.bytes);
     this.server.statistics.outstanding++;
     this.queue.push(pending);

@@ -56,9 +56,14 @@ def acquired(lock: Any, **options: Any) -> Any:
     return lock
 
 
+ZOOKEEPER_DIGEST = os.environ.get("ZOOKEEPER_DIGEST")
+ZOOKEEPER_USER = f"{ZOOKEEPER_DIGEST}@" if ZOOKEEPER_DIGEST else ""
+
+
 @once
 def zookeeper() -> Any:
-    client = load("kazoo.client").KazooClient(ZOOKEEPER, timeout=SESSION)
+    auth = [("digest", ZOOKEEPER_DIGEST)] if ZOOKEEPER_DIGEST else None
+    client = load("kazoo.client").KazooClient(ZOOKEEPER, timeout=SESSION, auth_data=auth)
     client.start(timeout=LEASE)
     return client
 
@@ -186,7 +191,7 @@ RECIPES: dict[str, Callable[[str], Hold]] = {
     "etcd3gw": etcd3gw,
     "tooz/etcd3": tooz(f"etcd3://{ETCD}?timeout={LEASE}&lock_timeout={LEASE}"),
     "tooz/etcd3gw": tooz(f"etcd3+http://{ETCD}?api_version=v3&timeout={LEASE}&lock_timeout={LEASE}"),
-    "tooz/zookeeper": tooz(f"kazoo://{ZOOKEEPER}?timeout={SESSION}"),
+    "tooz/zookeeper": tooz(f"kazoo://{ZOOKEEPER_USER}{ZOOKEEPER}?timeout={SESSION}"),
     "tooz/redis": tooz(f"redis://{REDIS}?timeout={LEASE}&lock_timeout={LEASE}"),
     "consul": consul,
 }

@@ -10,6 +10,9 @@ import (
 func init() {
 	connection := sync.OnceValue(func() *zk.Conn {
 		conn, _, err := zk.Connect([]string{os.Getenv("ZOOKEEPER")}, sessionTime)
+		if digest := os.Getenv("ZOOKEEPER_DIGEST"); err == nil && digest != "" {
+			err = conn.AddAuth("digest", []byte(digest))
+		}
 		return must(conn, err)
 	})
 	recipes["samuel"] = func(name string) (hold, error) {

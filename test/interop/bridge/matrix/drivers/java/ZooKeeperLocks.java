@@ -1,6 +1,7 @@
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import org.apache.curator.framework.AuthInfo;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.leader.LeaderLatch;
@@ -20,8 +21,10 @@ import org.apache.zookeeper.recipes.lock.WriteLock;
 
 /** Curator's recipes and ZooKeeper's own, in one session. */
 public class ZooKeeperLocks {
+  static final String DIGEST = System.getenv("ZOOKEEPER_DIGEST");
   static final CuratorFramework curator = CuratorFrameworkFactory.builder()
       .connectString(System.getenv("ZOOKEEPER")).ensembleTracker(false)
+      .authorization(DIGEST == null ? List.of() : List.of(new AuthInfo("digest", DIGEST.getBytes())))
       .sessionTimeoutMs(Driver.SESSION_MS).retryPolicy(new RetryNTimes(10, 500)).build();
 
   public static void main(String[] args) throws Exception {
