@@ -146,6 +146,19 @@ describe('the scheduler', () => {
     expect(worstUnder(noise, false)).toBeGreaterThan(2000);
   });
 
+  it.each(['write', 'read'])('does not punish a quiet client whose %ss met pauses', (kind) => {
+    const member = openMember();
+    const quiet = member.connect();
+    const request = (ms, done) =>
+      kind === 'write' ? quiet.write('lock', ms, done) : quiet.read(ms, done);
+    member.worstOf((done) => request(0.05, done));
+    NOISES[`300 connections repeat a ${kind === 'write' ? 'script' : 'costly read'}`](member);
+    if (kind === 'read') member.runFor(6000);
+    let pauses = 3;
+    const worstMs = member.worstOf((done) => request(pauses-- > 0 ? 15 : 0.05, done));
+    expect(worstMs).toBeLessThan(250);
+  });
+
   it('answers all requests of a held client, in order', () => {
     const { connect, time } = openMember();
     const { write, read, answers, client } = connect();

@@ -1,3 +1,5 @@
+/** What a flow may use before the next one is served. More than this is not light. */
+export const QUANTUM_MS = 1;
 /** Expected of a command whose kind this member has not seen. It is too much to count as light. */
 const UNKNOWN_MS = 2;
 /** Added to the estimate of a flow's first command of a kind. */
@@ -10,6 +12,28 @@ const BYTES_PER_MS = 100_000;
 
 export const costOfBytes = (bytes: number): number => bytes / BYTES_PER_MS;
 
+/** Light work earns one point of trust. */
+const TRUST_MAX = 40;
+const TRUST_LOST = 8;
+const TRUST_NEEDED = 8;
+
+/**
+ * On a busy machine, pauses can make a quiet flow look heavy several times in a row. It would then
+ * wait for a round of all heavy flows. So a record of light work keeps it at their front.
+ */
+export class Trust {
+  #points = 0;
+
+  get isEarned(): boolean {
+    return this.#points >= TRUST_NEEDED;
+  }
+
+  observe(ms: number): void {
+    const points = this.#points + (ms < QUANTUM_MS ? 1 : -TRUST_LOST);
+    this.#points = Math.min(TRUST_MAX, Math.max(0, points));
+  }
+}
+
 /** The time that one kind of command took to apply. */
 export class Cost {
   #meanMs: number;
@@ -17,6 +41,7 @@ export class Cost {
   samples = 0;
   /** The lower of the last two samples, which one pause of the process does not raise. */
   typicalMs: number;
+  readonly trust = new Trust();
   readonly #common: Cost | undefined;
 
   /** A flow's cost starts from the member's, and adds its samples there too. */
@@ -37,6 +62,7 @@ export class Cost {
     this.#meanMs += (ms - this.#meanMs) / Math.min(this.samples, MEAN_SAMPLES);
     this.typicalMs = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
+    this.trust.observe(ms);
     this.#common?.add(ms);
   }
 }

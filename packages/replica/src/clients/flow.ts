@@ -1,14 +1,12 @@
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Client, ClientHost } from './client.ts';
-import { type Cost, Costs, costOfBytes } from './costs.ts';
+import { type Cost, Costs, costOfBytes, QUANTUM_MS, Trust } from './costs.ts';
 import type { Dispatcher, Waiting } from './dispatcher.ts';
 import type { Lane, Weight } from './resource.ts';
 import { Share } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
-/** What a flow may use before the next one is served. More than this is not light. */
-const QUANTUM_MS = 1;
 /** Charged for a step at least, so that a slice also ends where the clock does not advance. */
 const STEP_MS_MIN = 1 / 1024;
 /** A run of a whole quantum adds this many strikes, and a shorter run removes one. */
@@ -40,6 +38,7 @@ export class Flow implements Waiting {
   #next = 0;
   #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
   #isClosed = false;
+  readonly #trust = new Trust();
   #strikes = 0;
   #runs = 0;
   #iteration = -1;
@@ -54,6 +53,8 @@ export class Flow implements Waiting {
   #lane: Lane | undefined;
   #cost: Cost | undefined;
   #refused: Weight | undefined;
+  /** Set if only the measured times make the refused command heavy. */
+  #refusedTrust: Trust | undefined;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -97,7 +98,8 @@ export class Flow implements Waiting {
     const { log, costs, isLeaderless, unlimited } = this.#dispatcher;
     this.#costs ??= new Costs(KINDS_MAX, costs);
     const cost = this.#costs.of(kind);
-    const isLight = this.#inFlightMs + cost.typicalMs + costOfBytes(bytes) < QUANTUM_MS;
+    const certainMs = this.#inFlightMs + costOfBytes(bytes);
+    const isLight = certainMs + cost.typicalMs < QUANTUM_MS;
     const weight = !isLight ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
     const isGranted = this.#grantedMs > 0 && log.shared.hasRoom;
     let lane = isGranted ? log.shared : log.laneFor(this.client.group.log, weight);
@@ -106,6 +108,7 @@ export class Flow implements Waiting {
     this.#lane = lane;
     this.#cost = cost;
     this.#refused = lane === undefined ? weight : undefined;
+    this.#refusedTrust = certainMs < QUANTUM_MS ? cost.trust : undefined;
     return lane !== undefined;
   }
 
@@ -182,7 +185,7 @@ export class Flow implements Waiting {
       probe('flow waits for the event loop');
       this.#nowMs = clock.monotonicMs();
       this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group, weight, this.#nowMs);
+      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#trust);
       this.client.held(this.#nowMs);
     }
   }
@@ -211,7 +214,8 @@ export class Flow implements Waiting {
     if (this.#refused === undefined || this.backlog === 0) return;
     probe('flow waits for room in the log');
     this.#state = 'waits-for-log';
-    dispatcher.log.wait(this.#logShare, this.client.group.log, this.#refused, this.#nowMs);
+    const group = this.client.group.log;
+    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs, this.#refusedTrust);
     this.client.held(this.#nowMs);
   }
 
@@ -242,6 +246,7 @@ export class Flow implements Waiting {
     this.#iteration = iteration;
     const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
+    this.#trust.observe(ms);
     if (this.#runs < NEW_RUNS) this.#runs++;
     this.client.workMs += ms;
     lane.usedMs += ms;

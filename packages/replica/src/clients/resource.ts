@@ -1,3 +1,4 @@
+import type { Trust } from './costs.ts';
 import { Share } from './share.ts';
 
 /** A group loses the express lane when it has used this much more than a group that waits. */
@@ -66,10 +67,13 @@ export class Resource<T> {
     return this.shared.hasRoom && !this.queue.hasWaiting ? this.shared : undefined;
   }
 
-  /** Only heavy flows pay for their past: a pause that hit a light one is not its fault. */
-  wait(flow: Share<T>, group: GroupShare<T>, weight: Weight, nowMs: number): void {
-    if (weight !== 'heavy' || !flow.isBelow(group.heavy)) flow.restartAt(group[weight]);
-    flow.wait();
+  /** Only heavy flows pay for their past, unless `trust` says that they may be misjudged. */
+  wait(flow: Share<T>, group: GroupShare<T>, weight: Weight, nowMs: number, trust?: Trust): void {
+    const isExcused = weight === 'heavy' && trust?.isEarned === true;
+    if (weight !== 'heavy' || isExcused || !flow.isBelow(group.heavy)) {
+      flow.restartAt(group[weight]);
+    }
+    flow.wait(isExcused);
     this.#contendedUntilMs = nowMs + CONTENTION_MS;
   }
 

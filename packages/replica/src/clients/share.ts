@@ -52,13 +52,14 @@ export class Share<T> {
     parent.charge(ms);
   }
 
-  wait(): void {
+  /** With `isFirst`, it precedes the siblings that have the same tag. */
+  wait(isFirst = false): void {
     const parent = this.#parent;
     if (parent === undefined || this.#isWaiting) return;
     this.#isWaiting = true;
     this.#tag = Math.max(this.#tag, parent.#virtualTime);
     this.#key = this.#tag;
-    this.#arrival = ++parent.#arrivals;
+    this.#arrival = ++parent.#arrivals - (isFirst ? Number.MAX_SAFE_INTEGER : 0);
     parent.#siftUp(this);
     parent.wait();
   }

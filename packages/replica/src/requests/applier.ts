@@ -102,6 +102,8 @@ export class Applier {
     this.#configurationBytes = decoded.configuration;
     writer.entryBegun();
     this.#machine.begin(entry.index, entry.term, decoded, this.#options.sink);
+    // Decoding the entry is not the work of its first command.
+    this.#startedMs = this.#options.clock.monotonicMs();
     return true;
   }
 
