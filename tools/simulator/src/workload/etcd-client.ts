@@ -28,9 +28,11 @@ export class EtcdClient extends Client {
   #lease: HeldLease | undefined;
 
   protected act(replica: MemberReplica): void {
-    const { stream } = this.context;
+    const { stream, principal } = this.context;
     const draw = stream.below(100);
-    if (draw < 30) this.#command(replica, ProcedureId.Put, (w) => writePut(w, this.#put(0n)));
+    // A client that changes tenants must often meet a lease that it took as the other one.
+    if (principal !== undefined && stream.chance(0.6)) this.#leased(replica);
+    else if (draw < 30) this.#command(replica, ProcedureId.Put, (w) => writePut(w, this.#put(0n)));
     else if (draw < 40) this.#read(replica);
     else if (draw < 45) this.#readFormer(replica);
     else if (draw < 60) this.#compareAndPut(replica);
