@@ -41,13 +41,20 @@ const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).
 
 /**
  * V8 optimizes 150 functions even in an idle member, which costs as much as the start. With these
- * flags of V8 11 it waits for hot ones. Long runs measure speed, so they keep the defaults. The
- * flags are set after loading, because they invalidate code caches.
+ * flags of V8 11 it waits for hotter ones, until the process has used 3 seconds of processor time.
+ * They are set after loading, because they invalidate code caches. Long runs measure speed, so they
+ * keep the defaults.
  */
 const OPTIMIZE_LATER =
   process.versions.v8.startsWith('11.') && !isLong
-    ? `setImmediate(() => require('node:v8').setFlagsFromString(
-        '--ticks-before-optimization=20 --max-bytecode-size-for-early-opt=0'));`
+    ? `const optimize = (ticks, bytes) => require('node:v8').setFlagsFromString(
+        '--ticks-before-optimization=' + ticks + ' --max-bytecode-size-for-early-opt=' + bytes);
+      setImmediate(() => optimize(20, 0));
+      const untilBusy = setInterval(() => {
+        if (process.cpuUsage().user < 3e6) return;
+        clearInterval(untilBusy);
+        optimize(3, 81);
+      }, 1000).unref();`
     : '';
 
 /** Bundles the command `main` into `directory`, and returns the path that starts it. */
@@ -65,7 +72,7 @@ export async function bundle(main: string, directory: string): Promise<string> {
   const ascii = outputFiles[0]!.text.replace(/[\x80-\uffff]/g, escaped).replace(/^#!.*/, '');
   writeFileSync(
     join(directory, 'bundle.cjs'),
-    `(function (module, require) {${ascii};${OPTIMIZE_LATER}})`,
+    `(function (module, require) {${ascii};{${OPTIMIZE_LATER}}})`,
   );
   const start = join(directory, 'main.js');
   copyFileSync(LOADER, start);
