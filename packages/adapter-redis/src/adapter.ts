@@ -12,6 +12,7 @@ export const redisAdapter: Adapter<RedisServerOptions> = {
   keys: redisKeyStores,
   nameLease: nameRedisLease,
   countLeases: countConnectionLeases,
+  enforcesTenants: true,
   open: startRedisServer,
   ...redisLocks,
 };

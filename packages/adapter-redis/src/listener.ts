@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
 import {
   type Audit,
+  certificateNameOf,
   describeSocket,
   type IsProtected,
+  isAdministratorSocket,
   isTrustedSocket,
   type Listener,
   listenAll,
@@ -179,6 +181,8 @@ function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clo
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
     trusted: isTrustedSocket(socket),
+    certificateName: certificateNameOf(socket),
+    isAdministrator: isAdministratorSocket(socket),
     origin: () => describeSocket(socket),
     write: (bytes) => output.write([bytes]),
     end: () => output.end(),

@@ -34,6 +34,7 @@ export {
 export {
   ADMINISTRATION_REFUSED,
   type ClientTrust,
+  certificateNameOf,
   describeSocket,
   type IsProtected,
   isAdministratorSocket,

@@ -47,6 +47,10 @@ export function noteCertificate(socket: Socket, certificate: VerifiedCertificate
   certificates.set(socket, certificate);
 }
 
+/** The common name of the client's certificate, if a trusted CA has signed it. */
+export const certificateNameOf = (socket: Socket): string | undefined =>
+  certificates.get(socket)?.name;
+
 let isRestricted = false;
 
 /**

@@ -15,6 +15,8 @@ const STEPS: readonly Refusal['reason'][] = ['auth', 'command', 'key', 'channel'
 /** Matcher steps per argument that a selector checks. */
 const WORD_STEPS = 4;
 
+export type Permissions = Pick<Access, keyof Access>;
+
 /** What a user may do. */
 export class Access {
   readonly #selectors: readonly SelectorAccess[];
@@ -179,7 +181,7 @@ class SelectorAccess {
   }
 }
 
-function channelsOf(name: string, argv: readonly ByteString[]): readonly ByteString[] {
+export function channelsOf(name: string, argv: readonly ByteString[]): readonly ByteString[] {
   if (name === 'publish' || name === 'spublish') return argv.slice(1, 2);
   return /^[ps]?subscribe$/.test(name) ? argv.slice(1) : [];
 }
@@ -188,7 +190,10 @@ function channelsOf(name: string, argv: readonly ByteString[]): readonly ByteStr
  * The resource whose high-water mark GUARD HIGH raises or LOCK UNFENCE removes. It is authorized
  * like a key, and `redis/0/name` counts as the key `name`.
  */
-function fenceResource(spec: CommandSpec, argv: readonly ByteString[]): ByteString | undefined {
+export function fenceResource(
+  spec: CommandSpec,
+  argv: readonly ByteString[],
+): ByteString | undefined {
   const isFence = spec.name === 'lock|unfence' || (spec.name === 'guard' && raisesFence(argv));
   return isFence ? argv[2]!.replace(/^redis\/\d+\//, '') : undefined;
 }
@@ -208,7 +213,8 @@ export function permissionLost({ reason }: Refusal): ByteString {
   );
 }
 
-export function noPermission({ reason, object, isUndecided }: Refusal): ByteString {
+export function noPermission({ reason, object, isUndecided, text }: Refusal): ByteString {
+  if (text !== undefined) return `NOPERM ${text}`;
   if (isUndecided)
     return 'NOPERM checking the rules of this user takes too long: use fewer or shorter keys';
   const who = 'NOPERM this user has no permissions to';

@@ -11,8 +11,10 @@ import type {
   LiveRecord,
   StateReader,
 } from '@lockstep/state-machine';
+import { tenantOf } from '@lockstep/tenants';
 import { USERS_TABLE } from '../state/keyspace-numbers.ts';
-import { Access, isUnlimited } from './access.ts';
+import { Access, isUnlimited, type Permissions } from './access.ts';
+import { TenantAccess } from './tenant-access.ts';
 import { modifyUser, NEW_USER, type User } from './user.ts';
 
 /** A user, stored as the modifiers that ACL LIST shows. */
@@ -70,7 +72,7 @@ class UserIndex implements KeyspaceIndex<UserRecord> {
     return user === undefined || (user.enabled && user.nopass);
   }
 
-  /** Returns undefined if the principal is unrestricted. */
+  /** For Redis's own users. Returns undefined if the principal is unrestricted. */
   accessOf(principal: Principal): Access | undefined {
     if (this.#users.size === 0 || principal === MEMBER) return undefined;
     if (principal === ANONYMOUS) return this.isOpen ? this.accessOf(DEFAULT_PRINCIPAL) : NOBODY;
@@ -118,6 +120,12 @@ export function usersOf(reader: StateReader): UserIndex {
     recentIndex = reader.index<UserIndex>(userKeyspace);
   }
   return recentIndex;
+}
+
+/** Returns undefined if the principal is unrestricted. */
+export function permissionsOf(reader: StateReader, principal: Principal): Permissions | undefined {
+  const tenant = tenantOf(reader, principal);
+  return tenant === undefined ? usersOf(reader).accessOf(principal) : new TenantAccess(tenant);
 }
 
 /** Whether unauthenticated clients are unrestricted. */

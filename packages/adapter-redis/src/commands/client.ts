@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import { maySee } from '../local/session-options.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, NO_REPLY, OK, type Reply } from '../wire/reply.ts';
@@ -65,14 +66,24 @@ export function describeClient(session: ClientSession): ByteString {
     `tot-mem=${qbuf + qbufFree + argvMem + multiMem + rbs + omem} events=${events} ` +
     `cmd=${session.lastCommand} user=${session.user} redir=${redirectionOf(session)} ` +
     `resp=${session.protocol} lib-name=${shown(session.libraryName)} ` +
-    `lib-ver=${shown(session.libraryVersion)}`
+    `lib-ver=${shown(session.libraryVersion)}${tenantField(session)}`
   );
+}
+
+/** The last field of a tenant's line. No client can forge it, because names have no spaces. */
+const tenantField = ({ tenant }: ClientSession): string =>
+  tenant === undefined ? '' : ` tenant=${tenant.name}`;
+
+/** The subscribers of other members that this connection may see. */
+function visibleElsewhere(session: ClientSession): [id: number, line: ByteString][] {
+  const field = tenantField(session);
+  return session.server.pubsub.clientsElsewhere().filter(([, line]) => line.endsWith(field));
 }
 
 function list(session: ClientSession, argv: readonly ByteString[]): Reply {
   const { sessions } = session.server;
   let chosen = [...sessions.values()];
-  let elsewhere = session.server.pubsub.clientsElsewhere();
+  let elsewhere = visibleElsewhere(session);
   const filter = argv[2]?.toUpperCase();
   if (filter === 'ID' && argv.length > 3) {
     const ids = argv.slice(3).map((text) => {
@@ -89,6 +100,7 @@ function list(session: ClientSession, argv: readonly ByteString[]): Reply {
     chosen = chosen.filter((one) => (one.subscribed ? 'pubsub' : 'normal') === type);
     if (type !== 'pubsub') elsewhere = [];
   } else if (filter !== undefined) return error(SYNTAX_ERROR);
+  chosen = chosen.filter((one) => maySee(session, one));
   const lines = [...chosen.map(describeClient), ...elsewhere.map(([, line]) => line)];
   const text = lines.map((line) => `${line}\n`).join('');
   return { kind: 'verbatim', format: 'txt', text };
@@ -117,7 +129,7 @@ function parseAgeMs(text: ByteString): number {
   return Number(seconds) * 1000;
 }
 
-function parseKill({ server }: ClientSession, argv: readonly ByteString[]): KillFilter {
+function parseKill({ server, tenant }: ClientSession, argv: readonly ByteString[]): KillFilter {
   const filter: KillFilter = { skipMe: true };
   for (let i = 2; i < argv.length; i += 2) {
     const value = argv[i + 1];
@@ -141,7 +153,7 @@ function parseKill({ server }: ClientSession, argv: readonly ByteString[]): Kill
         filter.type = clientType(value);
         break;
       case 'USER':
-        if (usersOf(server.replica.state).user(value) === undefined) {
+        if (tenant === undefined && usersOf(server.replica.state).user(value) === undefined) {
           throw new CommandError(`ERR No such user '${value}'`);
         }
         filter.user = value;
@@ -193,12 +205,13 @@ function kill(session: ClientSession, argv: readonly ByteString[]): Reply {
   const filter = oldForm ? { address: argv[2]!, skipMe: false } : parseKill(session, argv);
   let killed = 0;
   for (const one of [...session.server.sessions.values()]) {
+    if (!maySee(session, one)) continue;
     if (!killMatches(one, filter) || (one === session && filter.skipMe)) continue;
     killed++;
     if (one === session) one.end();
     else one.destroy();
   }
-  for (const [id, line] of session.server.pubsub.clientsElsewhere()) {
+  for (const [id, line] of visibleElsewhere(session)) {
     if (!killMatches(victimOf(id, line), filter)) continue;
     killed++;
     session.killElsewhere(id);
@@ -231,7 +244,7 @@ function unblock(session: ClientSession, argv: readonly ByteString[]): Reply {
     return error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   }
   const blocked = typeof id === 'number' ? session.server.sessions.get(id) : undefined;
-  return blocked?.leaveQueue(how === 'ERROR') === true ? 1 : 0;
+  return maySee(session, blocked) && blocked.leaveQueue(how === 'ERROR') ? 1 : 0;
 }
 
 function pause({ server }: ClientSession, argv: readonly ByteString[]): Reply {

@@ -27,6 +27,8 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
   const { server } = session;
   const all = new Map(server.settings);
   for (const [name, option] of REPLICATED) all.set(name, server.replica.state.option(option));
+  // The rules of lock delays have other tenants' prefixes.
+  if (session.tenant !== undefined) all.delete('lock-delay');
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());
   const items: Reply[] = [];
   for (const name of globFilter(patterns, [...all.keys()].sort())) {

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { looksLikeSecret } from '@lockstep/tenants';
 import { usersOf } from '../acl/user-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { isReplica } from '../local/modes.ts';
@@ -44,7 +45,7 @@ export function select(session: SessionOptions, argv: readonly ByteString[]): Re
 export function auth(session: SessionOptions, argv: readonly ByteString[]): Reply {
   if (argv.length > 3) return error(SYNTAX_ERROR);
   const isOpen = session.server.password === '' && usersOf(session.server.replica.state).isOpen;
-  if (argv.length === 2 && isOpen) return error(NO_PASSWORD);
+  if (argv.length === 2 && isOpen && !looksLikeSecret(argv[1]!)) return error(NO_PASSWORD);
   const user = argv.length === 3 ? argv[1]! : 'default';
   return session.authenticate(user, argv[argv.length - 1]!) ? OK : WRONG_PASSWORD;
 }

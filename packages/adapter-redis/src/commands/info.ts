@@ -1,8 +1,10 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
+import { usageOf } from '@lockstep/tenants';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';
 import { isReplica, publishedMembers } from '../local/modes.ts';
+import { maySee } from '../local/session-options.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -33,20 +35,22 @@ const serverSection: Section = ({ server, mode }) => {
   ];
 };
 
-function blockedClients({ sessions, pause }: ServerContext): number {
-  return [...sessions.values()].filter((one) => one.blocked).length + pause.waiting.size;
-}
+const clients: Section = (session) => {
+  const { sessions, pause, settings } = session.server;
+  const seen = [...sessions.values()].filter((one) => maySee(session, one));
+  const isBlocked = (one: ClientSession) => one.blocked || pause.waiting.has(one);
+  return [
+    ['connected_clients', seen.length],
+    ['cluster_connections', 0],
+    ['maxclients', settings.get('maxclients') ?? ''],
+    ['blocked_clients', seen.filter(isBlocked).length],
+    ['tracking_clients', seen.filter((one) => one.tracking !== undefined).length],
+  ];
+};
 
-const clients: Section = ({ server }) => [
-  ['connected_clients', server.sessions.size],
-  ['cluster_connections', 0],
-  ['maxclients', server.settings.get('maxclients') ?? ''],
-  ['blocked_clients', blockedClients(server)],
-  ['tracking_clients', server.tracking.clients],
-];
-
-const memory: Section = ({ server }) => {
-  const bytes = server.replica.state.liveBytes;
+const memory: Section = ({ server, tenant }) => {
+  const { state } = server.replica;
+  const bytes = tenant === undefined ? state.liveBytes : (usageOf(state, tenant)?.bytes ?? 0);
   return [
     ['used_memory', bytes],
     ['used_memory_human', `${(bytes / 1024).toFixed(2)}K`],
@@ -203,6 +207,16 @@ const sections: readonly (readonly [title: string, fields: Section])[] = [
 /** Sections with one line per command. */
 const LONG = new Set(['commandstats', 'latencystats']);
 
+/** The other sections count what all tenants do. */
+const FOR_TENANTS = new Set([
+  'Server',
+  'Clients',
+  'Memory',
+  'Persistence',
+  'Replication',
+  'Cluster',
+]);
+
 /** INFO [section …]: `all` and `everything` mean all of them, `default` all but the long ones. */
 export function info(session: ClientSession, argv: readonly ByteString[]): Reply {
   const wanted = new Set(argv.slice(1).map((word) => word.toLowerCase()));
@@ -210,6 +224,7 @@ export function info(session: ClientSession, argv: readonly ByteString[]): Reply
   const usual = wanted.size === 0 || wanted.has('default');
   const isShown = (name: string) => all || wanted.has(name) || (usual && !LONG.has(name));
   const texts = sections
+    .filter(([title]) => session.tenant === undefined || FOR_TENANTS.has(title))
     .filter(([title]) => isShown(title.toLowerCase()))
     .map(([title, fields]) => {
       const lines = fields(session).map(([name, value]) => `${name}:${value}\r\n`);

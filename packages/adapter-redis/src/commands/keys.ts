@@ -9,8 +9,8 @@ import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
 import { deleteKey, dropFormer, putRecord, writing } from '../values/access.ts';
 import {
+  keyPageOf,
   matches,
-  pageOf,
   parseCursor,
   parseScanOptions,
   recordOnPage,
@@ -153,13 +153,14 @@ function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const { reader, db } = execution;
   const size = reader.size(keyspaceOf(db));
   if (size > KEYS_MAX && reader.featureLevel >= KEYS_LEVEL) {
-    return error(`ERR KEYS would hold up others while it reads ${size} keys: use SCAN`);
+    const count = execution.tenant === undefined ? size : "all tenants'";
+    return error(`ERR KEYS would hold up others while it reads ${count} keys: use SCAN`);
   }
   const index = indexOf(execution);
   const found: ByteString[] = [];
   let from = 0;
   do {
-    const page = pageOf(execution, index, from, KEYS_PAGE);
+    const page = keyPageOf(execution, index, from, KEYS_PAGE);
     for (const key of page.keys) {
       if (matches(execution, pattern, key)) found.push(key);
     }
@@ -173,7 +174,7 @@ function scan(execution: Execution, argv: readonly ByteString[]): Reply {
   const { count, pattern, other } = parseScanOptions(argv, 2, 'TYPE');
   const kind = other?.toLowerCase();
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
-  const page = pageOf(execution, indexOf(execution), cursor, count);
+  const page = keyPageOf(execution, indexOf(execution), cursor, count);
   const matched = page.keys.filter((key) => {
     if (!matches(execution, pattern, key)) return false;
     return kind === undefined || recordOnPage(execution, key)?.value.kind === kind;

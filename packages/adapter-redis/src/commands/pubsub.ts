@@ -24,9 +24,17 @@ function countShown(session: ClientSession, kind: SubscriptionKind): number {
 export const NAME_BYTES_MAX = 4096;
 
 /** Returns an error if `more` subscriptions would exceed the connection's limit. */
-export function refusesMore({ counts }: ClientSession, more: number): Reply | undefined {
+export function refusesMore(session: ClientSession, more: number): Reply | undefined {
+  const { counts, tenant, principal, server } = session;
   const count = counts.channel + counts.pattern + counts.shard + more;
-  return count > NAMES_MAX ? tooMany('subscriptions of a connection') : undefined;
+  if (count > NAMES_MAX) return tooMany('subscriptions of a connection');
+  if (tenant === undefined) return undefined;
+  const { gate } = server;
+  const { watchesMax } = tenant.record;
+  // `mayWatch` counts only the subscriptions that exist, not the earlier ones of this request.
+  let fits = more === 1 || gate.countsOf(tenant).watches + more <= watchesMax;
+  for (let i = 0; fits && i < more; i++) fits = gate.mayWatch(principal);
+  return fits ? undefined : tooMany(`subscriptions of tenant ${tenant.name}`, watchesMax);
 }
 
 /** portalocker holds the lock NAME by a subscription, on a connection called `NAME-lock…`. */
@@ -116,9 +124,14 @@ function receivers(sharded: boolean) {
     session.server.pubsub.receivers(argv[1]!, sharded);
 }
 
+function visibleNames(session: ClientSession, kind: SubscriptionKind): ByteString[] {
+  const names = session.server.pubsub.names(kind);
+  return session.tenant === undefined ? names : names.filter((name) => session.mayHear(kind, name));
+}
+
 function channels(kind: SubscriptionKind) {
   return (session: ClientSession, argv: readonly ByteString[]): Reply => {
-    const names = globFilter([argv[2] ?? '*'], session.server.pubsub.names(kind));
+    const names = globFilter([argv[2] ?? '*'], visibleNames(session, kind));
     return names.length > NAMES_MAX ? tooMany('channels in a reply') : names.sort();
   };
 }
@@ -166,7 +179,7 @@ function asking(
 const asks = new Map<string, SessionCommand>([
   asking('channels', -2, 'Lists channels with subscribers.', channels('channel')),
   asking('numsub', -2, 'Counts subscribers of channels.', numsub('channel')),
-  asking('numpat', 2, 'Counts patterns.', ({ server }) => server.pubsub.names('pattern').length),
+  asking('numpat', 2, 'Counts patterns.', (session) => visibleNames(session, 'pattern').length),
   asking('shardchannels', -2, 'Lists shard channels with subscribers.', channels('shard')),
   asking('shardnumsub', -2, 'Counts subscribers of shard channels.', numsub('shard')),
 ]);

@@ -93,7 +93,8 @@ function evaluateSha(readOnly: boolean) {
 function load(execution: Execution, argv: readonly ByteString[]): Reply {
   const script = scripts.get(execution, argv[2]!);
   if (!('sha' in script)) return script;
-  remember(execution, script.sha, argv[2]!, true);
+  // A tenant's scripts count against no quota, so they can be evicted.
+  remember(execution, script.sha, argv[2]!, execution.tenant === undefined);
   return script.sha;
 }
 

@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
 import type { ClientSession, LocalCommand } from '../local/client-session.ts';
-import type { SessionOptions } from '../local/session-options.ts';
+import { maySee, type SessionOptions } from '../local/session-options.ts';
 import type { TrackingMode } from '../local/tracking.ts';
 import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
@@ -74,7 +74,7 @@ function redirection(session: SessionOptions, word: ByteString | undefined): num
     throw new CommandError('ERR value is not an integer or out of range');
   }
   // Redirection works only within a member: other members' connections are out of reach.
-  if (typeof id !== 'number' || !session.server.sessions.has(id)) {
+  if (typeof id !== 'number' || !maySee(session, session.server.sessions.get(id))) {
     throw new CommandError('ERR The client ID you want redirect to does not exist');
   }
   return id;

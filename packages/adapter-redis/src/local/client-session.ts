@@ -1,6 +1,7 @@
 import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
 import type { Flow, Replica, RequestMeter } from '@lockstep/replica';
+import type { Tenant, TenantGate } from '@lockstep/tenants';
 import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -92,6 +93,7 @@ export interface ClientSession extends Subscriber {
   libraryVersion: ByteString;
   readonly user: ByteString;
   readonly principal: Principal;
+  readonly tenant: Tenant | undefined;
   readonly authenticated: boolean;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
@@ -138,6 +140,7 @@ export interface ClientSession extends Subscriber {
   mayHear(kind: SubscriptionKind, name: ByteString): boolean;
   /** Records a denial in ACL LOG. */
   denied(refusal: Refusal, context: DeniedContext, user?: ByteString): void;
+  resume(): void;
   /** Keeps the lease of this connection's SESSION locks alive from now on. */
   keepLease(): void;
   /** RESET: restores the state of a new connection. */
@@ -196,6 +199,7 @@ export type OwnPassword = ByteString | (() => readonly ByteString[]);
 export interface ServerContext {
   readonly replica: Replica;
   readonly clock: Clock;
+  readonly gate: TenantGate;
   /** Empty if no password is required. */
   readonly password: OwnPassword;
   /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */

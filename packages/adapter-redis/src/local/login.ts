@@ -3,20 +3,29 @@ import { hashPassword } from '../acl/password.ts';
 import { DEFAULT_NAME, principalOf, usersOf } from '../acl/user-table.ts';
 import type { OwnPassword, ServerContext } from './client-session.ts';
 
-/** Returns the user's principal, or undefined if authentication fails. */
+export interface Login {
+  readonly principal: Principal;
+  /** False for a user with `nopass`. */
+  readonly hasPassword: boolean;
+}
+
+/** Logs in as one of Redis's own users. Returns undefined if that fails. */
 export function logIn(
   server: ServerContext,
   name: ByteString,
   password: ByteString,
-): Principal | undefined {
-  const { replica, password: expected } = server;
+): Login | undefined {
+  const { replica, gate, password: expected } = server;
   const user = usersOf(replica.state).user(name);
   if (user === undefined || !user.enabled) return undefined;
   // For the default user, this member's own password takes precedence over `nopass`.
   const isOwn = name === DEFAULT_NAME && expected !== '';
-  const known = isOwn ? isAmong(expected, password) : user.nopass;
-  if (!known && !user.passwords.includes(hashPassword(password))) return undefined;
-  return principalOf(replica.state, name);
+  const hasPassword =
+    (isOwn && isAmong(expected, password)) || user.passwords.includes(hashPassword(password));
+  // `nopass` must not make a tenant's secret, right or wrong, an unrestricted login.
+  const isOpen = !isOwn && user.nopass && !gate.requiresLogin && !gate.claims(password);
+  if (!hasPassword && !isOpen) return undefined;
+  return { principal: principalOf(replica.state, name), hasPassword };
 }
 
 function isAmong(expected: OwnPassword, password: ByteString): boolean {

@@ -9,9 +9,17 @@ import type { TrackingMode } from './tracking.ts';
 export type SessionOptions = Pick<
   ClientSession,
   | ('id' | 'mode' | 'server' | 'protocol' | 'db' | 'name')
-  | ('principal' | 'authenticated' | 'authenticate')
+  | ('principal' | 'tenant' | 'authenticated' | 'authenticate')
   | ('tracking' | 'caching' | 'setTracking' | 'lockInterest' | 'setLockInterest')
 >;
+
+/** A tenant sees only its own connections. */
+export function maySee(
+  { tenant }: SessionOptions,
+  other: ClientSession | undefined,
+): other is ClientSession {
+  return other !== undefined && (tenant === undefined || other.tenant?.id === tenant.id);
+}
 
 /** A copy for a dry run of MULTI's commands: EXEC builds its entry before any of them runs. */
 export class TrialOptions implements SessionOptions {
@@ -19,6 +27,7 @@ export class TrialOptions implements SessionOptions {
   readonly mode: SessionOptions['mode'];
   readonly server: SessionOptions['server'];
   readonly authenticated: boolean;
+  readonly tenant: SessionOptions['tenant'];
   protocol: Protocol;
   db: number;
   name: ByteString = '';
@@ -32,6 +41,7 @@ export class TrialOptions implements SessionOptions {
     this.mode = present.mode;
     this.server = present.server;
     this.authenticated = present.authenticated;
+    this.tenant = present.tenant;
     this.protocol = present.protocol;
     this.db = present.db;
     this.principal = present.principal;
@@ -41,7 +51,7 @@ export class TrialOptions implements SessionOptions {
   }
 
   authenticate(name: ByteString, password: ByteString): boolean {
-    const principal = logIn(this.server, name, password);
+    const principal = logIn(this.server, name, password)?.principal;
     this.principal = principal ?? this.principal;
     return principal !== undefined;
   }

@@ -80,10 +80,6 @@ export class TrackingTable {
     return this.#readers.size === 0 && this.#broadcast.size === 0;
   }
 
-  get clients(): number {
-    return this.#clients.size;
-  }
-
   get keys(): number {
     return this.#readers.size;
   }

@@ -63,7 +63,7 @@ function nameOf(db: number, key: ByteString): string {
  * `done` gets the ids of the waiters now watching them, or undefined if a key may have changed.
  */
 export function catchUp(
-  { server: { replica }, flow }: ClientSession,
+  { server: { replica }, flow, tenant, principal }: ClientSession,
   isWanted: () => boolean,
   absent: readonly WatchedKey[],
   done: (posted?: readonly number[]) => void,
@@ -73,8 +73,10 @@ export function catchUp(
     readIndex(replica, { reached: () => done([]), failed });
     return;
   }
-  const sequence = flow.submit(encodeWatchAbsent(absent), {
+  const sequence = flow.submit(encodeWatchAbsent(absent, tenant && principal), {
     applied(outcome) {
+      // A tenant that is full, or may only read a key, relies on this member's events alone.
+      if (outcome.kind === 'void' && tenant !== undefined) return done([]);
       const posted = outcome.kind === 'void' ? [] : (outcome.result as readonly number[]);
       if (posted.length === 0) return done();
       if (!isWanted()) replica.submit(encodeReleaseWaiter(sequence));

@@ -13,8 +13,9 @@ import {
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
+import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
-import { usersOf } from '../acl/user-table.ts';
+import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
 import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
@@ -28,6 +29,7 @@ import {
 import { scanHash } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
+import { isVisible } from '../values/scan-options.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { type ErrorReply, error, type Reply, replyBytes } from '../wire/reply.ts';
@@ -80,6 +82,7 @@ export class CommandExecution implements Execution {
   readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
   readonly client: ClientIdentity | undefined;
+  readonly tenant: Tenant | undefined;
   nested: boolean;
   inScript = false;
   db: number;
@@ -103,6 +106,7 @@ export class CommandExecution implements Execution {
     this.db = options.db;
     this.#principal = options.principal;
     this.client = options.client;
+    this.tenant = tenantOf(options.reader, options.principal);
     this.nested = options.nested ?? false;
     this.#allowance = options.allowance;
     this.#called = options.called;
@@ -127,7 +131,7 @@ export class CommandExecution implements Execution {
   }
 
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
-    const access = usersOf(this.reader).accessOf(this.#principal);
+    const access = permissionsOf(this.reader, this.#principal);
     if (access === undefined) return undefined;
     const matcher = new Matcher();
     const refusal = access.refuses(spec, argv, (words) => this.resolve(words), matcher);
@@ -136,7 +140,7 @@ export class CommandExecution implements Execution {
   }
 
   mayReadAll(argv: readonly ByteString[]): boolean {
-    const access = usersOf(this.reader).accessOf(this.#principal);
+    const access = permissionsOf(this.reader, this.#principal);
     const matcher = new Matcher();
     const may = access?.allowsReadingAll(argv, (words) => this.resolve(words), matcher) ?? true;
     this.spend(matcher.budgetSteps);
@@ -214,6 +218,7 @@ export class CommandExecution implements Execution {
 
   get(key: ByteString): RedisRecord | undefined {
     const lock = lockOfVirtualKey(this.reader, key);
+    if (!isVisible(this, lock ?? key)) return undefined;
     if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);
     const record = this.reader.get(keyspaceOf(this.db), key);
     if (record === undefined) this.#hasMissed = true;

@@ -247,6 +247,7 @@ function refused(execution: Execution, refusal: Refusal): ErrorReply {
   execution.spend(REFUSED_STEPS);
   const event: DeniedEvent = { kind: 'denied', refusal };
   execution.tx?.emit(REDIS_PROTOCOL, event);
+  if (refusal.text !== undefined) return error(`NOPERM ${refusal.text}`);
   return error(`ERR The user executing the script ${REFUSED[refusal.reason]}`);
 }
 

@@ -34,7 +34,12 @@ const ADMIN_RIGHT_LEVEL = 3;
 
 /** A script's calls are known only at apply, so the entry says if the client may administer. */
 export function withAdminRight(session: ClientSession, identity: ClientIdentity): ClientIdentity {
-  if (session.trusted || session.server.replica.state.featureLevel < ADMIN_RIGHT_LEVEL)
+  // A tenant's scripts are checked by its own rules.
+  if (
+    session.trusted ||
+    session.tenant !== undefined ||
+    session.server.replica.state.featureLevel < ADMIN_RIGHT_LEVEL
+  )
     return identity;
   return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };
 }
@@ -43,7 +48,8 @@ export function withAdminRight(session: ClientSession, identity: ClientIdentity)
 export const mayRunScript = (spec: SessionCommand): boolean =>
   spec.identified === true && (spec.wraps !== undefined || hasFlag(spec, 'noscript'));
 
-function isAdministrator({ server, trusted, user }: ClientSession): boolean {
+function isAdministrator({ server, trusted, user, tenant }: ClientSession): boolean {
+  if (tenant !== undefined) return false;
   const authenticated =
     (user === DEFAULT_NAME && server.password !== '') ||
     usersOf(server.replica.state).user(user)?.nopass === false;

@@ -1,6 +1,7 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
+import { looksLikeSecret } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
-import { usersOf } from '../acl/user-table.ts';
+import { permissionsOf } from '../acl/user-table.ts';
 import { commandTable, resolveCommand } from '../commands/command-table.ts';
 import { NOT_GUARDED } from '../commands/guard.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
@@ -37,6 +38,8 @@ const RUNS_SUBSCRIBED: ReadonlySet<string> = new Set([
 ]);
 
 const NO_INSTANCES = error('ERR this port is unavailable until every member is upgraded');
+
+const TENANT_LOGIN_IN_MULTI = error('ERR a tenant cannot log in or out inside MULTI');
 
 /** This error does not abort the transaction. */
 const WATCH_IN_MULTI = error('ERR WATCH inside MULTI is not allowed');
@@ -85,7 +88,7 @@ export function forbids(
   request: Pick<Request, 'argv'>,
 ): Refusal | undefined {
   const { state } = server.replica;
-  const access = usersOf(state).accessOf(principal);
+  const access = permissionsOf(state, principal);
   return access?.refuses(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel));
 }
 
@@ -112,8 +115,21 @@ function refusal(
   }
   if (session.multi.open === undefined) return undefined;
   if (spec.name === 'watch') return WATCH_IN_MULTI;
+  if (isTenantLogin(session, spec, request)) return TENANT_LOGIN_IN_MULTI;
   if (!hasFlag(spec, 'no_multi')) return undefined;
   return error('ERR Command not allowed inside a transaction');
+}
+
+/** Whether the command logs in as a tenant, or out of one. */
+function isTenantLogin(
+  session: ClientSession,
+  { name }: SessionCommand,
+  request: Request,
+): boolean {
+  if (name !== 'auth' && name !== 'hello') return false;
+  const argv = request.argv();
+  if (!argv.some((word) => /^auth$/i.test(word))) return false;
+  return session.tenant !== undefined || argv.some(looksLikeSecret);
 }
 
 /** False if the command must enter the log as a write. */

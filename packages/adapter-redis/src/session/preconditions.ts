@@ -15,7 +15,6 @@ interface WaitingSession extends ClientSession {
   readonly multi: Multi;
   /** The client has half-closed the connection. */
   readonly hasSentAll: boolean;
-  resume(): void;
   maySubmit(kind: string, bytes: number): boolean;
 }
 

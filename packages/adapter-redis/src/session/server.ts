@@ -20,6 +20,7 @@ import {
   type RequestMeter,
 } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
+import { gateOf } from '@lockstep/tenants';
 import { userKeyspace } from '../acl/user-table.ts';
 import { commandsAsTyped } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
@@ -138,6 +139,7 @@ export class RedisServer implements EventSink {
     this.context = {
       replica,
       clock,
+      gate: gateOf(replica, clock),
       password,
       isProtected: options.isProtected,
       meter: options.meter,

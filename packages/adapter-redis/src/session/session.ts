@@ -3,6 +3,7 @@ import type { LockstepError } from '@lockstep/model';
 import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
 import { type Flow, readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
 import type {
   ClientSession,
@@ -19,6 +20,7 @@ import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { encodeTransaction } from '../procedures/procedures.ts';
 import { monitorsOfProcess } from '../scripting/monitored.ts';
 import type { ClientIdentity, Refusal } from '../state/command.ts';
+import { REDIS_NAMES } from '../state/tenant-names.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import {
@@ -27,6 +29,7 @@ import {
   OUT_OF_MEMORY,
   OVER_BUDGET,
   replyOf,
+  TENANT_DENIED,
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
 import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
@@ -139,7 +142,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#subscriptions = new Subscriptions(server.pubsub, this);
     this.#lease = new SessionLease(server, this);
     this.#core = core;
-    this.#auth = new Authentication(server);
+    this.#auth = new Authentication(this, wire);
     this.#preconditions = new Preconditions(this, core);
     this.#wire = wire;
     const client = core.clients.connect(connectionOf(this));
@@ -147,6 +150,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#outputFlow = client.newFlow();
     this.#reads = new ReadQueue(this, this.flow);
     this.#replies = new ReplyQueue(this, wire, core.scheduler, server.statistics, this.#outputFlow);
+    this.#auth.reset();
     this.#parser.limited = !this.authenticated;
   }
 
@@ -291,6 +295,13 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   #start(request: Request): boolean {
     const size = request.sizeBytes;
     if (this.#preconditions.awaitsJoining(request)) return false;
+    const unwelcome = this.#auth.useCertificate();
+    if (unwelcome !== undefined) {
+      this.#answer(NO_COMMAND, unwelcome, size);
+      this.end();
+      return true;
+    }
+    if (this.#parser.limited && this.tenant !== undefined) this.#parser.limited = false;
     const spec = admit(this, request, size, this.#core.simple);
     if (spec === 'close') {
       this.destroy();
@@ -332,7 +343,6 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     return true;
   }
 
-  /** Retries AUTH after a read index: this member may not have applied a new user yet. */
   #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
@@ -343,7 +353,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       this.#parser.limited = !this.authenticated;
       this.#settle(slot, reply);
     };
-    readIndex(this.server.replica, {
+    this.#auth.beforeRetry({
       reached: () => this.flow.run(retry),
       // Without a read index, the password is not known to be wrong.
       failed: () => this.#settle(slot, LOGIN_LATER),
@@ -506,6 +516,10 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     return this.#auth.principal;
   }
 
+  get tenant(): Tenant | undefined {
+    return tenantOf(this.server.replica.state, this.principal);
+  }
+
   get authenticated(): boolean {
     return this.#auth.isAuthenticated;
   }
@@ -515,7 +529,10 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
-    const { denied, clock } = this.server;
+    const { denied, clock, gate } = this.server;
+    const { tenant } = this;
+    const isName = reason === 'key' || reason === 'channel';
+    if (tenant !== undefined && isName) gate.noteRefusal(tenant, REDIS_NAMES, object);
     denied.add(
       { reason, object, context, user, client: describeClient(this) },
       clock.monotonicMs(),
@@ -523,7 +540,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   mayRead(key: ByteString): boolean {
-    return this.#auth.mayRead(key, this);
+    return this.#auth.mayRead(key);
   }
 
   mayHear(kind: SubscriptionKind, name: ByteString): boolean {
@@ -531,7 +548,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   get isWithinRights(): boolean {
-    return this.#auth.stillAllows(this, this.#queued);
+    return this.#auth.stillAllows(this.#queued);
   }
 
   answered(slot: Slot, reply: Reply): void {
@@ -631,6 +648,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       else if (outcome.reason === 'bridged')
         this.#settle(slot, error(bridgedBecause(outcome.cause)));
       else if (outcome.reason === 'no-space') this.#settle(slot, error(OUT_OF_MEMORY));
+      else if (outcome.reason === 'denied') this.#settle(slot, TENANT_DENIED);
       else this.destroy();
       return;
     }

@@ -1,4 +1,4 @@
-import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { BinaryWriter, type Principal, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure, Waiter, WaiterKind } from '@lockstep/state-machine';
 import { keyspaceOf } from './keyspaces.ts';
 import type { WatchedKey } from './watched-key.ts';
@@ -48,8 +48,13 @@ export const watchAbsent: Procedure<readonly AbsentKey[], readonly number[]> = {
   },
 };
 
-export function encodeWatchAbsent(absent: readonly AbsentKey[]): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(64), watchAbsent.id, watchAbsent.version);
+export function encodeWatchAbsent(absent: readonly AbsentKey[], principal?: Principal): Uint8Array {
+  const writer = writeCommandHead(
+    new BinaryWriter(64),
+    watchAbsent.id,
+    watchAbsent.version,
+    principal,
+  );
   writer.varint(absent.length);
   for (const { db, key } of absent) writer.u8(db).byteString(key);
   return writer.copy();

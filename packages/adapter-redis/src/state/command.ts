@@ -1,6 +1,7 @@
 import type { Allowance } from '@lockstep/lua';
 import type { ByteString, ClusterTimeMs, WallTimeMs } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
 import type { ErrorReply, Reply } from '../wire/reply.ts';
 import type { RedisRecord } from './value.ts';
 
@@ -74,6 +75,8 @@ export interface Refusal {
   readonly object: ByteString;
   /** The check ran out of budget before it reached a result. */
   readonly isUndecided?: true;
+  /** For a tenant: the cause, and how to allow the name. */
+  readonly text?: ByteString;
 }
 
 /** Who sent a command, for the few that store it. */
@@ -98,6 +101,8 @@ export interface Execution {
   /** Selected database; a script may change its own. */
   db: number;
   readonly client: ClientIdentity | undefined;
+  /** Undefined unless the command is a tenant's. */
+  readonly tenant: Tenant | undefined;
   /** True in MULTI and scripts, where nothing blocks. */
   nested: boolean;
   /** True while the interpreter runs a script or a function. */
@@ -119,6 +124,7 @@ export interface Execution {
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply;
   /** Reports a script's call to MONITOR. */
   show(argv: readonly ByteString[]): void;
+  /** Another tenant's key looks absent. */
   get(key: ByteString): RedisRecord | undefined;
   /** Charges steps to the budget. Throws BudgetExceeded when it is used up. */
   spend(steps: number): void;

@@ -1,7 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
-import type { ScanIndex, ScanPage } from '../state/scan.ts';
+import { type ScanIndex, type ScanPage, scanHash } from '../state/scan.ts';
+import { REDIS_NAMES } from '../state/tenant-names.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
@@ -74,6 +75,29 @@ export function pageOf(
   const page = index.page(cursor, isCounted ? Math.min(count, PAGE_MAX) : count);
   execution.spend(page.keys.length * (isCounted ? NAME_STEPS : 1));
   return page;
+}
+
+export const isVisible = ({ tenant }: Execution, key: ByteString): boolean =>
+  tenant === undefined || tenant.may('read', REDIS_NAMES, key);
+
+/** A tenant's page reads at least this many keys, of which few may be its own. */
+const TENANT_PAGE_MIN = 1000;
+const CURSOR_STEP = 2 ** 32;
+
+/** A page of a database. A tenant gets its own keys, and no other key's hash as the cursor. */
+export function keyPageOf(
+  execution: Execution,
+  index: ScanIndex,
+  cursor: number,
+  count: number,
+): ScanPage {
+  if (execution.tenant === undefined) return pageOf(execution, index, cursor, count);
+  const page = pageOf(execution, index, cursor, Math.max(count, TENANT_PAGE_MIN));
+  const keys = page.keys.filter((key) => isVisible(execution, key));
+  if (page.next === 0) return { keys, next: 0 };
+  const afterOwn = keys.length === 0 ? 0 : scanHash(keys.at(-1)!) + 1;
+  const next = Math.max(afterOwn, page.next - (page.next % CURSOR_STEP));
+  return { keys, next: next > cursor ? next : page.next };
 }
 
 /** Reads and charges for the record of a key on a page. */

@@ -114,3 +114,7 @@ function untilNul(text: ByteString): ByteString {
   const at = text.indexOf('\0');
   return at < 0 ? text : text.slice(0, at);
 }
+
+export const TENANT_DENIED = error(
+  'NOPERM the command would change, or wait for, something that this tenant does not own',
+);

@@ -8,6 +8,10 @@ export interface Wire {
   readonly localAddress: string;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
+  /** The common name in the client's verified certificate. */
+  readonly certificateName?: string | undefined;
+  /** See `isAdministratorSocket`. */
+  readonly isAdministrator?: boolean | undefined;
   /** For the audit log; see `describeSocket`. */
   origin?(): string;
   /** The mode of the port. Default: `standalone`. */

@@ -4,8 +4,8 @@ import { keyspaceOf } from '../../state/keyspaces.ts';
 import { lockOwner } from '../../state/locks/recognize.ts';
 import type { ScanIndex } from '../../state/scan.ts';
 import {
+  keyPageOf,
   matches,
-  pageOf,
   parseCursor,
   parseScanOptions,
   recordOnPage,
@@ -19,7 +19,7 @@ export function listLocks(execution: Execution, argv: readonly ByteString[]): Re
   const { count, pattern, other: owner } = parseScanOptions(argv, 3, 'OWNER');
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
   const { reader, db } = execution;
-  const page = pageOf(execution, reader.index<ScanIndex>(keyspaceOf(db)), cursor, count);
+  const page = keyPageOf(execution, reader.index<ScanIndex>(keyspaceOf(db)), cursor, count);
   const found = page.keys.filter((key) => {
     const record = recordOnPage(execution, key);
     const holder = record && lockOwner(reader, keyspaceOf(db), key, record);

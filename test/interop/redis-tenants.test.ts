@@ -1,0 +1,70 @@
+// The Redis libraries of the lock matrix work within a tenant's names.
+import { once, setMaxListeners } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gateOf } from '@lockstep/tenants';
+import { addTenant, setAuth } from '@lockstep/tenants/testing';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type OpenServer, openServer } from '../../packages/adapter-redis/test/open-server.ts';
+import { isLong } from '../support/rounds.ts';
+import type { Stage } from './bridge/matrix/contender.ts';
+import { ROWS } from './bridge/matrix/rows.ts';
+import { titleOf } from './bridge/matrix/table.ts';
+import { testsWithFile } from './consul/servers.ts';
+
+const ending = new AbortController();
+let server: OpenServer;
+let stage: Stage;
+
+/** The drivers take no password, so a proxy logs each connection in. */
+async function loggingIn(secret: string): Promise<string> {
+  const proxy = createServer({ noDelay: true }, (client) => {
+    const upstream = connect({ port: server.port, host: '127.0.0.1', noDelay: true });
+    client.on('error', () => upstream.destroy());
+    upstream.on('error', () => client.destroy());
+    upstream.write(`AUTH ${secret}\r\n`);
+    upstream.once('data', () => client.pipe(upstream).pipe(client));
+  });
+  await once(proxy.listen({ port: 0, host: '127.0.0.1', signal: ending.signal }), 'listening');
+  return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+beforeAll(async () => {
+  setMaxListeners(0, ending.signal);
+  server = await openServer();
+  // The Spring driver has a fixed name for its registry.
+  const prefixes = [{ space: 'redis', prefix: 'REGISTRY', isReadOnly: false }];
+  const { secret } = await addTenant(server.replica, 'pay', { prefixes });
+  await setAuth(server.replica, true);
+  const Redis = await loggingIn(secret);
+  const addresses = { Redis, etcd: Redis, ZooKeeper: Redis, Consul: Redis };
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-tenants-'));
+  stage = { addresses, directory, signal: ending.signal };
+});
+
+afterAll(async () => {
+  ending.abort();
+  await server.close();
+  rmSync(stage.directory, { recursive: true, force: true });
+});
+
+for (const [i, row] of ROWS.entries()) {
+  if (row.protocol !== 'Redis') continue;
+  it.runIf((isLong || !row.runner.isLong) && testsWithFile(row.runner.file))(
+    titleOf(row),
+    async () => {
+      const refusals = () => gateOf(server.replica, server.clock).refusals();
+      const before = refusals().length;
+      const acquire = row.runner.open(stage, row.recipe);
+      const first = await acquire(`pay:job${i}`);
+      await first.renew?.();
+      const second = acquire(`pay:job${i}`);
+      await first.release();
+      await (await second).release();
+      expect(refusals()).toHaveLength(before);
+    },
+    180_000,
+  );
+}
