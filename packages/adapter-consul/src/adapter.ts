@@ -7,6 +7,7 @@ import { consulExtension } from './procedures/extension.ts';
 export const consulAdapter: Adapter<ConsulOptions> = {
   name: 'consul',
   extension: consulExtension,
+  enforcesTenants: true,
   keys: [consulKeyStore],
   nameLease: nameSession,
   open: openConsul,

@@ -40,7 +40,7 @@ export function openConsul(
   const api = new ConsulApi(options);
   const { replica, clock, meter } = options;
   const clients = clientsOf(replica, options);
-  const front = new HttpFront({ api, access: new Access(options), clients, clock, meter });
+  const front = new HttpFront({ replica, api, access: new Access(options), clients, clock, meter });
   const server = createHttpServer(
     serverOptions(options),
     options.credentials,

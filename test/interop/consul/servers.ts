@@ -112,10 +112,10 @@ export class ConsulCluster {
     this.addresses = addresses;
   }
 
-  static async start(count: number, token?: string): Promise<ConsulCluster> {
+  static async start(count: number, token?: string, flags: string[] = []): Promise<ConsulCluster> {
     const addresses = (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
     let tokenFile = '';
-    const cluster = await Cluster.start(count, [], {
+    const cluster = await Cluster.start(count, flags, {
       dataDirectory(name, directory) {
         tokenFile = join(directory, 'consul-token');
         if (token !== undefined) writeFileSync(tokenFile, `${token}\n`);

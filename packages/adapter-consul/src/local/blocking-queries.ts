@@ -8,6 +8,7 @@ import {
   readIndex,
 } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
+import { gateOf, isTenantPrincipal } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
@@ -29,6 +30,11 @@ const TOO_MANY = textReply(
   `This member has ${QUERIES_MAX} blocking queries open. Retry later, or use another member.`,
 );
 
+const TOO_MANY_OF_TENANT = textReply(
+  429,
+  'The tenant has too many blocking queries open at this member. Retry later, or raise its limit.',
+);
+
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;
@@ -43,6 +49,8 @@ export interface Read extends Watch {
   prefixes?(state: StateView): readonly ByteString[];
   indexes(state: StateView, listings: readonly Listing[]): Indexes;
   answer(state: StateView, headers: readonly string[], listings: readonly Listing[]): Reply;
+  /** Whether a change of this key under the prefix cannot change the result. */
+  ignores?(key: ByteString): boolean;
   /** Called each time the read begins to wait. */
   waits?(): void;
 }
@@ -163,9 +171,19 @@ export class BlockingQueries {
         call.reply(
           read.answer(state, ['X-Consul-Index', String(indexes.index), ...contact], listings),
         );
-      } else if (endsAtMs === undefined && this.#open.size >= QUERIES_MAX) call.reply(TOO_MANY);
-      else this.#begin(call, options, read, endsAtMs);
+        return;
+      }
+      const refusal = endsAtMs === undefined ? this.#refusalToWait(call) : undefined;
+      if (refusal === undefined) this.#begin(call, options, read, endsAtMs);
+      else call.reply(refusal);
     });
+  }
+
+  #refusalToWait({ principal = 0 }: Call): Reply | undefined {
+    if (this.#open.size >= QUERIES_MAX) return TOO_MANY;
+    if (!isTenantPrincipal(principal)) return undefined;
+    const mayWatch = gateOf(this.#replica, this.#ports.clock).mayWatch(principal);
+    return mayWatch ? undefined : TOO_MANY_OF_TENANT;
   }
 
   #begin(call: Call, options: ReadOptions, read: Read, formerEndMs: number | undefined): void {
@@ -207,7 +225,9 @@ export class BlockingQueries {
     for (const event of events) {
       if (event.kind !== 'change') continue;
       this.#scans.changed(event);
-      this.#asleep.get(event.keyspace)?.each(event.key, this.#wake);
+      this.#asleep.get(event.keyspace)?.each(event.key, (query) => {
+        if (query.read.ignores?.(event.key) !== true) this.#wake(query);
+      });
     }
   }
 

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import type { ByteString, Principal } from '@lockstep/model';
 import type { Flow, Replica } from '@lockstep/replica';
 import {
   BridgeRole,
@@ -34,13 +34,13 @@ export class TurnRequests {
   }
 
   /** A query has begun to wait for this key. */
-  waits(flow: Flow, key: ByteString, options: ReadOptions): void {
+  waits(flow: Flow, key: ByteString, options: ReadOptions, principal?: Principal): void {
     if (this.#asked.has(key) || !this.#needsTurn(key, options)) return;
     flow.write('consul.turn', key.length, () => {
       if (this.#asked.has(key)) return;
       this.#asked.add(key);
       const done = (): void => void this.#asked.delete(key);
-      flow.submit(encodeAskForTurn(key), { applied: done, failed: done });
+      flow.submit(encodeAskForTurn(key, principal), { applied: done, failed: done });
     });
   }
 

@@ -3,10 +3,12 @@ import {
   type ByteString,
   fromByteString,
   NO_LEASE,
+  type Principal,
   toByteString,
   writeCommandHead,
 } from '@lockstep/model';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
+import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
 import {
   CONSUL_LEVEL,
@@ -16,6 +18,7 @@ import {
   type Session,
 } from '../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
+import { visibleSession } from '../state/tenant-view.ts';
 import { millisecondsOf } from '../wire/duration.ts';
 import { ProcedureId } from './ids.ts';
 
@@ -32,8 +35,11 @@ export interface NewSession {
 
 export type CreateResult = 'created' | 'id-taken' | 'no-space';
 
-export function encodeCreateSession({ id, ttlMs, session }: NewSession): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(128), ProcedureId.CreateSession, 1);
+export function encodeCreateSession(
+  { id, ttlMs, session }: NewSession,
+  principal?: Principal,
+): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(128), ProcedureId.CreateSession, 1, principal);
   SESSIONS.codec.encode(writer.byteString(id).varint(ttlMs), session);
   return writer.take();
 }
@@ -58,8 +64,8 @@ export const createSession: Procedure<NewSession, CreateResult> = {
   },
 };
 
-export function encodeDestroySession(id: ByteString): Uint8Array {
-  return writeCommandHead(new BinaryWriter(64), ProcedureId.DestroySession, 1)
+export function encodeDestroySession(id: ByteString, principal?: Principal): Uint8Array {
+  return writeCommandHead(new BinaryWriter(64), ProcedureId.DestroySession, 1, principal)
     .byteString(id)
     .take();
 }
@@ -72,8 +78,7 @@ export const destroySession: Procedure<ByteString, void> = {
   readOnly: false,
   decode: (reader) => reader.byteString(),
   run(tx, id) {
-    const lease = leaseOfSession(tx, id);
-    if (lease !== undefined) tx.revokeLease(lease);
+    if (visibleSession(tx, tenantOf(tx, tx.principal), id)) tx.revokeLease(leaseOfSession(tx, id)!);
   },
 };
 

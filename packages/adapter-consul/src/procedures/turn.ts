@@ -1,11 +1,13 @@
-import { BinaryWriter, type ByteString, writeCommandHead } from '@lockstep/model';
+import { BinaryWriter, type ByteString, type Principal, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { CONSUL_LEVEL, SESSION_LEASE } from '../state/keyspaces.ts';
 import { holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { ProcedureId } from './ids.ts';
 
-export function encodeAskForTurn(key: ByteString): Uint8Array {
-  return writeCommandHead(new BinaryWriter(64), ProcedureId.AskForTurn, 1).byteString(key).take();
+export function encodeAskForTurn(key: ByteString, principal?: Principal): Uint8Array {
+  return writeCommandHead(new BinaryWriter(64), ProcedureId.AskForTurn, 1, principal)
+    .byteString(key)
+    .take();
 }
 
 /** A client waits in a blocking query for a bridged key: that counts as a refused attempt. */

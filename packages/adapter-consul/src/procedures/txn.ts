@@ -1,6 +1,7 @@
 import {
   BinaryWriter,
   type ClusterTimeMs,
+  type Principal,
   type Revision,
   type Term,
   writeCommandHead,
@@ -11,6 +12,7 @@ import {
   type Transaction,
   type UnservedClaim,
 } from '@lockstep/state-machine';
+import { tenantOf } from '@lockstep/tenants';
 import { Draft } from '../state/draft.ts';
 import { keyIndexes, pairsUnder } from '../state/indexes.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
@@ -41,12 +43,12 @@ export type TxnResult = Evaluation | 'outdated';
 /** After this long, the client may have abandoned the command and retried it elsewhere. */
 const LATE_MS = 1000;
 
-export function encodeTxn({ seen, operations }: Txn): Uint8Array {
+export function encodeTxn({ seen, operations }: Txn, principal?: Principal): Uint8Array {
   let bytes = 32;
   for (const { key, value, session } of operations) {
     bytes += 32 + key.length + value.length + session.length;
   }
-  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, 1);
+  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, 1, principal);
   writer.varint(seen.revision).f64(seen.time).varint(seen.term).varint(operations.length);
   for (const one of operations) writeOperation(writer, one);
   return writer.take();
@@ -99,7 +101,7 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
     return { seen, operations };
   },
   run(tx, txn) {
-    const draft = new Draft(tx, tx.nextRevision);
+    const draft = new Draft(tx, tx.nextRevision, tenantOf(tx, tx.principal));
     const evaluation = evaluate(draft, txn.operations);
     const refusal = tx.bridge?.isActive && refusalOf(tx, txn.operations, evaluation);
     if (refusal) tx.bridge?.rejectIfStrict?.(refusal);

@@ -4,7 +4,7 @@ import { FOREIGN_ORIGIN, HttpRules, type Secrets, UNKNOWN_HOST } from '@lockstep
 import { type Query, type Reply, TOKEN_HEADER, textReply } from '../wire/call.ts';
 
 export interface AccessOptions {
-  /** Grants access to all keys and sessions. Without it, clients' tokens are ignored. */
+  /** Grants access to all keys and sessions. Without it, only tenants' secrets are checked. */
   readonly token?: string | Secrets | undefined;
   readonly corsOrigins?: readonly string[];
   /** Host names accepted over plain HTTP. Default: all. */
@@ -18,7 +18,7 @@ const EXPOSED = `X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, ${T
 const OPEN_PATHS = /^\/v1\/(status\/|catalog\/datacenters$)/;
 const NO_HEADERS: readonly string[] = [];
 
-/** Authenticates requests. No request on this port affects the whole cluster. */
+/** The port's own token and its rules for web pages. No request affects the whole cluster. */
 export class Access {
   readonly #rules: HttpRules;
   readonly #tokens: Secrets | undefined;
@@ -30,17 +30,20 @@ export class Access {
     this.#tokens = typeof token === 'string' ? { value: [token], latest: [token] } : token;
   }
 
-  refusal(request: IncomingMessage, path: string, query: Query): Reply | undefined {
+  get hasPortToken(): boolean {
+    return this.#tokens !== undefined;
+  }
+
+  /** Refuses requests from foreign web pages, and under unknown host names. */
+  refusal(request: IncomingMessage): Reply | undefined {
     if (!this.#rules.allowsOrigin(request)) return textReply(403, FOREIGN_ORIGIN);
-    if (!this.#rules.knowsHost(request)) return textReply(421, UNKNOWN_HOST);
-    // As in Consul, probes need no token. Browsers send none with a preflight.
-    const isOpen = OPEN_PATHS.test(path) || request.method === 'OPTIONS';
-    if (this.#tokens === undefined || isOpen) return undefined;
-    const token = tokenOf(request, query);
-    if (token === '') return textReply(403, 'Permission denied');
+    return this.#rules.knowsHost(request) ? undefined : textReply(421, UNKNOWN_HOST);
+  }
+
+  isPortToken(token: string): boolean {
+    if (this.#tokens === undefined || token === '') return false;
     // Only an unknown token causes a check of the token file.
-    if (this.#isAmong(this.#tokens.latest, token)) return undefined;
-    return this.#isAmong(this.#tokens.value, token) ? undefined : textReply(403, 'ACL not found');
+    return this.#isAmong(this.#tokens.latest, token) || this.#isAmong(this.#tokens.value, token);
   }
 
   #isAmong(tokens: readonly string[], token: string): boolean {
@@ -64,8 +67,12 @@ export class Access {
   }
 }
 
+/** As in Consul, probes need no token. Browsers send none with a preflight. */
+export const needsNoToken = ({ method }: IncomingMessage, path: string): boolean =>
+  OPEN_PATHS.test(path) || method === 'OPTIONS';
+
 /** In Consul's order of precedence. */
-function tokenOf({ headers }: IncomingMessage, query: Query): string {
+export function tokenOf({ headers }: IncomingMessage, query: Query): string {
   const bearer = /^bearer +(.*)$/i.exec(headers.authorization ?? '')?.[1];
   return query.get('token') || (headers['x-consul-token'] as string | undefined) || bearer || '';
 }

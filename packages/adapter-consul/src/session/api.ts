@@ -4,9 +4,15 @@ import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import { failureReply, NO_NAMESPACES, notServed, RequestError } from '../wire/errors.ts';
+import {
+  failureReply,
+  NO_NAMESPACES,
+  notServed,
+  PERMISSION_DENIED,
+  RequestError,
+} from '../wire/errors.ts';
 import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
-import type { Context } from './context.ts';
+import { type Context, tenantFor } from './context.ts';
 import { deleteKv, getKv, putKv } from './kv.ts';
 import {
   createSession,
@@ -16,6 +22,7 @@ import {
   listSessions,
   renewSession,
 } from './sessions.ts';
+import { TENANT_RULES } from './tenant-rules.ts';
 import { putTxn } from './txn.ts';
 
 /** `rest` is what follows the route in the path. Throws RequestError. */
@@ -31,7 +38,7 @@ interface Route {
   readonly isUrgent?: true;
 }
 
-const ROUTES: readonly Route[] = [
+export const ROUTES: readonly Route[] = [
   { path: '/v1/kv/', methods: { GET: getKv, PUT: putKv, DELETE: deleteKv } },
   { path: '/v1/txn', methods: { PUT: putTxn } },
   { path: '/v1/session/create', methods: { PUT: createSession } },
@@ -107,12 +114,27 @@ export class ConsulApi {
     } else this.#run(route, call, LEVEL_WAITS);
   }
 
+  #dispatch({ path, methods }: Route, call: Call): void {
+    const context = this.#context;
+    const rest = call.path.slice(path.length);
+    const tenant = tenantFor(context, call);
+    if (tenant !== undefined) {
+      const rule = TENANT_RULES[`${call.method} ${path}`];
+      if (rule === undefined) {
+        call.reply(PERMISSION_DENIED);
+        return;
+      }
+      rule(context, tenant, call, rest);
+    }
+    methods[call.method]!(context, call, rest);
+  }
+
   #run(route: Route, call: Call, waits: number): void {
     const { replica, ports } = this.#context;
     const { featureLevel } = replica.state;
     if (route.isStatus || featureLevel >= CONSUL_LEVEL) {
       try {
-        route.methods[call.method]!(this.#context, call, call.path.slice(route.path.length));
+        this.#dispatch(route, call);
       } catch (error) {
         if (!(error instanceof RequestError)) throw error;
         call.reply(error.reply);

@@ -1,6 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { EMPTY_BYTES, type LeaseHandle } from '@lockstep/model';
+import type { TLSSocket } from 'node:tls';
+import { commonNameOf } from '@lockstep/listener';
+import { EMPTY_BYTES, type LeaseHandle, type Principal } from '@lockstep/model';
 import {
   type Client,
   type ClientDescription,
@@ -26,6 +28,10 @@ export class HttpConnection implements Connection {
   readonly calls = new Set<HttpCall>();
   /** Calls start in the order of their arrival, although a later one may be complete first. */
   readonly unstarted: HttpCall[] = [];
+  /** The common name of a verified client certificate. */
+  readonly certificateName: string | undefined;
+  /** Whose its latest request was. `mixed`: an earlier client's request was still open. */
+  identity: 'anonymous' | 'exempt' | 'tenant' | 'mixed' = 'anonymous';
   userAgent: string | undefined;
   readonly #socket: Socket;
   /** The most recently renewed comes last. */
@@ -35,12 +41,16 @@ export class HttpConnection implements Connection {
     this.#socket = socket;
     this.host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
     this.port = socket.remotePort;
+    const secure = socket as TLSSocket;
+    this.certificateName = secure.authorized
+      ? commonNameOf(secure.getPeerCertificate())
+      : undefined;
     this.client = clients.connect(this);
     this.flow = this.client.newFlow();
   }
 
   describe(): ClientDescription {
-    return { library: this.userAgent, leases: [...(this.#leases ?? [])] };
+    return { user: this.client.tenant, library: this.userAgent, leases: [...(this.#leases ?? [])] };
   }
 
   close(): void {
@@ -70,7 +80,9 @@ export class HttpCall implements Call {
   /** This call's share of REQUESTS_BYTES_MAX. */
   heldBytes = 0;
   begun = NOT_TIMED;
+  principal: Principal | undefined = undefined;
   isReceived = false;
+  isRefused = false;
   isAnswered = false;
   uploadSlot: Slot | undefined = undefined;
   listingSlot: Slot | undefined = undefined;

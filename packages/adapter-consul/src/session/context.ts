@@ -1,6 +1,8 @@
 import type { Replica } from '@lockstep/replica';
+import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
 import type { TurnRequests } from '../local/turn-requests.ts';
+import type { Call } from '../wire/call.ts';
 
 export interface Context {
   readonly replica: Replica;
@@ -15,3 +17,7 @@ export interface Context {
 export function nodeName({ replica }: Context): string {
   return replica.state.members().find(({ id }) => id === replica.member)?.name ?? '';
 }
+
+/** The tenant's present rights. Undefined if the call is no tenant's. */
+export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | undefined =>
+  principal === undefined ? undefined : tenantOf(replica.state, principal);

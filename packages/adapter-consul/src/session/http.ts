@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
-import { type Clients, NOT_TIMED, type RequestMeter } from '@lockstep/replica';
+import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Reply, type Slot, textReply } from '../wire/call.ts';
 import { BODY_BYTES_MAX, NO_NAMESPACES, RequestError, tooLarge } from '../wire/errors.ts';
 import { pretty } from '../wire/pretty.ts';
@@ -9,6 +9,7 @@ import { parseTarget } from '../wire/target.ts';
 import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
 import { type CallHost, HttpCall, HttpConnection } from './connection.ts';
+import { Login } from './login.ts';
 import { Sender } from './send.ts';
 import { Slots } from './slots.ts';
 
@@ -30,6 +31,7 @@ const LISTING_HOLD_MS = 10_000;
 const BUSY = textReply(429, 'This member is receiving too many large requests. Retry later.');
 
 export interface FrontOptions {
+  readonly replica: Replica;
   readonly api: ConsulApi;
   readonly access: Access;
   readonly clients: Clients;
@@ -44,6 +46,7 @@ export class HttpFront implements CallHost {
   readonly #api: ConsulApi;
   readonly #access: Access;
   readonly #meter: RequestMeter | undefined;
+  readonly #login: Login;
   readonly #clients: Clients;
   readonly #connections = new Map<Socket, HttpConnection>();
   readonly #sender = new Sender();
@@ -51,10 +54,11 @@ export class HttpFront implements CallHost {
   readonly #listings: Slots;
   #heldBytes = 0;
 
-  constructor({ api, access, clients, clock, meter }: FrontOptions) {
+  constructor({ replica, api, access, clients, clock, meter }: FrontOptions) {
     this.#api = api;
     this.#access = access;
     this.#meter = meter;
+    this.#login = new Login(replica, clock, access, this.#loggedIn);
     this.#clients = clients;
     this.#uploads = new Slots(clock, UPLOADS_BYTES_MAX, UPLOAD_HOLD_MS);
     this.#listings = new Slots(clock, LISTINGS_MAX, LISTING_HOLD_MS);
@@ -95,17 +99,27 @@ export class HttpFront implements CallHost {
     client.requests++;
     client.bytesIn = socket.bytesRead;
     connection.userAgent = request.headers['user-agent'];
-    const refusal = this.#admit(call);
+    const refusal = this.#readHead(call);
+    connection.unstarted.push(call);
     if (call.query.has('index')) this.#meter?.count();
     else call.begun = this.#meter?.begin() ?? NOT_TIMED;
-    // Node.js discards a body that nobody reads.
-    if (refusal !== undefined) {
-      call.flow.run(() => call.reply(refusal));
-      return;
-    }
-    connection.unstarted.push(call);
-    if (call.method === 'PUT') this.#receive(call);
+    if (refusal === undefined) this.#login.check(call);
+    else this.#refuse(call, refusal);
+  }
+
+  readonly #loggedIn = (call: HttpCall, failure: Reply | undefined): void => {
+    if (call.isAnswered) return;
+    const refusal = failure ?? this.#admit(call);
+    if (refusal !== undefined) this.#refuse(call, refusal);
+    else if (call.method === 'PUT') this.#receive(call);
     else this.#received(call);
+  };
+
+  /** Node.js discards a body that nobody reads. */
+  #refuse(call: HttpCall, refusal: Reply): void {
+    call.isRefused = true;
+    call.flow.run(() => call.reply(refusal));
+    this.#received(call);
   }
 
   answer(call: HttpCall, reply: Reply): void {
@@ -130,7 +144,7 @@ export class HttpFront implements CallHost {
     client.bytesIn = call.request.socket.bytesRead;
     while (unstarted[0]?.isReceived) {
       const next = unstarted.shift()!;
-      if (!next.isAnswered) this.#api.handle(next);
+      if (!next.isAnswered && !next.isRefused) this.#api.handle(next);
     }
   }
 
@@ -150,7 +164,7 @@ export class HttpFront implements CallHost {
     call.uploadSlot?.leave();
   }
 
-  #admit(call: HttpCall): Reply | undefined {
+  #readHead(call: HttpCall): Reply | undefined {
     const { request } = call;
     try {
       ({ path: call.path, query: call.query } = parseTarget(request.url ?? ''));
@@ -158,8 +172,11 @@ export class HttpFront implements CallHost {
       if (error instanceof RequestError) return error.reply;
       throw error;
     }
-    const refusal = this.#access.refusal(request, call.path, call.query);
-    if (refusal !== undefined) return refusal;
+    return this.#access.refusal(request);
+  }
+
+  #admit(call: HttpCall): Reply | undefined {
+    const { request } = call;
     const { headers } = request;
     if (headers['x-consul-namespace'] || headers['x-consul-partition']) return NO_NAMESPACES;
     const length = Number(headers['content-length'] ?? 0);

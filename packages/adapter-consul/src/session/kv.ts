@@ -2,10 +2,12 @@ import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { Read } from '../local/blocking-queries.ts';
 import type { Listing } from '../local/prefix-scans.ts';
-import { keyIndexes, prefixIndexes } from '../state/indexes.ts';
+import { deletedAt, keyIndexes, ownIndexes, prefixIndexes } from '../state/indexes.ts';
 import { ENTRIES, type Entry, KEY_BYTES_MAX, type Pair } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
+import { CONSUL_NAMES } from '../state/tenant-names.ts';
+import { readablePrefixes } from '../state/tenant-view.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import {
   type Call,
@@ -23,7 +25,7 @@ import { BRIDGED, EVADES_BRIDGE, NO_SPACE, RequestError } from '../wire/errors.t
 import { jsonString, quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import type { Context } from './context.ts';
+import { type Context, tenantFor } from './context.ts';
 import { entryJson } from './entry-json.ts';
 import { submitTxn } from './submit.ts';
 
@@ -47,18 +49,26 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
   const isPrefix = query.has('keys') || query.has('recurse');
   checkKey(key, isPrefix);
   if (isPrefix) {
-    context.queries.serve(call, options, prefixRead(key, query));
+    context.queries.serve(call, options, prefixRead(context, call, key));
     return;
   }
   const { queries, turns } = context;
+  const tenant = tenantFor(context, call);
   const waitMs = Math.min(options.waitMs, turns.waitMsMax(key));
   queries.serve(call, waitMs < options.waitMs ? { ...options, waitMs } : options, {
     keyspace: ENTRIES,
     key,
     isPrefix,
-    indexes: (state) => keyIndexes(state, key),
+    indexes: (state) =>
+      tenant && !state.get(ENTRIES, key)
+        ? ownIndexes(state, deletedAt(state, key))
+        : keyIndexes(state, key),
     answer: (state, headers) => answerKey(state, key, headers, query),
-    waits: () => turns.waits(queries.flowOf(call), key, options),
+    waits() {
+      // A client that can never take the lock must not delay those that can.
+      if (tenant?.may('write', CONSUL_NAMES, key) === false) return;
+      turns.waits(queries.flowOf(call), key, options, call.principal);
+    },
   });
 }
 
@@ -76,13 +86,20 @@ function answerKey(
   return jsonReply(`[${entryJson([key, record])}]`, headers);
 }
 
-function prefixRead(prefix: ByteString, query: Query): Read {
+function prefixRead(context: Context, call: Call, prefix: ByteString): Read {
+  const { query } = call;
   return {
     keyspace: ENTRIES,
     key: prefix,
     isPrefix: true,
-    prefixes: () => [prefix],
-    indexes: (state, [listing]) => prefixIndexes(state, prefix, listing!.newest),
+    prefixes: () => readablePrefixes(tenantFor(context, call), prefix),
+    ignores: (key) => tenantFor(context, call)?.may('read', CONSUL_NAMES, key) === false,
+    indexes(state, listings) {
+      const newest = Math.max(0, ...listings.map((listing) => listing.newest));
+      return tenantFor(context, call)
+        ? ownIndexes(state, newest)
+        : prefixIndexes(state, prefix, newest);
+    },
     answer(_, headers, listings) {
       const isEmpty = listings.every((listing) => listing[Symbol.iterator]().next().done);
       if (isEmpty && !(query.has('keys') && prefix === '')) return notFound(headers);

@@ -9,11 +9,12 @@ import {
 } from '../procedures/sessions.ts';
 import type { Indexes } from '../state/indexes.ts';
 import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
+import { visibleSession } from '../state/tenant-view.ts';
 import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import { type Context, nodeName } from './context.ts';
+import { type Context, nodeName, tenantFor } from './context.ts';
 import { HEALTH_CHECK, parseNewSession } from './session-request.ts';
 import { submit } from './submit.ts';
 
@@ -21,6 +22,8 @@ import { submit } from './submit.ts';
 const FEW_KEYS = 16;
 /** A renewal's reply is encoded outside the client's flow, unless the session's name is longer. */
 const SHORT_NAME_BYTES = 1024;
+/** A session's texts do not count against its tenant's quota. */
+const TENANT_TEXT_BYTES_MAX = 512;
 
 type Listed = readonly [id: ByteString, record: LiveRecord<Session>];
 
@@ -35,6 +38,13 @@ function sessionJson([id, { value: session, createRevision }]: Listed): string {
     `"CreateIndex":${createRevision},"ModifyIndex":${createRevision}}`
   );
 }
+
+const sessionFor = (
+  context: Context,
+  call: Call,
+  id: ByteString,
+): LiveRecord<Session> | undefined =>
+  visibleSession(context.replica.state, tenantFor(context, call), id);
 
 function oneSession(listed: Listed, headers?: readonly string[]): Reply {
   const isShort = listed[1].value.name.length <= SHORT_NAME_BYTES;
@@ -60,10 +70,15 @@ export function createSession(context: Context, call: Call): void {
   const nodes = [nodeName(context), ...replica.state.members().map(({ name }) => name)];
   const id = newId(ports.random);
   const rules = { nodes, ttlMinMs: context.sessionTtlMinMs };
-  const command = encodeCreateSession({ id, ...parseNewSession(call.body, rules) });
+  const asked = { id, ...parseNewSession(call.body, rules) };
+  const { name, ttl } = asked.session;
+  if (tenantFor(context, call) && Math.max(name.length, ttl.length) > TENANT_TEXT_BYTES_MAX) {
+    const limit = `${TENANT_TEXT_BYTES_MAX} bytes`;
+    throw new RequestError(400, `The Name and TTL of a tenant's session have at most ${limit}.`);
+  }
   submit<CreateResult>(context, call, {
     kind: 'consul.create-session',
-    encode: () => command,
+    encode: (principal) => encodeCreateSession(asked, principal),
     applied(result) {
       if (result === 'id-taken') call.reply(textReply(500, 'The new session id is taken. Retry.'));
       else if (result === 'no-space') call.reply(NO_SPACE);
@@ -80,16 +95,17 @@ export function destroySession(context: Context, call: Call, id: ByteString): vo
   const keys = state.lease(leaseOfSession(state, id) ?? NO_LEASE)?.keyCount ?? 0;
   submit(context, call, {
     kind: keys > FEW_KEYS ? 'consul.destroy-large-session' : 'consul.destroy-session',
-    encode: () => encodeDestroySession(id),
+    encode: (principal) => encodeDestroySession(id, principal),
     applied: () => call.reply(TRUE),
   });
 }
 
-export function renewSession({ replica }: Context, call: Call, id: ByteString): void {
+export function renewSession(context: Context, call: Call, id: ByteString): void {
+  const { replica } = context;
   required(id, 'session');
   const notFound = (): void => call.reply(textReply(404, `Session id '${textOf(id)}' not found`));
   const renew = (otherwise: () => void): void => {
-    const record = replica.state.get(SESSIONS, id);
+    const record = sessionFor(context, call, id);
     if (record === undefined) otherwise();
     else {
       const lease = leaseOfSession(replica.state, id)!;
@@ -109,35 +125,39 @@ export function renewSession({ replica }: Context, call: Call, id: ByteString): 
   );
 }
 
-function indexesOf(state: StateView, id: ByteString): Indexes {
+function indexesOf(state: StateView, record?: LiveRecord): Indexes {
   const index = Math.max(1, state.lastRevision(SESSIONS));
-  return { index, changedAt: state.get(SESSIONS, id)?.createRevision ?? index };
+  return { index, changedAt: record?.createRevision ?? index };
 }
 
-export function getSession({ queries }: Context, call: Call, id: ByteString): void {
+export function getSession(context: Context, call: Call, id: ByteString): void {
   required(id, 'session');
-  queries.serve(call, readOptionsOf(call.query), {
+  context.queries.serve(call, readOptionsOf(call.query), {
     keyspace: SESSIONS,
     key: id,
     isPrefix: false,
-    indexes: (state) => indexesOf(state, id),
-    answer(state, headers) {
-      const record = state.get(SESSIONS, id);
+    indexes: (state) => indexesOf(state, sessionFor(context, call, id)),
+    answer(_, headers) {
+      const record = sessionFor(context, call, id);
       return record === undefined ? jsonReply('[]', headers) : oneSession([id, record], headers);
     },
   });
 }
 
 /** With a `node`, it lists only that node's sessions. */
-export function listSessions({ queries }: Context, call: Call, node: ByteString): void {
-  const json = (listed: Listed): string | undefined =>
-    node === '' || listed[1].value.node === node ? sessionJson(listed) : undefined;
-  queries.serve(call, readOptionsOf(call.query), {
+export function listSessions(context: Context, call: Call, node: ByteString): void {
+  const json = (listed: Listed): string | undefined => {
+    if (node !== '' && listed[1].value.node !== node) return undefined;
+    // Only a lease knows its tenant, so a tenant's list lacks a session that ends meanwhile.
+    const isHidden = call.principal !== undefined && !sessionFor(context, call, listed[0]);
+    return isHidden ? undefined : sessionJson(listed);
+  };
+  context.queries.serve(call, readOptionsOf(call.query), {
     keyspace: SESSIONS,
     key: '',
     isPrefix: true,
     prefixes: () => [''],
-    indexes: (state) => indexesOf(state, ''),
+    indexes: (state) => indexesOf(state),
     answer: (_, headers, listings) => listReply(listings as Listing<Session>[], json, headers),
   });
 }

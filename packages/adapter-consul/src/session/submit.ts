@@ -1,12 +1,22 @@
+import type { Principal } from '@lockstep/model';
+import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import { BRIDGED, bridgedBecause, failureReply, NO_SPACE } from '../wire/errors.ts';
+import {
+  BRIDGED,
+  bridgedBecause,
+  failureReply,
+  NO_SPACE,
+  PERMISSION_DENIED,
+  TENANT_NO_SPACE,
+} from '../wire/errors.ts';
 import type { Context } from './context.ts';
 
 function voidReply(reason: string, cause: string | undefined): Reply {
-  if (reason === 'no-space') return NO_SPACE;
+  if (reason === 'no-space') return cause === TENANT_FULL ? TENANT_NO_SPACE : NO_SPACE;
+  if (reason === 'denied') return PERMISSION_DENIED;
   if (reason === 'bridged') return cause === undefined ? BRIDGED : bridgedBecause(cause);
   return textReply(500, `The request was not applied (${reason}). Retry it.`);
 }
@@ -14,8 +24,8 @@ function voidReply(reason: string, cause: string | undefined): Reply {
 export interface Write<R> {
   /** Commands of one kind cost about the same to apply. */
   readonly kind: string;
-  /** Runs when the log has room for the command. */
-  encode(): Uint8Array;
+  /** Runs when the log has room. The command's head must have the principal. */
+  encode(principal: Principal | undefined): Uint8Array;
   applied(result: R): void;
 }
 
@@ -24,7 +34,7 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
   const flow = queries.flowOf(call);
   flow.write(write.kind, call.path.length + call.body.length, () => {
     if (call.isAbandoned) return;
-    flow.submit(write.encode(), {
+    flow.submit(write.encode(call.principal), {
       applied(outcome) {
         if (outcome.kind === 'done') write.applied(outcome.result as R);
         else call.reply(voidReply(outcome.reason, outcome.cause));
@@ -56,9 +66,9 @@ export function submitTxn(
 ): void {
   submit<TxnResult>(context, call, {
     kind: kindOf(operations),
-    encode() {
+    encode(principal) {
       const { revision, time, appliedTerm: term } = context.replica.state;
-      return encodeTxn({ seen: { revision, time, term }, operations });
+      return encodeTxn({ seen: { revision, time, term }, operations }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));

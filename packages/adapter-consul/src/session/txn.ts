@@ -1,11 +1,21 @@
+import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
 import type { Listing } from '../local/prefix-scans.ts';
 import { Draft } from '../state/draft.ts';
 import { ENTRIES, type Entry, KEY_BYTES_MAX, type Pair } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { isWrite, type Operation, VERBS, type Verb } from '../state/operation.ts';
+import { readablePrefixes } from '../state/tenant-view.ts';
 import { type Evaluation, evaluate, type Failure, SCANNED_KEYS_MAX } from '../state/verbs.ts';
-import { type Call, JSON_TYPE, jsonReply, type Reply, TOKEN_HEADER } from '../wire/call.ts';
+import {
+  type Call,
+  chained,
+  JSON_TYPE,
+  jsonReply,
+  type Reply,
+  TOKEN_HEADER,
+} from '../wire/call.ts';
 import {
   BRIDGED,
   EVADES_BRIDGE,
@@ -17,10 +27,11 @@ import {
 import { bytesOf, JsonFields, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
 import { toIndex } from '../wire/numbers.ts';
 import { type ReadOptions, readOptionsOf } from '../wire/read-options.ts';
-import type { Context } from './context.ts';
+import { type Context, tenantFor } from './context.ts';
 import { entryJson } from './entry-json.ts';
 import { KEY_TOO_LONG, sessionFault } from './kv.ts';
 import { submitTxn } from './submit.ts';
+import { checkOperations } from './tenant-rules.ts';
 
 const OPERATIONS_MAX = 128;
 const FIELDS = ['verb', 'key', 'value', 'flags', 'index', 'session', 'namespace', 'partition'];
@@ -54,6 +65,8 @@ export function putTxn(context: Context, call: Call): void {
     return What === undefined ? [] : { OpIndex, What };
   });
   const { replica, queries } = context;
+  const tenant = tenantFor(context, call);
+  if (tenant !== undefined && errors.length === 0) checkOperations(context, tenant, operations);
   const writes = operations.some(({ verb }) => VERBS.includes(verb) && isWrite(verb));
   if (errors.length > 0) {
     call.reply(conflict(errors, writes ? writeMeta([]) : readMeta(context, 'stale')));
@@ -65,11 +78,13 @@ export function putTxn(context: Context, call: Call): void {
     });
   } else {
     const options = readOptionsOf(call.query);
-    const prefixes = operations.filter(({ verb }) => verb === 'get-tree').map(({ key }) => key);
+    const prefixes = operations.flatMap(({ verb, key }) =>
+      verb === 'get-tree' ? readablePrefixes(tenant, key) : [],
+    );
     const request = { keyspace: ENTRIES, prefixes, recordsMax: SCANNED_KEYS_MAX };
     queries.whenCurrent(call, options, () =>
       queries.scan(call, request, (listings) => {
-        const draft = new ListedDraft(replica.state, listings as Listing<Entry>[]);
+        const draft = new ListedDraft(replica.state, tenant, listings as Listing<Entry>[]);
         const evaluation = evaluate(draft, operations);
         call.reply(answer(operations, evaluation, readMeta(context, options.consistency), draft));
       }),
@@ -79,20 +94,22 @@ export function putTxn(context: Context, call: Call): void {
 
 /** The view of a transaction that only reads. Its prefixes were scanned beforehand, in steps. */
 class ListedDraft extends Draft {
-  /** The contents of each empty list that `under` has returned. */
-  readonly contents = new Map<readonly Pair[], Listing<Entry>>();
-  readonly #listings: readonly Listing<Entry>[];
+  /** The contents of each empty list that `readable` has returned. */
+  readonly contents = new Map<readonly Pair[], Iterable<Pair>>();
+  readonly #listings: Listing<Entry>[];
 
-  constructor(state: StateView, listings: readonly Listing<Entry>[]) {
-    super(state, 0);
-    this.#listings = listings;
+  constructor(state: StateView, tenant: Tenant | undefined, listings: readonly Listing<Entry>[]) {
+    super(state, 0, tenant);
+    this.#listings = [...listings];
   }
 
-  override under(): Pair[] {
+  override readable(prefix: ByteString): Pair[] | undefined {
+    const count = readablePrefixes(this.tenant, prefix).length;
+    const parts = this.#listings.splice(0, count);
+    for (const { size } of parts) this.scanned += size;
+    if (parts.length < count) return undefined;
     const pairs: Pair[] = [];
-    const listing = this.#listings[this.contents.size]!;
-    this.scanned += listing.size;
-    this.contents.set(pairs, listing);
+    this.contents.set(pairs, chained(parts));
     return pairs;
   }
 }

@@ -1,13 +1,16 @@
 import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
 import { deleteEntries, putEntry } from './entry-writes.ts';
 import { pairsUnder } from './indexes.ts';
 import { ENTRIES, type Entry, type EntryRecord, leaseOfSession, type Pair } from './keyspaces.ts';
 import { holdPlaceOf } from './locks/recognize.ts';
+import { readablePrefixes } from './tenant-view.ts';
 
 /** A transaction's uncommitted view of the keys. Only `commit` writes to the state. */
 export class Draft {
   readonly reader: StateReader;
+  readonly tenant: Tenant | undefined;
   /** The number of keys that prefix scans have visited. */
   scanned = 0;
   readonly #revision: Revision;
@@ -17,8 +20,9 @@ export class Draft {
   #acquired: Map<ByteString, 'granted' | 'repeated'> | undefined;
 
   /** Changes will have `revision`. */
-  constructor(reader: StateReader, revision: Revision) {
+  constructor(reader: StateReader, revision: Revision, tenant?: Tenant) {
     this.reader = reader;
+    this.tenant = tenant;
     this.#revision = revision;
   }
 
@@ -39,6 +43,12 @@ export class Draft {
       if (record !== undefined && key.startsWith(prefix)) pairs.push([key, record]);
     }
     return pairs.sort(([a], [b]) => ascending(a, b));
+  }
+
+  /** The keys under a prefix that the client may read. Undefined if there are too many to scan. */
+  readable(prefix: ByteString): Pair[] | undefined {
+    const parts = readablePrefixes(this.tenant, prefix);
+    return parts.length === 1 ? this.under(parts[0]!) : parts.flatMap((part) => this.under(part));
   }
 
   /** A write that changes nothing leaves the index alone. */

@@ -13,7 +13,7 @@ export interface Indexes {
   readonly changedAt: Revision;
 }
 
-const deletedAt = (reader: StateReader, key: ByteString): Revision =>
+export const deletedAt = (reader: StateReader, key: ByteString): Revision =>
   reader.get(TOMBSTONES, key)?.value ?? 0;
 
 export const lastIndex = (reader: StateReader): Revision =>
@@ -39,4 +39,10 @@ export function pairsUnder(reader: StateReader, prefix: ByteString): Pair[] {
     return key.startsWith(prefix) && pairs.push([key, record]) > 0;
   });
   return pairs;
+}
+
+/** For a tenant: it follows only the `newest` change of what was read, not others' writes. */
+export function ownIndexes(reader: StateReader, newest: Revision): Indexes {
+  const changedAt = Math.max(newest, deletedAt(reader, FORGOTTEN));
+  return { index: Math.max(1, changedAt), changedAt };
 }

@@ -1,8 +1,9 @@
 import { EMPTY_BYTES } from '@lockstep/model';
 import type { Draft } from './draft.ts';
-import { type Entry, type EntryRecord, type Pair, SESSIONS } from './keyspaces.ts';
+import type { Entry, EntryRecord, Pair } from './keyspaces.ts';
 import { evadesBridge, holdOf, MIRROR_SESSION } from './locks/recognize.ts';
 import type { Operation } from './operation.ts';
+import { visibleSession } from './tenant-view.ts';
 
 /** After scanning this many keys, a transaction may begin no further prefix scan. */
 export const SCANNED_KEYS_MAX = 100_000;
@@ -81,7 +82,7 @@ function run(draft: Draft, one: Operation, found: EntryRecord | undefined): Resu
     case 'get-or-empty':
       return [[key, found ?? NO_ENTRY]];
     case 'get-tree':
-      return draft.scanned > SCANNED_KEYS_MAX ? 'too-many-keys' : draft.under(key);
+      return (draft.scanned <= SCANNED_KEYS_MAX && draft.readable(key)) || 'too-many-keys';
     case 'check-session':
       if (found === undefined) return 'absent';
       return found.value.session === session ? [[key, found]] : 'other-session';
@@ -109,7 +110,7 @@ function lock(draft: Draft, one: Operation, found: EntryRecord | undefined): Res
   const { key, value, flags, session } = one;
   const { reader } = draft;
   if (holdOf(reader, key)?.value.session === '') return 'lock-delay';
-  if (reader.get(SESSIONS, session) === undefined) return 'no-session';
+  if (visibleSession(reader, draft.tenant, session) === undefined) return 'no-session';
   if (evadesBridge(reader, key)) return 'evades-bridge';
   const { session: holder, lockIndex } = (found ?? NO_ENTRY).value;
   if (holder !== '' && holder !== session) return 'held';
@@ -122,6 +123,7 @@ function unlock(draft: Draft, one: Operation, found: EntryRecord | undefined): R
   const { key, value, flags, session } = one;
   if (session === '') return 'no-session';
   if (found?.value.session !== session || session === MIRROR_SESSION) return 'not-held';
+  if (draft.tenant && !visibleSession(draft.reader, draft.tenant, session)) return 'not-held';
   return [[key, draft.put(key, { value, flags, lockIndex: found.value.lockIndex, session: '' })]];
 }
 

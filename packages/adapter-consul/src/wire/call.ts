@@ -1,4 +1,4 @@
-import type { LeaseHandle } from '@lockstep/model';
+import type { LeaseHandle, Principal } from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import { jsonArray } from './json.ts';
 
@@ -16,6 +16,8 @@ export interface Call {
   onAbandoned: (() => void) | undefined;
   /** Call at most once. */
   reply(reply: Reply): void;
+  /** A tenant's credential, which confines the call. Default: none. */
+  readonly principal?: Principal | undefined;
   /** Runs the call's work. Calls without a flow share one. */
   readonly flow?: Flow | undefined;
   /** Needed for a long list, until its reply is sent. Without it, no list waits. */
@@ -66,7 +68,7 @@ export function listReply<T>(
   return { ...jsonReply(jsonArray(chained(lists), json), headers), items };
 }
 
-function* chained<T>(lists: readonly Iterable<T>[]): Iterable<T> {
+export function* chained<T>(lists: readonly Iterable<T>[]): Iterable<T> {
   for (const list of lists) yield* list;
 }
 

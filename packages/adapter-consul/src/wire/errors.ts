@@ -22,6 +22,13 @@ export const NO_SPACE = textReply(
   'The store is full: its quota or memory limit is reached. Delete keys, or raise the limit.',
 );
 
+export const TENANT_NO_SPACE = textReply(
+  500,
+  "The tenant's quota of bytes or sessions is used up. Delete keys or sessions, or raise it.",
+);
+
+export const PERMISSION_DENIED = textReply(403, 'Permission denied');
+
 export const BRIDGED = textReply(
   403,
   'Permission denied: the key is a bridged lock that another client holds or waits for. ' +

@@ -9,7 +9,8 @@ import Consul from 'consul';
 const WORKERS = 3;
 const [host, port] = process.argv[2].split(':');
 const total = WORKERS * Number(process.argv[3]);
-const consul = new Consul({ host, port: Number(port) });
+const token = process.env.CONSUL_HTTP_TOKEN;
+const consul = new Consul({ host, port: Number(port), ...(token && { defaults: { token } }) });
 const { kv, session } = consul;
 
 async function work() {
