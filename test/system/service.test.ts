@@ -194,7 +194,7 @@ describe.runIf(canRunService && isLong)('three machines', () => {
   });
 
   it('renew the certificates', async () => {
-    administer(blockOf('operations/security.md', 'init renew'));
+    administer(blockOf('operations/tls.md', 'init renew'));
     for (const [name, machine] of Object.entries(machines)) {
       machine.shell(`cp ${office.root}/lockstep-cluster/${name}/member.pem etc/lockstep/`);
     }

@@ -9,8 +9,11 @@ import {
   encodeSetOption,
   type OptionSetting,
   PREFERRED_LEADERS_OPTION,
+  QUOTA_OPTION,
   type SetOptionOutcome,
+  TENANTS_SHARE,
 } from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
 import { type Audit, auditOf, type RecordAct, reasonOf } from './audit.ts';
 import { type Answer, readJsonBody } from './json-body.ts';
 
@@ -79,10 +82,11 @@ function proposeOption(
     failed(answer)(new LockstepError('FEATURE_LEVEL', option.since ?? 0, featureLevel));
     return;
   }
-  const unknown =
-    option.name === PREFERRED_LEADERS_OPTION.name && unknownMember(replica, String(value));
-  if (unknown) {
-    answer(409, { error: `${option.name}: ${unknown}` });
+  const conflict =
+    (option.name === PREFERRED_LEADERS_OPTION.name && unknownMember(replica, String(value))) ||
+    (option.name === QUOTA_OPTION.name && belowTenants(replica, Number(value)));
+  if (conflict) {
+    answer(409, { error: `${option.name}: ${conflict}` });
     return;
   }
   const act = { action: 'set option', subject: `${name}=${value}`, reason: reasonOf(reason) };
@@ -107,6 +111,12 @@ function unknownMember({ state }: Replica, list: string): string | undefined {
   const names = list.split(',').map((name) => name.trim());
   const unknown = names.find((name) => name !== '' && !members.includes(name));
   return unknown && `no member is named '${unknown}'; the members are ${members.join(', ')}`;
+}
+
+function belowTenants({ state }: Replica, quota: number): string | undefined {
+  const needed = Math.ceil(tenantsOf(state).reservedBytes / TENANTS_SHARE);
+  if (quota < 0 || (quota || QUOTA_OPTION.default) >= needed) return undefined;
+  return `the tenants' quotas need at least ${needed}; lower them with \`lockstep tenant set\``;
 }
 
 /** An object may be nested too deeply for JSON.stringify. */

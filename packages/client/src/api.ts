@@ -8,6 +8,8 @@ export interface ConnectOptions {
   readonly endpoints?: string | readonly string[] | undefined;
   /** Use TLS for all endpoints. `true` trusts the CAs that Node.js trusts. */
   readonly tls?: boolean | TlsOptions | undefined;
+  /** A tenant's secret. It takes the place of `user` and `password`. */
+  readonly secret?: string | undefined;
   /** An etcd user. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;

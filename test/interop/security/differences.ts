@@ -10,7 +10,7 @@ const NOT_A_MEMBER =
 
 /** Rows of the table of certificate situations, which runs against etcd. */
 export const CERTIFICATES: Readonly<Record<string, string>> = {
-  // Lockstep is stricter. docs/operations/security.md says so.
+  // Lockstep is stricter. docs/operations/tls.md says so.
   'name: no host': NOT_A_MEMBER,
   "peer CA of its own: a client's certificate": NOT_A_MEMBER,
   '--peer-skip-client-san-verification': NOT_A_MEMBER,

@@ -83,6 +83,7 @@ export async function openAdmin(
       ...tenantRoutes({
         replica,
         ports: ADAPTER_PORTS,
+        calls: clients?.calls,
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       ...lockRoutes(monitor),

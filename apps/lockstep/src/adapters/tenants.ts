@@ -1,15 +1,20 @@
+import { LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
+import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
+import type { Closable } from '../member/shutdown.ts';
 import { addressesOf } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { Registration } from './registration.ts';
+import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 
-/** The adapters that do not enforce tenants, and have an open port on any member. */
+const SEED_CHECK_MS = 200;
+
+/** The adapters that do not enforce tenants and have an open port: here, or in `state`. */
 export function unconfinedProtocols(
   adapters: readonly Registration[],
   settings: Settings,
-  state: StateView,
+  state?: StateView,
 ): string[] {
-  const published = state.members().flatMap(({ addresses }) => Object.keys(addresses));
+  const published = state?.members().flatMap(({ addresses }) => Object.keys(addresses)) ?? [];
   const isServed = (one: Registration): boolean =>
     one
       .ports(settings)
@@ -17,4 +22,34 @@ export function unconfinedProtocols(
   return adapters
     .filter((one) => one.adapter.enforcesTenants !== true && isServed(one))
     .map(({ adapter }) => adapter.name);
+}
+
+/**
+ * Call it before any port opens. With `--initial-auth`, this member refuses anonymous clients from
+ * the start, and the leader then stores that. Throws INVALID_OPTION.
+ */
+export function startAuthentication(
+  adapters: readonly Registration[],
+  { settings, replica }: MemberContext,
+): Closable {
+  const gate = gateOf(replica, ADAPTER_PORTS.clock);
+  if (settings['initial-auth'] === 'true') gate.requireLoginUntilSet();
+  const [open] = gate.requiresLogin ? unconfinedProtocols(adapters, settings) : [];
+  if (open !== undefined) {
+    const why = 'the cluster requires a login, which this protocol cannot enforce; set it to none';
+    throw new LockstepError('INVALID_OPTION', `--listen-${open}`, 'an open port', why);
+  }
+  const timer = setInterval(() => {
+    const { state } = replica;
+    if (!gate.requiresLogin || tenantsOf(state).settings.auth !== 'unset') clearInterval(timer);
+    else if (replica.status().role === 'leader' && state.featureLevel >= TENANTS_LEVEL) {
+      replica.submit(encodeAuth('seed'));
+    }
+  }, SEED_CHECK_MS);
+  return {
+    close(done) {
+      clearInterval(timer);
+      done();
+    },
+  };
 }

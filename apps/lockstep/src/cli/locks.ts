@@ -65,10 +65,11 @@ out, or 76 when the lock was lost.`,
           throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
         }
         const { runLocked } = await import('../commands/lock.ts');
+        const { tenantSecret } = await import('../client/credentials.ts');
         const code = await runLocked(name, words, {
           addresses: flags.redis,
           user: flags.user,
-          password: flags.password ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
+          password: flags.password ?? tenantSecret() ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
           ttlMs: flags.ttl,
           waitMs: flags.wait,
           database: flags.db,

@@ -18,6 +18,7 @@ import { declareLocks } from './locks.ts';
 import { declareMember } from './member.ts';
 import { declareConfig, declareServe } from './serve.ts';
 import { completeSharedFlags } from './shared-flags.ts';
+import { declareAuth, declareTenant } from './tenant.ts';
 
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
@@ -25,6 +26,7 @@ const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> 
   'Locks:': [declareLocks, declareBridge, declareElect],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareClients, declareMember],
+  'Tenants:': [declareTenant, declareAuth],
   'Backup and migration:': [declareSnapshot, declareRecover, declareImport],
   'Other:': [declareCompletion],
 };

@@ -60,12 +60,18 @@ const credentialOptions = (): Flag[] => [
     '--admin-token-file <file>',
     'File with the admin token. [LOCKSTEP_ADMIN_TOKEN_FILE, or the token in LOCKSTEP_ADMIN_TOKEN]',
   ),
+  new Flag('--secret <text>', "A tenant's secret. Other local users can see it. [LOCKSTEP_SECRET]"),
+  new Flag('--secret-file <file>', "File with a tenant's secret. [LOCKSTEP_SECRET_FILE]"),
 ];
 
 const has = (command: Command, flag: string): boolean =>
   command.options.some(({ long }) => long === flag);
 const connectsToMembers = (command: Command): boolean =>
   ['--admin', '--redis', '--endpoints', '--consul'].some((flag) => has(command, flag));
+
+const managesTenants = (command: Command | null): boolean =>
+  command !== null &&
+  (['tenant', 'auth'].includes(command.name()) || managesTenants(command.parent));
 
 export const commandsBelow = (command: Command): Command[] =>
   command.commands.flatMap((each) => [each, ...commandsBelow(each)]);
@@ -98,8 +104,12 @@ export function completeSharedFlags(program: Command): void {
       ...program.opts(),
       ...command.opts(),
     };
-    const { trustMembers, useAdminToken } = await import('../client/credentials.ts');
+    const { trustMembers, useAdminToken, useTenantSecret } = await import(
+      '../client/credentials.ts'
+    );
     trustMembers(given);
+    // An administrator who has just added a tenant often has its secret in a variable.
+    if (!managesTenants(command)) useTenantSecret(given);
     rememberConnection(typedConnectionFlags(command), env.LOCKSTEP_RUN);
     if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
   });
@@ -114,7 +124,8 @@ function typedConnectionFlags(command: Command): [flag: string, value: string][]
   ];
   return flags.flatMap((flag): [string, string][] => {
     const value = given[flag.attributeName()];
-    return value === undefined ? [] : [[flag.long!, String(value)]];
+    // A suggested command is printed, so it must not hold a secret.
+    return value === undefined || flag.long === '--secret' ? [] : [[flag.long!, String(value)]];
   });
 }
 

@@ -3,7 +3,7 @@ import { connect } from 'node:tls';
 import type { ApiFailure } from '@lockstep/admin/api';
 import { parseAddress } from '../settings/option-value.ts';
 import { explainFailure, isTlsFailure } from './connection-failure.ts';
-import { adminTokenFor } from './credentials.ts';
+import { adminTokenFor, tenantSecret } from './credentials.ts';
 
 /** The most informative first. */
 export const FAILURE_KINDS = [
@@ -92,7 +92,10 @@ export function failureOfAnswer(address: string, status: number, text: string): 
   }
   if (status === 401 || status === 403) {
     const hasToken = adminTokenFor(address) !== undefined;
-    const next = `${hasToken ? 'check' : 'give'} --admin-token-file or LOCKSTEP_ADMIN_TOKEN`;
+    const next =
+      hasToken && adminTokenFor(address) === tenantSecret()
+        ? "check the tenant's secret"
+        : `${hasToken ? 'check' : 'give'} --admin-token-file or LOCKSTEP_ADMIN_TOKEN`;
     return failure('denied', status === 401 ? `${body.error}; ${next}` : why);
   }
   if (status === 421 || status === 429) return failure('denied', why);

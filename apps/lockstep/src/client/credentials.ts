@@ -3,11 +3,11 @@ import { X509Certificate } from 'node:crypto';
 import { clientUsageFault } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { readSecretLines } from '../settings/secret-file.ts';
+import { type SecretFlags, tenantSecretOf } from './tenant-secret.ts';
 import { type ClientTls, readClientTls } from './tls-files.ts';
 
-export type Credentials = Partial<
-  Record<'cacert' | 'cert' | 'key' | 'adminToken' | 'adminTokenFile', string | undefined>
->;
+export type Credentials = SecretFlags &
+  Partial<Record<'cacert' | 'cert' | 'key' | 'adminToken' | 'adminTokenFile', string | undefined>>;
 
 let security: ClientTls = {};
 
@@ -23,6 +23,15 @@ export function trustMembers(files: Credentials): void {
   if (fault !== undefined) console.error(`lockstep: members do not accept --cert: ${fault}`);
 }
 
+let secret: string | undefined;
+
+export const tenantSecret = (): string | undefined => secret;
+
+/** Throws INVALID_OPTION. */
+export function useTenantSecret(given: SecretFlags): void {
+  secret = tenantSecretOf(given);
+}
+
 let token: string | undefined;
 let tokenNeedsTls = false;
 
@@ -30,7 +39,9 @@ let tokenNeedsTls = false;
 export function useAdminToken(given: Credentials, addresses: readonly string[]): void {
   const { adminTokenFile: file, adminToken } = given;
   const text = file === undefined ? adminToken : readSecretLines('--admin-token-file', file)[0];
-  token = text?.trim();
+  // A secret that was typed takes precedence over an admin token from the environment.
+  const isTyped = secret !== undefined && (given.secret ?? given.secretFile) !== undefined;
+  token = isTyped ? secret : (text?.trim() ?? secret);
   tokenNeedsTls = addresses.every((address) => address.startsWith('https://'));
   if (token === undefined || /^[ -~]+$/.test(token)) return;
   const origin = file === undefined ? 'LOCKSTEP_ADMIN_TOKEN' : `--admin-token-file ${file}`;

@@ -19,7 +19,7 @@ export function suggested(command: string): string {
   const [head = '', operands = ''] = command.split(/( -- .*)/s);
   // curl has the same names for the certificate flags.
   const missing = typed.filter(
-    ([flag]) => !head.includes(` ${flag} `) && !(isCurl && flag.startsWith('--admin')),
+    ([flag]) => !head.includes(` ${flag} `) && !(isCurl && /^--(admin|secret)/.test(flag)),
   );
   const before = wrapper === undefined ? [] : [shellWord(wrapper)];
   return [...before, head, ...missing.flat().map(shellWord)].join(' ') + operands;

@@ -9,7 +9,7 @@ import {
   UnreachableError,
 } from '@lockstep/client';
 import { LockstepError, printable } from '@lockstep/model';
-import { memberSecurity } from '../client/credentials.ts';
+import { memberSecurity, tenantSecret } from '../client/credentials.ts';
 import { monotonicMs } from '../client/deadline.ts';
 import { printJson } from '../client/output.ts';
 import { EXIT_CODES } from '../exit-code.ts';
@@ -46,7 +46,8 @@ async function connectWith({ endpoints, user, password }: EtcdFlags): Promise<Cl
   }
   const { ca, cert, key } = memberSecurity();
   const tls: TlsOptions | undefined = /https:/i.test(endpoints) ? { ca, cert, key } : undefined;
-  return connect({ endpoints, tls, user, password: secret }).catch((error) => {
+  const login = user === undefined ? { secret: tenantSecret() } : { user, password: secret };
+  return connect({ endpoints, tls, ...login }).catch((error) => {
     if (!(error instanceof TypeError)) throw error;
     throw new LockstepError('INVALID_OPTION', '--endpoints', 'the connection', error.message);
   });

@@ -45,7 +45,9 @@ export async function runLocked(
   const acquired = await Promise.race([lease.acquire(), interrupted]).catch(async (error) => {
     await lease.release();
     const { message } = error as Error;
-    const hint = '; give the password with --password or LOCKSTEP_REDIS_PASSWORD';
+    const hint =
+      '; give the password with --password or LOCKSTEP_REDIS_PASSWORD, ' +
+      "or a tenant's secret in LOCKSTEP_SECRET";
     throw new Error(message.startsWith('NOAUTH') ? message.replace(/\.$/, '') + hint : message);
   });
   if (acquired !== true) {

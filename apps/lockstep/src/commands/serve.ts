@@ -40,6 +40,7 @@ import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authe
 import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
+import { startAuthentication } from '../adapters/tenants.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
 import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
@@ -157,6 +158,7 @@ export async function serve(
     log,
     loadMs,
   };
+  const authentication = startAuthentication(adapters, context);
   await closeProbes?.();
   const protocols: MeasuredProtocol[] = [];
   for (const [i, { adapter }] of adapters.entries()) {
@@ -187,7 +189,7 @@ export async function serve(
   stopOnSignal(
     {
       servers: open,
-      duties: [...background, seeding, membership, openness, space, monitor],
+      duties: [...background, seeding, authentication, membership, openness, space, monitor],
       replica,
       release,
     },

@@ -107,6 +107,7 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'Bootstrap a new cluster, or join an existing one after `lockstep member add`.',
   },
+  flag('initial-auth', 'Run `lockstep auth enable`, unless it was ever enabled or disabled.'),
   {
     name: 'initial-cluster-token',
     type: { kind: 'name' },

@@ -14,6 +14,8 @@ const KNOWN = [
     'RUN',
     'ADMIN_TOKEN',
     'ADMIN_TOKEN_FILE',
+    'SECRET',
+    'SECRET_FILE',
     'SOURCE_PASSWORD',
     'ETCD_PASSWORD',
     'CACERT',

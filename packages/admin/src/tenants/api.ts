@@ -75,6 +75,7 @@ export interface TenantReply extends TenantView {
   /** For `add` and `add-secret`. The cluster keeps only its hash. */
   readonly secret?: string;
   readonly secretId?: number;
+  readonly authEnabled: boolean;
   /** For `add`: a member's client addresses, by the names of its ports. */
   readonly addresses?: Readonly<Record<string, string>>;
 }
@@ -89,5 +90,7 @@ export interface AuthRequest {
 export interface AuthStatus extends ClientGroups {
   readonly enabled: boolean;
   readonly tenants: number;
+  /** The admin port takes any client on this member's machine for an administrator. */
+  readonly trustsLoopback: boolean;
   readonly changed?: boolean;
 }

@@ -59,13 +59,14 @@ export class TenantChanges {
   async change(call: ApiCall): Promise<TenantReply> {
     const { action, name } = headOf(call.body);
     await this.#prepare(action === 'add');
+    const authEnabled = tenantsOf(this.#replica.state).requiresLogin;
     const act = { action: ACTS[action], subject: describeRequest(call.body) };
     if (action === 'remove') {
       const tenant = tenantsOf(this.#replica.state).named(name);
       if (tenant === undefined) throw errorOf(unknownTenant(name));
       const last = tenantView(this.#replica.state, tenant);
       await this.#apply(call, act, encodeRemove(name));
-      return last;
+      return { ...last, authEnabled };
     }
     const asked = changeOf(this.#replica.state, call.body);
     const getsSecret = action === 'add' || action === 'add-secret';
@@ -79,6 +80,7 @@ export class TenantChanges {
     const addresses = state.members().find(({ id }) => id === member)?.addresses ?? {};
     return {
       ...tenantView(state, tenant),
+      authEnabled,
       ...(secret !== undefined && { secret, secretId: tenant.record.credentials.at(-1)!.number }),
       ...(action === 'add' && { addresses }),
     };

@@ -52,9 +52,12 @@ export function changeOf(state: StateView, body: Body): TenantChange {
   const { action, name } = headOf(body);
   const isNew = action === 'add';
   const added = prefixesIn(state, body, 'addPrefixes');
-  const isAdded = (one: Prefix): boolean =>
-    added.some(({ space, prefix }) => space === one.space && prefix === one.prefix);
-  const defaults = isNew ? defaultPrefixes(state, name).filter((one) => !isAdded(one)) : [];
+  const isReplaced = (one: Prefix): boolean =>
+    added.some(
+      ({ space, prefix, isReadOnly }) =>
+        space === one.space && (isReadOnly ? one.prefix === prefix : one.prefix.startsWith(prefix)),
+    );
+  const defaults = isNew ? defaultPrefixes(state, name).filter((one) => !isReplaced(one)) : [];
   return {
     name,
     isNew,

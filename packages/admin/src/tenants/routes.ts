@@ -1,12 +1,17 @@
+import { isTrustRestricted } from '@lockstep/listener';
 import { memberName } from '@lockstep/replica';
 import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
+import type { MemberCalls } from '../clients/member-calls.ts';
 import { caughtUp } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
 import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';
 import { groupClients, tenantList, tenantView } from './views.ts';
 
-export interface TenantRouteOptions extends ChangeOptions {}
+export interface TenantRouteOptions extends ChangeOptions {
+  /** Without it, only this member's clients are listed. */
+  readonly calls?: MemberCalls | undefined;
+}
 
 /** The routes that show and change tenants, and turn authentication on and off. */
 export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
@@ -23,10 +28,12 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     return groupClients(memberName(replica.state, replica.member), clients);
   }
 
+  const askAll = options.calls?.declare('clients of a tenant', ownClients);
+
   async function clientsOf(tenant: string | null): Promise<ClientGroups> {
-    const others = replica.state.members().filter(({ id }) => id !== replica.member);
-    const missing = others.map(({ name }) => ({ member: name, reason: 'was not asked' }));
-    return { clients: await ownClients(tenant), missing };
+    if (askAll === undefined) return { clients: await ownClients(tenant), missing: [] };
+    const { answers, missing } = await askAll(tenant);
+    return { clients: answers.flat(), missing };
   }
 
   async function list(): Promise<TenantList> {
@@ -45,7 +52,8 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
   async function authStatus(): Promise<AuthStatus> {
     await caughtUp(replica);
     const tenants = tenantsOf(replica.state).size;
-    return { enabled: gate.requiresLogin, tenants, ...(await clientsOf(null)) };
+    const trustsLoopback = !isTrustRestricted();
+    return { enabled: gate.requiresLogin, tenants, trustsLoopback, ...(await clientsOf(null)) };
   }
 
   async function setAuth(call: ApiCall): Promise<AuthStatus> {

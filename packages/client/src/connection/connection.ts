@@ -52,11 +52,20 @@ export class Connection {
   #token: string | undefined;
 
   constructor(options: ConnectOptions) {
-    checkOptions(options, ['endpoints', 'tls', 'user', 'password', 'timeout']);
-    const { user, password, timeout = 10_000 } = options;
+    checkOptions(options, ['endpoints', 'tls', 'secret', 'user', 'password', 'timeout']);
+    const { secret, user, password, timeout = 10_000 } = options;
     this.timeoutMs = checkMs('timeout', timeout, 100);
     this.#endpoints = endpointsOf(options);
     this.#orders = this.#endpoints.map(({ address }) => new AddressOrder(address));
+    if (secret !== undefined) {
+      if (typeof secret !== 'string' || !/^lst_[\da-f]{40}$/.test(secret.trim())) {
+        throw new TypeError('secret must be as `lockstep tenant add` prints it');
+      }
+      if ((user ?? password) !== undefined)
+        throw new TypeError('give a secret or a user, not both');
+      // A secret is its own token, so it needs no login.
+      this.#token = secret.trim();
+    }
     if (user === undefined && password === undefined) return;
     if (user === undefined || typeof password !== 'string') {
       throw new TypeError('user and password must be given together, as strings');

@@ -34,8 +34,11 @@ export function describe({ code, details }: Failure): string {
 }
 
 export function refusalOf({ details }: Pick<Failure, 'details'>): RefusedError {
-  const hint = NO_USER.test(details) ? '; the cluster requires a user and a password' : '';
-  return new RefusedError(details + hint);
+  if (details.endsWith('invalid auth token')) {
+    return new RefusedError(`${details}; if you gave a secret, it is wrong or was revoked`);
+  }
+  const hint = "; the cluster requires a user and a password, or a tenant's secret";
+  return new RefusedError(NO_USER.test(details) ? details + hint : details);
 }
 
 export const isRefusal = (error: unknown, message: string): boolean =>

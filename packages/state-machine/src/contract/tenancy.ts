@@ -10,6 +10,9 @@ export type TenantId = number;
 
 export const TENANTS_LEVEL = 4;
 
+/** What tenants can have of the cluster's space. The rest is for their reserves and for history. */
+export const TENANTS_SHARE = 0.8;
+
 /** Each credential of a tenant has one principal from here up. Lower ones belong to adapters. */
 export const FIRST_TENANT_PRINCIPAL: Principal = 2 ** 30;
 

@@ -14,6 +14,7 @@ import type {
   Transaction,
   Usage,
 } from '../contract.ts';
+import { TENANTS_SHARE } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import { type KeyspaceTable, Slot } from '../records/keyspace.ts';
 import { LeaseRow } from '../store/lease-table.ts';
@@ -32,8 +33,6 @@ import {
   rowCharge,
 } from './charges.ts';
 
-/** The rest of the cluster's space is for the tenants' reserves and for history. */
-const CAPACITY_SHARE = 0.8;
 /** A count visits this many items in each entry, which takes a few milliseconds. */
 const ITEMS_PER_ENTRY = 10_000;
 /** A store this small is counted within the transaction that changes the prefixes. */
@@ -85,7 +84,7 @@ export class Ledger implements TenantState {
 
   get capacityBytes(): number {
     const { quotaBytes, memoryLimitBytes } = this.#store;
-    return Math.floor(CAPACITY_SHARE * Math.min(quotaBytes, memoryLimitBytes || quotaBytes));
+    return Math.floor(TENANTS_SHARE * Math.min(quotaBytes, memoryLimitBytes || quotaBytes));
   }
 
   get isCounting(): boolean {

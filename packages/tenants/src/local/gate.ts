@@ -23,8 +23,6 @@ export interface LoginAttempt {
 
 /** Authenticates tenants at one member, and closes the connections that lose their rights. */
 export class TenantGate {
-  /** Set while this member is to enable authentication in a cluster that has never decided. */
-  requiresLoginUntilSet = false;
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #guesses: WrongGuesses;
@@ -35,6 +33,7 @@ export class TenantGate {
   readonly #secrets = new Map<string, Principal>();
   #seenVersion: number;
   #requiredLogin: boolean;
+  #requiresLoginUntilSet = false;
 
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
@@ -59,7 +58,13 @@ export class TenantGate {
   /** If true, refuse every client that is neither a tenant nor exempt. Read it for each request. */
   get requiresLogin(): boolean {
     const { auth } = this.#directory.settings;
-    return auth === 'enabled' || (this.requiresLoginUntilSet && auth === 'unset');
+    return auth === 'enabled' || (this.#requiresLoginUntilSet && auth === 'unset');
+  }
+
+  /** Requires a login while authentication has never been enabled or disabled. */
+  requireLoginUntilSet(): void {
+    this.#requiresLoginUntilSet = true;
+    this.#follow();
   }
 
   /** Whether credentials are meant for a tenant. Pass no name if the protocol has such a user. */

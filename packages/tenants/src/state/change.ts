@@ -84,6 +84,9 @@ export function planChange(reader: StateReader, change: TenantChange): Tenant | 
   );
 }
 
+const describePrefix = ({ space, prefix }: Prefix): string =>
+  `${printable(space)} prefix ${quoted(prefix)}`;
+
 const isSame = (a: Prefix, b: Prefix): boolean => a.space === b.space && a.prefix === b.prefix;
 
 function changedRecord(
@@ -139,8 +142,7 @@ function refuseRemovals(change: TenantChange, former: Tenant | undefined): Refus
   const hint = `see \`lockstep tenant show ${change.name}\``;
   const prefix = change.removePrefixes?.find((one) => !prefixes.some((had) => isSame(one, had)));
   if (prefix !== undefined) {
-    const what = `${printable(prefix.space)} prefix ${quoted(prefix.prefix)}`;
-    return new Refusal('unknown', `tenant ${change.name} has no ${what}`, hint);
+    return new Refusal('unknown', `tenant ${change.name} has no ${describePrefix(prefix)}`, hint);
   }
   const number = change.removeCredentials?.find((n) => !credentials.some((c) => c.number === n));
   if (number === undefined) return undefined;
@@ -158,9 +160,12 @@ function refusePrefixes(
   }
   const tenants = tenantsOf(reader);
   for (const one of added) {
-    const what = `the ${printable(one.space)} prefix ${quoted(one.prefix)}`;
     const fault = faultOf(reader.tenants!.spaces, one);
-    if (fault !== undefined) return new Refusal('invalid', `${what} is not possible: ${fault}`);
+    if (fault === undefined) continue;
+    return new Refusal('invalid', `the ${describePrefix(one)} is not possible: ${fault}`);
+  }
+  for (const one of added) {
+    const what = `the ${describePrefix(one)}`;
     const own = prefixes.find((other) => other !== one && collide(one, other));
     if (own !== undefined) {
       const why = `${what} overlaps the tenant's own prefix ${quoted(own.prefix)}`;

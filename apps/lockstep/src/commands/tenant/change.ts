@@ -1,0 +1,64 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { TenantReply, TenantRequest } from '@lockstep/admin/api';
+import { bytesText } from '@lockstep/tenants';
+import { sendAny } from '../../client/admin-client.ts';
+import { AdminFailure } from '../../client/admin-failure.ts';
+import { printJson } from '../../client/output.ts';
+import { connectionExamples } from './examples.ts';
+import { printLines, STILL_OPEN, type TenantFlags, tenantLines } from './show.ts';
+
+/** HTTP status while another tenant's data is being counted. The change is then retried. */
+const LOCKED = 423;
+const PATIENCE_MS = 30_000;
+const RETRY_MS = 100;
+
+async function send(admin: readonly string[], request: TenantRequest): Promise<TenantReply> {
+  for (const untilMs = performance.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
+    try {
+      return await sendAny<TenantReply>(admin, '/api/tenants', request);
+    } catch (error) {
+      const isBusy = error instanceof AdminFailure && error.status === LOCKED;
+      if (!isBusy || performance.now() > untilMs) throw error;
+    }
+  }
+}
+
+export async function changeTenant(request: TenantRequest, flags: TenantFlags): Promise<void> {
+  const { admin, json, reason } = flags;
+  const reply = await send(admin, { ...request, ...(reason && { reason }) });
+  if (json) printJson(reply);
+  else printLines(replyLines(request, reply));
+}
+
+function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): string[] {
+  const { name, secret } = reply;
+  const secretLines = ['', `  export LOCKSTEP_SECRET=${secret}`, ''];
+  switch (action) {
+    case 'add':
+      return [
+        ...tenantLines(reply),
+        '',
+        `Give this secret to the clients of ${name}. It is shown only once:`,
+        ...secretLines,
+        ...connectionExamples(name, reply.addresses ?? {}),
+        ...(reply.authEnabled ? [] : ['', STILL_OPEN]),
+      ];
+    case 'set':
+      return tenantLines(reply);
+    case 'remove':
+      return [
+        `Removed the tenant ${name}. Its data stays (${bytesText(reply.usedBytes)}), and so do ` +
+          `its ${reply.leases} leases until they end.`,
+      ];
+    case 'add-secret':
+      return [
+        `Added the secret with id ${reply.secretId} to ${name}. It is shown only once:`,
+        ...secretLines,
+        `When all clients have it, revoke the old one: lockstep tenant secret revoke ${name} ID`,
+      ];
+    case 'revoke-secret':
+      return [
+        `Revoked the secret with id ${secretId} of ${name}. It has ${reply.secrets.length} left.`,
+      ];
+  }
+}

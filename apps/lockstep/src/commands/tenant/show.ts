@@ -1,0 +1,84 @@
+import type { ClientGroups, TenantDetail, TenantList, TenantView } from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
+import { bytesText } from '@lockstep/tenants';
+import { askAny, pathWith } from '../../client/admin-client.ts';
+import { printJson } from '../../client/output.ts';
+import { printTable } from '../../client/table.ts';
+
+export interface TenantFlags {
+  readonly admin: readonly string[];
+  readonly json?: boolean | undefined;
+  readonly reason?: string | undefined;
+}
+
+export const printLines = (lines: readonly string[]): void =>
+  console.log(lines.map(printable).join('\n'));
+
+const usedText = ({ usedBytes, counting }: TenantView): string =>
+  counting ? 'being counted' : bytesText(usedBytes);
+
+function quotaText({ quotaBytes, usedBytes }: TenantView): string {
+  if (quotaBytes === 0) return 'none';
+  return `${bytesText(quotaBytes)} (${Math.floor((100 * usedBytes) / quotaBytes)} % used)`;
+}
+
+export async function printTenants({ admin, json }: TenantFlags): Promise<void> {
+  const list = await askAny<TenantList>(admin, '/api/tenants');
+  if (json) return printJson(list);
+  if (list.tenants.length === 0) return console.log('no tenants; see `lockstep tenant add`');
+  printTable(
+    ['name', 'used', 'quota', 'leases'],
+    list.tenants.map((one) => [one.name, usedText(one), quotaText(one), String(one.leases)]),
+  );
+  const of = list.capacityBytes === null ? '' : ` of ${bytesText(list.capacityBytes)}`;
+  console.log(`Quotas reserve ${bytesText(list.reservedBytes)}${of}.`);
+  if (!list.authEnabled) console.log(STILL_OPEN);
+}
+
+export const STILL_OPEN =
+  'Anonymous clients can reach all data until you run: lockstep auth enable';
+
+export function tenantLines(tenant: TenantView): string[] {
+  const { prefixes, secrets, certificates, limitBytes } = tenant;
+  const protocols = [...new Set(prefixes.map(({ protocol }) => protocol))].sort();
+  const prefixesOf = (protocol: string): string[] =>
+    prefixes
+      .filter((one) => one.protocol === protocol)
+      .map(({ prefix, readOnly }) => (readOnly ? `${prefix} (read-only)` : prefix));
+  const isShared = tenant.quotaBytes === 0 && limitBytes !== null;
+  const share = isShared ? `; it can use ${bytesText(limitBytes)} of the unreserved space` : '';
+  const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  const rows: readonly (readonly [string, string])[] = [
+    ['tenant', tenant.name],
+    ['used', usedText(tenant)],
+    ['quota', quotaText(tenant) + share],
+    ['leases', `${tenant.leases} of ${tenant.leasesMax}`],
+    ['each member', `at most ${tenant.connectionsMax} connections, ${tenant.watchesMax} watches`],
+    ...protocols.map((protocol) => [protocol, prefixesOf(protocol).join('  ')] as const),
+    ['secrets', secrets.map(({ id, addedAt }) => `id ${id} (added ${day(addedAt)})`).join(', ')],
+    ['certificates', certificates.join(', ')],
+  ];
+  return rows.map(([label, text]) => `${label.padEnd(14)}${text || 'none'}`);
+}
+
+export function printClients({ clients, missing }: ClientGroups): void {
+  if (clients.length > 0) {
+    printTable(
+      ['member', 'protocol', 'address', 'connections', 'watches'],
+      clients.map((one) =>
+        [one.member, one.protocol, one.address, one.connections, one.watches].map(String),
+      ),
+    );
+  }
+  for (const { member, reason } of missing) {
+    console.error(printable(`warning: ${member} ${reason}, so its clients are not listed`));
+  }
+}
+
+export async function printTenant(name: string, { admin, json }: TenantFlags): Promise<void> {
+  const tenant = await askAny<TenantDetail>(admin, pathWith('/api/tenant', { name }));
+  if (json) return printJson(tenant);
+  const connections = tenant.clients.reduce((sum, one) => sum + one.connections, 0);
+  printLines([...tenantLines(tenant), `${'connections'.padEnd(14)}${connections}`]);
+  printClients(tenant);
+}
