@@ -33,5 +33,6 @@ export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';
 export type { EtcdPorts, RpcError, StreamCall } from './wire/call.ts';
+export type { ClientConnection } from './wire/connection.ts';
 export type { Route } from './wire/route.ts';
 export { encodeMessage, type Rpc } from './wire/rpc.ts';

@@ -9,6 +9,7 @@ import { WatchHub } from './local/hub.ts';
 import { LeaderMonitor } from './local/leader-monitor.ts';
 import { DEFAULT_SETTINGS, EtcdServer, type EtcdServerSettings } from './local/server.ts';
 import { routes } from './services/routes.ts';
+import { register } from './session/connections.ts';
 import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';
 import { GrpcMethods, type GrpcTransport } from './session/grpc/methods.ts';
@@ -103,13 +104,13 @@ function start(
   const served = settings.timesCalls
     ? all.map((route) => timed(route, ports.clock, server.callTimes))
     : all;
-  const grpc = new Transport(new GrpcMethods(server, monitor, served), createShared(ports));
+  const grpc = new Transport(new GrpcMethods(server, monitor, served), createShared());
   const gateway = new Gateway(server, monitor, served);
   const http = createHttpServer(server, gateway, options.metrics);
   const webSocket = createHttpServer(server, gateway, options.metrics);
   acceptWebSockets(webSocket, server, gateway);
   const bare = createHttpServer(server, undefined, options.metrics);
-  const connections = new Connections(grpc, { http, webSocket, bare });
+  const connections = new Connections(server, grpc, { http, webSocket, bare });
   const close = (closed: () => void): void => {
     monitor.close();
     hub.close();
@@ -144,6 +145,7 @@ interface HttpServers extends Readonly<Record<Exclude<Protocol, 'http2'>, HttpSe
 
 /** Gives each connection to the server of its protocol. */
 class Connections {
+  readonly #server: EtcdServer;
   readonly #grpc: GrpcTransport;
   readonly #servers: HttpServers;
   readonly #sockets = new Set<Socket>();
@@ -152,7 +154,8 @@ class Connections {
   #idleTimer: NodeJS.Timeout | undefined;
   #listener: Listener | undefined;
 
-  constructor(grpc: GrpcTransport, servers: HttpServers) {
+  constructor(server: EtcdServer, grpc: GrpcTransport, servers: HttpServers) {
+    this.#server = server;
     this.#grpc = grpc;
     this.#servers = servers;
   }
@@ -167,11 +170,12 @@ class Connections {
   ): void {
     const accept = (socket: Socket): void => {
       this.#admit(socket);
+      const connection = register(this.#server, socket);
       this.#silent.add(socket);
       socket.once('close', () => this.#silent.delete(socket));
       detectProtocol(socket, (protocol) => {
         this.#silent.delete(socket);
-        if (protocol === 'http2') this.#grpc.accept(socket);
+        if (protocol === 'http2') this.#grpc.accept(socket, connection);
         else this.#servers[protocol].emit('connection', socket);
       });
     };

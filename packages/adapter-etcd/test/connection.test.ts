@@ -13,6 +13,7 @@ import { HTTP2_LIMITS } from '../src/http2/limits.ts';
 import { ErrorCode, Flag, FrameType, frame, PREFACE, uint32 } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import type { OpenStream } from '../src/http2/streams.ts';
+import { newConnection } from './scheduled.ts';
 
 /** Gives back what it gets, and its headers' `tag` as a trailer. */
 const echo: OpenStream = (stream, headers) => {
@@ -40,7 +41,13 @@ describe('beside another implementation', () => {
     const unfinished = new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax);
     server = createServer(
       { noDelay: true },
-      (socket) => void new Http2Connection(socket, unfinished, echo),
+      (socket) =>
+        void new Http2Connection(
+          socket,
+          newConnection(undefined, undefined, false),
+          unfinished,
+          echo,
+        ),
     );
     await once(server.listen(0, '127.0.0.1'), 'listening');
   });
@@ -172,7 +179,12 @@ describe('the bandwidth probe of grpc-go', () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     socket = new TestSocket();
     const unfinished = new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax);
-    new Http2Connection(socket as unknown as Socket, unfinished, echo);
+    new Http2Connection(
+      socket as unknown as Socket,
+      newConnection(undefined, undefined, false),
+      unfinished,
+      echo,
+    );
     await send(PREFACE, settings);
   });
 
@@ -221,10 +233,15 @@ describe('against clients that mean harm', () => {
   const open = (listener = echo): TestSocket => {
     const socket = new TestSocket();
     sockets.push(socket);
-    connection = new Http2Connection(socket as unknown as Socket, unfinished, (stream, fields) => {
-      opened.push(stream);
-      return listener(stream, fields);
-    });
+    connection = new Http2Connection(
+      socket as unknown as Socket,
+      newConnection(undefined, undefined, false),
+      unfinished,
+      (stream, fields) => {
+        opened.push(stream);
+        return listener(stream, fields);
+      },
+    );
     return socket;
   };
   const send = async (socket: TestSocket, ...frames: Buffer[]): Promise<void> => {

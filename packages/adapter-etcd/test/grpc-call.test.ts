@@ -1,7 +1,6 @@
 import { gzipSync } from 'node:zlib';
-import { MemoryBudget, WorkQueue } from '@lockstep/listener';
+import { MemoryBudget } from '@lockstep/listener';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { nodeClock } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { ErrorCode } from '../src/http2/protocol.ts';
 import { Http2Stream } from '../src/http2/stream.ts';
 import { GrpcCall } from '../src/session/grpc/grpc-call.ts';
@@ -9,16 +8,18 @@ import { MessageReader } from '../src/session/grpc/message-reader.ts';
 import type { Method } from '../src/session/grpc/methods.ts';
 import type { Peer } from '../src/session/grpc/peer.ts';
 import { framed } from './raw-call.ts';
+import { newConnection } from './scheduled.ts';
 
 let posted: (() => void)[];
 let peer: Peer;
+let nowMs = 0;
 
 beforeEach(() => {
   posted = [];
   const scheduler = { post: (run: () => void) => void posted.push(run) };
-  const workQueue = new WorkQueue({ clock: { ...nodeClock, monotonicMs: () => 0 }, scheduler });
+  const connection = newConnection(scheduler, () => nowMs);
   const [unfinished, unread] = [new MemoryBudget(10_000), new MemoryBudget(10_000)];
-  peer = { shared: { workQueue, scheduler, unfinished, unread } } as Peer;
+  peer = { connection, shared: { unfinished, unread } } as Peer;
 });
 
 /** A call whose client takes no answer. */
@@ -38,13 +39,17 @@ function call(method: Partial<Method>, headers = {}): [GrpcCall, Http2Stream] {
   return [made, stream];
 }
 
-it('lets others have a turn behind each compressed request of a stream', () => {
+it('yields to other work after each costly request of a stream', () => {
   const taken: unknown[] = [];
-  const run = (one: GrpcCall): void => one.onRequest((request) => void taken.push(request));
+  const take = (request: unknown): void => {
+    taken.push(request);
+    nowMs += 20;
+  };
+  const run = (one: GrpcCall): void => one.onRequest(take);
   const [one] = call({ takesOne: false, run }, { 'grpc-encoding': 'gzip' });
   one.data(Buffer.concat(['a', 'b', 'c'].map((text) => framed(gzipSync(text), 1))));
   one.ready();
-  expect(taken).toEqual(['a']);
+  expect(taken).not.toContain('c');
   while (posted.length > 0) posted.shift()!();
   expect(taken).toEqual(['a', 'b', 'c']);
 });

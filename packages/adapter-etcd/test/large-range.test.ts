@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RangeResponse } from '../src/gen/rpc.ts';
+import type { RangeRequest, RangeResponse } from '../src/gen/rpc.ts';
+import { PinnedRange } from '../src/services/pinned-range.ts';
 import { KV } from '../src/wire/api.ts';
+import { keyRange } from '../src/wire/key-range.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
 
 let server: EtcdFixture;
@@ -40,6 +42,34 @@ describe('a range of thousands of keys', () => {
     expect([most.count, most.more]).toEqual([KEYS, true]);
   });
 
+  // A transaction selects in one step, with other code.
+  it.each<Partial<RangeRequest>>([
+    { countOnly: true },
+    { limit: 5 },
+    { keysOnly: true, minModRevision: 4 },
+    { sortTarget: 2, sortOrder: 2, limit: 3 },
+    { sortTarget: 3, sortOrder: 2 },
+    { sortOrder: 2, limit: 2000 },
+    { revision: 8, maxCreateRevision: 6, limit: 4500 },
+    { revision: 8, limit: 10, sortOrder: 2 },
+  ])('is the same as in a transaction: %o', async (options) => {
+    const requestRange = { ...KV.range.request.decode(b('')), ...all, ...options };
+    const { responses } = await server.call(KV.txn, { success: [{ requestRange }] });
+    const expected = responses[0]!.responseRange!;
+    const actual = await server.call(KV.range, requestRange);
+    expect([actual.count, actual.more]).toEqual([expected.count, expected.more]);
+    expect(rows(actual).join()).toBe(rows(expected).join());
+  });
+
+  it('is the same in JSON', async () => {
+    const body = JSON.stringify({ key: btoa('k'), range_end: btoa('l') });
+    const url = `http://127.0.0.1:${server.handle.port}/v3/kv/range`;
+    const json = await (await fetch(url, { method: 'POST', body })).json();
+    const { kvs, count } = json as { kvs: { key: string }[]; count: string };
+    const expected = (await server.call(KV.range, all)).kvs.map(({ key }) => `${key}`);
+    expect([count, kvs.map(({ key }) => atob(key)).join()]).toEqual([`${KEYS}`, expected.join()]);
+  });
+
   it('holds up nobody, and shows one revision whatever is written meanwhile', async () => {
     const answers: RangeResponse[] = [];
     const whole = server.call(KV.range, all).then((response) => answers.push(response));
@@ -55,4 +85,21 @@ describe('a range of thousands of keys', () => {
     const seen = written.filter((each) => each <= revision).at(-1) ?? 10;
     expect(kvs.at(-1)!.modRevision).toBe(seen);
   });
+});
+
+it('a pinned range shows its first state through puts, deletes and compactions', async () => {
+  const expected = rows(await server.call(KV.range, all));
+  const pinned = new PinnedRange(server.replica, keyRange('k', 'l'));
+  const seen: string[] = [];
+  for (let page = 0; !pinned.isDone; page++) {
+    const from = String(page * 1100 + 300).padStart(4, '0');
+    await server.call(KV.put, { key: b(`k${from}new`) });
+    await server.call(KV.put, { key: b(`k${from}`), value: b('changed') });
+    const gone = { key: b(`k${page}5`), rangeEnd: b(`k${page + 1}3`) };
+    const { header } = await server.call(KV.deleteRange, gone);
+    await server.call(KV.compact, { revision: header!.revision });
+    for (const { key, record } of pinned.page(500)) seen.push(`${key} ${record!.modRevision}`);
+  }
+  pinned.close();
+  expect(seen.join()).toBe(expected.map((row) => row.replace(/ \w+ /, ' ')).join());
 });

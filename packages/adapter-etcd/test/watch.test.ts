@@ -120,12 +120,13 @@ describe('a watcher from the past', () => {
     for (let at = 0; at < 20; at++) await put('a', String(at));
     const expected = Array.from({ length: 40 }, (_, at) => `PUT a=${at}@${at + 2}`);
     create({ ...prefix, startRevision: 2 });
-    for (let at = 20; at < 40; at++) void put('a', String(at));
+    const puts = Array.from({ length: 20 }, (_, at) => put('a', String(20 + at)));
     const response = await stream.next();
     expect(response.created).toBe(true);
     const got: string[] = [];
     while (got.length < 40) got.push(...told(await stream.next()));
     expect(got).toEqual(expected);
+    await Promise.all(puts);
   });
 
   it('comes in pages of at most 1000 revisions', async () => {

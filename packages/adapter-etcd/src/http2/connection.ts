@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { BudgetHolder, MemoryBudget } from '@lockstep/listener';
+import type { ClientConnection } from '../wire/connection.ts';
 import { stopIfWrong } from '../wire/stop-if-wrong.ts';
 import { Allowance } from './allowance.ts';
 import { FrameReader } from './frame-reader.ts';
@@ -25,6 +26,8 @@ const { protocolError, frameSizeError, flowControlError, enhanceYourCalm } = Err
 const EMPTY = Buffer.alloc(0);
 const SETTING_BYTES = 6;
 const PING_BYTES = 8;
+/** Frames in one step of the connection's flow, which also starts their calls. */
+const STEP_FRAMES = 24;
 /** The length of a stream's priority, which is ignored. */
 const PRIORITY_BYTES = 5;
 /** The ping between the two GOAWAY frames of a graceful shutdown. */
@@ -54,6 +57,7 @@ interface OpenBlock {
  */
 export class Http2Connection implements BudgetHolder {
   readonly #socket: Socket;
+  readonly #connection: ClientConnection;
   readonly #unfinished: MemoryBudget;
   readonly #output: Output;
   readonly #streams: Streams;
@@ -63,6 +67,9 @@ export class Http2Connection implements BudgetHolder {
     HTTP2_LIMITS.windowChangesMax,
     HTTP2_LIMITS.windowChangesPerSecond,
   );
+  /** Received bytes that wait for the flow. The socket is paused meanwhile. */
+  #input: Buffer | undefined;
+  #isPaused = false;
   #block: OpenBlock | undefined;
   #prefaceBytes = 0;
   #hasSettings = false;
@@ -72,8 +79,14 @@ export class Http2Connection implements BudgetHolder {
   #isAsked = true;
   #isOver = false;
 
-  constructor(socket: Socket, unfinished: MemoryBudget, open: OpenStream) {
+  constructor(
+    socket: Socket,
+    connection: ClientConnection,
+    unfinished: MemoryBudget,
+    open: OpenStream,
+  ) {
     this.#socket = socket;
+    this.#connection = connection;
     this.#unfinished = unfinished;
     this.#output = new Output(socket);
     this.#streams = new Streams(this.#output, open, () => this.#endIfDone());
@@ -165,9 +178,32 @@ export class Http2Connection implements BudgetHolder {
 
   #receive(chunk: Buffer): void {
     if (this.#isOver) return;
+    this.#input = chunk;
+    this.#readOn();
+    if (this.#input === undefined) return;
+    this.#isPaused = true;
+    this.#socket.pause();
+  }
+
+  readonly #readOn = (): void => this.#connection.calls.run(this.#step);
+
+  readonly #step = (): boolean => {
+    if (!this.#connection.mayRead(this.#readOn)) return false;
+    this.#read();
+    if (this.#input !== undefined) return true;
+    if (this.#isPaused) this.#socket.resume();
+    this.#isPaused = false;
+    return false;
+  };
+
+  #read(): void {
+    const chunk = this.#input!;
+    this.#input = undefined;
+    if (this.#isOver) return;
     try {
       const isOpen = this.#prefaceBytes === PREFACE.length;
-      this.#frames.read(isOpen ? chunk : chunk.subarray(this.#checkPreface(chunk)));
+      const frames = isOpen ? chunk : chunk.subarray(this.#checkPreface(chunk));
+      this.#input = this.#frames.read(frames, STEP_FRAMES);
     } catch (error) {
       this.#fail(error);
     }

@@ -20,15 +20,18 @@ export class FrameReader {
     return this.#rest.length;
   }
 
-  read(chunk: Buffer): void {
+  /** Reads at most about `framesMax` frames. Returns the bytes that are left to read. */
+  read(chunk: Buffer, framesMax: number): Buffer | undefined {
     let at = this.#rest.length === 0 ? 0 : this.#complete(chunk);
-    while (chunk.length - at >= HEAD_BYTES) {
+    for (let frames = 0; chunk.length - at >= HEAD_BYTES; frames++) {
+      if (frames === framesMax) return chunk.subarray(at);
       const end = at + frameBytes(chunk, at);
       if (end > chunk.length) break;
       this.#take(chunk, at, end);
       at = end;
     }
     if (at < chunk.length) this.#rest = Buffer.from(chunk.subarray(at));
+    return undefined;
   }
 
   /** Continues the incomplete frame. Returns the offset of the next frame in `chunk`. */

@@ -27,6 +27,12 @@ export const HTTP2_LIMITS = {
   connectionWindowBytes: 16 * 1024 * 1024,
   /** Incomplete requests of all connections. The longest stalled is dropped first. */
   unfinishedBytesMax: 64 * 1024 * 1024,
+  /**
+   * Requests above a stream's first window that all connections may send at a time, and how long
+   * one of them counts at most, so that a stalled sender cannot block the others.
+   */
+  uploadBytesMax: 32 * 1024 * 1024,
+  uploadMsMax: 2000,
   /** Unread messages of one connection. Beyond this, it gets no responses or new streams. */
   unsentBytesMax: 256 * 1024 * 1024,
   /** Unread unary responses of all connections. The oldest are dropped first. */

@@ -45,6 +45,7 @@ export class Output {
   #isFinishing = false;
   #isScheduled = false;
   #isWriting = false;
+  #wasFull = false;
   readonly #flush = (): void => this.#write();
   readonly #written = (error?: Error | null): void => this.#continue(error);
 
@@ -129,7 +130,9 @@ export class Output {
   #schedule(): void {
     if (this.#isScheduled || this.#isWriting) return;
     this.#isScheduled = true;
-    process.nextTick(this.#flush);
+    // A client that reads quickly must not keep the event loop to itself.
+    if (this.#wasFull) setImmediate(this.#flush);
+    else process.nextTick(this.#flush);
   }
 
   #write(): void {
@@ -143,6 +146,7 @@ export class Output {
     this.#control = [];
     this.#controlBytes = 0;
     at = this.#fill(at);
+    this.#wasFull = at > writeBytesMax;
     if (at > 0) {
       this.#isWriting = true;
       this.#socket.write(Buffer.from(BUFFER.subarray(0, at)), this.#written);

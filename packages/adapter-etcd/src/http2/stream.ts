@@ -15,7 +15,7 @@ import {
 export interface StreamListener {
   /** More of the body, as a view that is valid until `ready` returns. */
   data(bytes: Buffer): void;
-  /** Called after a chunk's frames are delivered. A call reset in the same chunk costs nothing. */
+  /** Called after a step's frames are delivered. A call reset in the same step costs nothing. */
   ready(): void;
   /** The stream has ended: everything was sent, it was reset, or the connection closed. */
   closed(): void;

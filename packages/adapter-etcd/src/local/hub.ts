@@ -8,7 +8,7 @@ import { IntervalTree } from './interval-tree.ts';
 /** Receives the changes of a key range, in order. */
 export interface Subscriber {
   readonly range: KeyRange;
-  /** True while it catches up from history. */
+  /** @deprecated Not read: see `WatchHub.park`. */
   readonly isBehind?: boolean;
   /** Offers a change in the range. Return true to get `flush` at the end of the transaction. */
   offer(event: ChangeEvent): boolean;
@@ -25,6 +25,7 @@ export interface Subscriber {
 export class WatchHub implements EventSink {
   readonly #exact = new Map<ByteString, Set<Subscriber>>();
   readonly #ranges = new IntervalTree<Subscriber>();
+  readonly #parked = new Set<Subscriber>();
   readonly #touched: Subscriber[] = [];
   readonly #changedListeners = new Set<() => void>();
   readonly #replica: Replica;
@@ -47,7 +48,7 @@ export class WatchHub implements EventSink {
   }
 
   get size(): number {
-    return this.#exactCount + this.#ranges.size;
+    return this.#exactCount + this.#ranges.size + this.#parked.size;
   }
 
   get idle(): boolean {
@@ -56,13 +57,7 @@ export class WatchHub implements EventSink {
 
   /** The number of subscribers that are catching up. */
   get behind(): number {
-    let count = 0;
-    const look = (subscriber: Subscriber): void => {
-      if (subscriber.isBehind) count += 1;
-    };
-    for (const set of this.#exact.values()) set.forEach(look);
-    this.#ranges.forEach(look);
-    return count;
+    return this.#parked.size;
   }
 
   #all(): Set<Subscriber> {
@@ -76,6 +71,7 @@ export class WatchHub implements EventSink {
 
   add(subscriber: Subscriber): void {
     this.#replica.attend?.();
+    this.#parked.delete(subscriber);
     const { range } = subscriber;
     if (!range.single) {
       this.#ranges.insert(range.from, range.to, subscriber);
@@ -87,7 +83,14 @@ export class WatchHub implements EventSink {
     else set.add(subscriber);
   }
 
+  /** A subscriber that catches up from history costs writers nothing until it is added again. */
+  park(subscriber: Subscriber): void {
+    this.remove(subscriber);
+    this.#parked.add(subscriber);
+  }
+
   remove(subscriber: Subscriber): void {
+    if (this.#parked.delete(subscriber)) return;
     const { range } = subscriber;
     if (!range.single) {
       this.#ranges.remove(range.from, range.to, subscriber);

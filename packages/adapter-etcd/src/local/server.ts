@@ -1,11 +1,35 @@
 import type { Audit, IsProtected } from '@lockstep/listener';
-import { ANONYMOUS, BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
-import type { CommandWaiter, ReadIndexWaiter, Replica, RequestMeter } from '@lockstep/replica';
-import { readIndex } from '@lockstep/replica';
+import {
+  ANONYMOUS,
+  BinaryWriter,
+  type LeaseHandle,
+  LIMITS,
+  writeCommandHead,
+} from '@lockstep/model';
+import {
+  type Clients,
+  type CommandWaiter,
+  type Connection,
+  clientsOf,
+  type ReadIndexWaiter,
+  type Replica,
+  type RequestMeter,
+  readIndex,
+} from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { ResponseHeader } from '../gen/rpc.ts';
-import { type Call, type Done, type EtcdPorts, type RpcError, rpcError } from '../wire/call.ts';
+import { ProcedureId } from '../procedures/outcome.ts';
+import {
+  CANCELLED,
+  type Call,
+  type Done,
+  type EtcdPorts,
+  type RpcError,
+  rpcError,
+} from '../wire/call.ts';
+import { ClientConnection } from '../wire/connection.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
+import { FairGate } from '../wire/fair-gate.ts';
 import { Identity } from './auth/identity.ts';
 import { Passwords } from './auth/passwords.ts';
 import { SimpleTokens } from './auth/simple-tokens.ts';
@@ -61,6 +85,15 @@ export const DEFAULT_SETTINGS: EtcdServerSettings = {
   hosts: ['*'],
 };
 
+/** How many replies of megabytes a member makes at a time, and how many scans for a few rows. */
+const LARGE_REPLIES_MAX = 3;
+const SCANS_MAX = 8;
+
+/** The scheduler's kind of each procedure's commands, unless the request names a closer one. */
+const KINDS = new Map<number, string>(
+  Object.entries(ProcedureId).map(([name, id]) => [id, `etcd ${name}`]),
+);
+
 /** The state that the etcd services of one member share. */
 export class EtcdServer {
   readonly replica: Replica;
@@ -77,10 +110,17 @@ export class EtcdServer {
   /** Open streams, so that a drain can end them. */
   readonly streams = new Set<{ end(error?: RpcError): void }>();
   readonly metrics: EtcdMetrics;
+  readonly largeReplies = new FairGate(LARGE_REPLIES_MAX);
+  readonly scans = new FairGate(SCANS_MAX);
+  readonly #clients: Clients;
+  /** Shared by the calls that name no connection. */
+  #inProcess: ClientConnection | undefined;
   readonly #writer = new BinaryWriter(16_384);
   #leaderlessSinceMs: number | undefined;
   #record: MemberRecord | undefined;
-  /** Why the command being written must not be proposed. */
+  /** The command being written: its call, its kind, and why it must not be proposed. */
+  #call: Call | undefined;
+  #kind = '';
   #refusal: RpcError | undefined;
 
   constructor(
@@ -94,12 +134,35 @@ export class EtcdServer {
     this.ports = ports;
     this.settings = settings;
     this.hub = hub;
+    this.#clients = clientsOf(replica, ports);
     this.metrics = new EtcdMetrics(this);
     this.identity = new Identity(replica, tokens, settings.certificatesNameUsers);
     this.passwords = new Passwords(settings.bcryptCost);
     this.#lookForLeader();
     hub.onChanged(() => this.#lookForLeader());
   }
+
+  /** Registers a connection with the scheduler. Call its client's `end` when it has closed. */
+  connect(from: Pick<Connection, 'host' | 'port' | 'close'>): ClientConnection {
+    const describe: Connection['describe'] = () => ({
+      user: this.identity.nameOf(connection.principal),
+      library: connection.userAgent,
+      leases: connection.leases(this.hasLease),
+    });
+    const client = this.#clients.connect({ ...from, protocol: 'etcd', describe });
+    const connection = new ClientConnection(client);
+    return connection;
+  }
+
+  connectionOf(call: Call): ClientConnection {
+    const { connection } = call;
+    if (connection !== undefined) return connection;
+    this.#inProcess ??= this.connect({ host: 'in-process', close: () => undefined });
+    return this.#inProcess;
+  }
+
+  readonly hasLease = (lease: LeaseHandle): boolean =>
+    this.replica.state.lease(lease) !== undefined;
 
   #lookForLeader(): void {
     // The time in which the log is replayed does not count.
@@ -152,14 +215,16 @@ export class EtcdServer {
    * Starts a command as the caller. Append the arguments to the writer, then call `submit`. The
    * caller is authorized at apply.
    */
-  command(procedure: number, call: Call): BinaryWriter {
+  command(procedure: number, call: Call, kind = KINDS.get(procedure) ?? 'etcd'): BinaryWriter {
+    this.#call = call;
+    this.#kind = kind;
     const caller = this.identity.principalOf(call);
     const known = typeof caller === 'number';
     this.#refusal = known ? undefined : rpcError(caller);
     return writeCommandHead(this.#writer, procedure, 1, known ? caller : ANONYMOUS);
   }
 
-  /** Proposes the command, unless it is too large or the caller is not authenticated. */
+  /** Proposes the command when that is fair, unless it is too large or its caller is unknown. */
   submit(
     writer: BinaryWriter,
     waiter: CommandWaiter,
@@ -169,9 +234,30 @@ export class EtcdServer {
     const size = writer.length;
     // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
+    const call = this.#call!;
+    this.#call = undefined;
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
-    else this.replica.submit(command, waiter, unhurried);
+    else {
+      const isQueued = this.connectionOf(call).write(this.#kind, size, (flow) => {
+        if (call.cancelled) refused(CANCELLED);
+        else flow.submit(command, waiter, unhurried);
+      });
+      if (!isQueued) refused(rpcError('TOO_MANY_REQUESTS'));
+    }
+  }
+
+  /** Runs one short step of a call in its flow, unless the call is cancelled by then. */
+  step(call: Call, failed: (error: RpcError) => void, run: () => void): void {
+    this.connectionOf(call).reads.run(() => {
+      if (call.cancelled) failed(CANCELLED);
+      else run();
+    });
+  }
+
+  /** Runs a linearizable read as a step of the call. */
+  read(call: Call, failed: (error: RpcError) => void, run: (clusterMs: number) => void): void {
+    this.readIndex(({ clusterMs }) => this.step(call, failed, () => run(clusterMs)), failed);
   }
 
   /** Runs `reached` once local state holds all that was committed before this call. */

@@ -27,7 +27,7 @@ export function answerAlarm(
   const raised = (): AlarmMember[] => raisedAlarms(server.replica.state);
   if (action === AlarmRequest_AlarmAction.GET) {
     const wanted = (each: AlarmMember): boolean => alarm === AlarmType.NONE || each.alarm === alarm;
-    server.readIndex(() => answer(raised().filter(wanted)), done);
+    server.read(call, done, () => answer(raised().filter(wanted)));
     return;
   }
   if (alarm !== AlarmType.NOSPACE && alarm !== AlarmType.CORRUPT) {

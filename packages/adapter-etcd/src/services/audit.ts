@@ -2,7 +2,6 @@ import { protocolCaller } from '@lockstep/listener';
 import { memberName } from '@lockstep/replica';
 import { type AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
-import { usersOf } from '../state/auth/keyspaces.ts';
 import { textOf } from '../state/auth/records.ts';
 import * as api from '../wire/api.ts';
 import type { Call, Output, RpcError } from '../wire/call.ts';
@@ -81,10 +80,10 @@ export function audited(server: EtcdServer, route: Route): Route {
   };
 }
 
-function callerOf({ identity, replica }: EtcdServer, call: Call): string {
+function callerOf({ identity }: EtcdServer, call: Call): string {
   const user = identity.enabled ? identity.userOf(call) : undefined;
-  const entry = user && usersOf(replica.state).find(([, one]) => one.principal === user.principal);
-  return protocolCaller('etcd', entry && textOf(entry[0]), call.origin);
+  const name = user && identity.nameOf(user.principal);
+  return protocolCaller('etcd', name && textOf(name), call.origin);
 }
 
 function subjectOf({ replica: { state } }: EtcdServer, request: Named): string {

@@ -1,6 +1,7 @@
 import type { BinaryWriter, ByteString } from '@lockstep/model';
 import { Permission_Type, type Permission as PermissionMessage } from '../gen/auth.ts';
 import type * as rpc from '../gen/rpc.ts';
+import type { Asker } from '../local/auth/passwords.ts';
 import type { Holder } from '../local/auth/tokens.ts';
 import { CommandReply, type EtcdServer } from '../local/server.ts';
 import type { AuthChanged } from '../procedures/auth-change.ts';
@@ -13,6 +14,9 @@ import { type Call, type Done, rpcError } from '../wire/call.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 import { keyBytes } from './replies.ts';
+
+/** About the size of the command that stores a token. */
+const LOGIN_BYTES = 64;
 
 interface Changed {
   readonly header: rpc.ResponseHeader | undefined;
@@ -35,23 +39,23 @@ export class AuthService {
   }
 
   /** Needs no authentication, since Authenticate also reveals whether it is enabled. */
-  status(_request: unknown, _call: Call, done: Done<rpc.AuthStatusResponse>): void {
+  status(_request: unknown, call: Call, done: Done<rpc.AuthStatusResponse>): void {
     const server = this.#server;
-    server.readIndex(() => {
+    server.read(call, done, () => {
       const { enabled, revision: authRevision } = server.identity;
       done(undefined, { header: server.header(), enabled, authRevision });
-    }, done);
+    });
   }
 
   authenticate(
     request: rpc.AuthenticateRequest,
-    _call: Call,
+    call: Call,
     done: Done<rpc.AuthenticateResponse>,
   ): void {
-    this.#server.readIndex(() => this.#logIn(request, done), done);
+    this.#server.read(call, done, () => this.#logIn(request, call, done));
   }
 
-  #logIn(request: rpc.AuthenticateRequest, done: Done<rpc.AuthenticateResponse>): void {
+  #logIn(request: rpc.AuthenticateRequest, call: Call, done: Done<rpc.AuthenticateResponse>): void {
     const { identity, passwords, replica } = this.#server;
     if (!identity.enabled) {
       // Clients take this error to mean that they need no token.
@@ -65,19 +69,30 @@ export class AuthService {
       return;
     }
     const { principal } = user;
-    passwords.matches(request.password, user.password, (error, matches) => {
+    const compared: Done<boolean> = (error, matches) => {
       if (error !== undefined) done(error);
-      else if (matches) this.#issue({ name, principal }, done);
+      else if (matches) this.#issue({ name, principal }, call, done);
       else done(rpcError('AUTH_FAILED'));
-    });
+    };
+    passwords.matches(request.password, user.password, compared, this.#asker(call));
   }
 
-  #issue(holder: Holder, done: Done<rpc.AuthenticateResponse>): void {
+  #asker(call: Call): Asker {
+    return { client: this.#server.connectionOf(call).client, isCancelled: () => call.cancelled };
+  }
+
+  #issue(holder: Holder, call: Call, done: Done<rpc.AuthenticateResponse>): void {
     const server = this.#server;
-    server.identity.tokens.issue(holder, (error, token) => {
+    const issued: Done<string> = (error, token) => {
       if (error !== undefined) done(error);
       else done(undefined, { header: server.header(), token: token! });
-    });
+    };
+    const isQueued = server
+      .connectionOf(call)
+      .write('etcd login', LOGIN_BYTES, (flow) =>
+        server.identity.tokens.issue(holder, issued, flow),
+      );
+    if (!isQueued) done(rpcError('TOO_MANY_REQUESTS'));
   }
 
   userAdd(request: rpc.AuthUserAddRequest, call: Call, done: Done<Changed>): void {
@@ -91,7 +106,7 @@ export class AuthService {
         writeCredentials(writer, { name, password }),
       );
     if (request.options?.noPassword === true) add(undefined);
-    else this.#hash(request.password, done, add);
+    else this.#hash(request.password, call, done, add);
   }
 
   userChangePassword(
@@ -100,7 +115,7 @@ export class AuthService {
     done: Done<Changed>,
   ): void {
     const name = nameOf(request.name);
-    this.#hash(request.password, done, (password) =>
+    this.#hash(request.password, call, done, (password) =>
       this.#change(ProcedureId.UserChangePassword, call, done, (writer) =>
         writeCredentials(writer, { name, password }),
       ),
@@ -108,11 +123,14 @@ export class AuthService {
   }
 
   /** A hash supplied by the client is ignored, since it could be anything. */
-  #hash(password: string, failed: Done<never>, hashed: (hash: ByteString) => void): void {
-    this.#server.passwords.hash(password, (error, hash) => {
-      if (error !== undefined) failed(error);
-      else hashed(hash!);
-    });
+  #hash(
+    password: string,
+    call: Call,
+    failed: Done<never>,
+    hashed: (hash: ByteString) => void,
+  ): void {
+    const done: Done<string> = (error, hash) => (error ? failed(error) : hashed(hash!));
+    this.#server.passwords.hash(password, done, this.#asker(call));
   }
 
   userDelete(request: rpc.AuthUserDeleteRequest, call: Call, done: Done<Changed>): void {
@@ -130,7 +148,7 @@ export class AuthService {
   /** A user may read its own record. */
   userGet(request: rpc.AuthUserGetRequest, call: Call, done: Done<rpc.AuthUserGetResponse>): void {
     const { identity, replica } = this.#server;
-    this.#read(done, () => {
+    this.#read(call, done, () => {
       const user = userOf(replica.state, nameOf(request.name));
       const self = user !== undefined && user === identity.userOf(call);
       const error = self ? undefined : identity.accessOf(call).root();
@@ -142,7 +160,7 @@ export class AuthService {
 
   userList(_request: unknown, call: Call, done: Done<rpc.AuthUserListResponse>): void {
     const { identity, replica } = this.#server;
-    this.#read(done, () => {
+    this.#read(call, done, () => {
       const error = identity.accessOf(call).root();
       const users = usersOf(replica.state).map(([name]) => textOf(name));
       return error ?? { header: this.#server.header(), users };
@@ -189,7 +207,7 @@ export class AuthService {
   roleGet(request: rpc.AuthRoleGetRequest, call: Call, done: Done<rpc.AuthRoleGetResponse>): void {
     const { identity, replica } = this.#server;
     const name = nameOf(request.role);
-    this.#read(done, () => {
+    this.#read(call, done, () => {
       const own = identity.userOf(call)?.roles.includes(name) === true;
       const error = own ? undefined : identity.accessOf(call).root();
       if (error !== undefined) return error;
@@ -202,7 +220,7 @@ export class AuthService {
 
   roleList(_request: unknown, call: Call, done: Done<rpc.AuthRoleListResponse>): void {
     const { identity, replica } = this.#server;
-    this.#read(done, () => {
+    this.#read(call, done, () => {
       const error = identity.accessOf(call).root();
       const roles = rolesOf(replica.state).map(([name]) => textOf(name));
       return error ?? { header: this.#server.header(), roles };
@@ -210,12 +228,12 @@ export class AuthService {
   }
 
   /** A linearizable read. */
-  #read<S>(done: Done<S>, answer: () => S | EtcdErrorName): void {
-    this.#server.readIndex(() => {
+  #read<S>(call: Call, done: Done<S>, answer: () => S | EtcdErrorName): void {
+    this.#server.read(call, done, () => {
       const response = answer();
       if (typeof response === 'string') done(rpcError(response as EtcdErrorName));
       else done(undefined, response as S);
-    }, done);
+    });
   }
 
   #changeNamed(procedure: number, names: string[], call: Call, done: Done<Changed>): void {

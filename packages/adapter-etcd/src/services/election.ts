@@ -77,14 +77,14 @@ export class ElectionService {
 
   leader(request: LeaderRequest, call: Call, done: Done<LeaderResponse>): void {
     const range = electionRange(request);
-    this.#server.readIndex(() => {
+    this.#server.read(call, done, () => {
       const refusal = this.#server.identity.accessOf(call).read(range);
       if (refusal !== undefined) return done(rpcError(refusal));
       const leader = currentLeader(this.#server, range);
       if (leader === undefined) return done(rpcError('ELECTION_NO_LEADER'));
       const kv = keyValue(leader.key, leader.record);
       return done(undefined, { header: this.#server.header(), kv });
-    }, done);
+    });
   }
 
   observe(request: LeaderRequest, call: Output<LeaderResponse>): void {
@@ -94,7 +94,7 @@ export class ElectionService {
       if (refusal === undefined) new Observer(this.#server, range, call);
       else call.end(rpcError(refusal));
     };
-    this.#server.readIndex(observe, (error) => call.end(error));
+    this.#server.read(call, (error) => call.end(error), observe);
   }
 }
 
@@ -126,7 +126,8 @@ class Observer implements Subscriber {
   readonly #server: EtcdServer;
   readonly #call: Output<LeaderResponse>;
   #seen: Revision = 0;
-  #sending = false;
+  /** A look is scheduled, or its message has not left yet. */
+  #isBusy = false;
   #touched = false;
 
   constructor(server: EtcdServer, range: KeyRange, call: Output<LeaderResponse>) {
@@ -134,7 +135,12 @@ class Observer implements Subscriber {
     this.range = range;
     this.#call = call;
     server.hub.add(this);
-    call.onCancelled(() => server.hub.remove(this));
+    const { client } = server.connectionOf(call);
+    client.watches++;
+    call.onCancelled(() => {
+      client.watches--;
+      server.hub.remove(this);
+    });
     this.#look();
   }
 
@@ -155,14 +161,21 @@ class Observer implements Subscriber {
 
   /** One message at a time: a slow observer skips leaders and gets the newest. */
   #look(): void {
-    if (this.#sending || this.#call.cancelled) return;
+    if (this.#isBusy || this.#call.cancelled) return;
+    this.#isBusy = true;
+    this.#server.connectionOf(this.#call).events.run(() => this.#sendLeader());
+  }
+
+  #sendLeader(): void {
     const leader = currentLeader(this.#server, this.range);
-    if (leader === undefined || leader.record.modRevision === this.#seen) return;
+    if (leader === undefined || leader.record.modRevision === this.#seen) {
+      this.#isBusy = false;
+      return;
+    }
     this.#seen = leader.record.modRevision;
-    this.#sending = true;
     const kv = keyValue(leader.key, leader.record);
     this.#call.send({ header: this.#server.header(), kv }, () => {
-      this.#sending = false;
+      this.#isBusy = false;
       this.#look();
     });
   }

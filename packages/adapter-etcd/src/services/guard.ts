@@ -125,6 +125,8 @@ function gate({ identity }: EtcdServer, { rpc }: Route): Gate {
   return (request, call, refused, admitted) => {
     const need = typeof needs === 'string' ? needs : needs(request);
     identity.settle(call, () => {
+      const caller = identity.principalOf(call);
+      if (call.connection && typeof caller === 'number') call.connection.principal = caller;
       const error = refusalOf(need, identity.accessOf(call));
       if (error === undefined) admitted();
       else refused(rpcError(error));

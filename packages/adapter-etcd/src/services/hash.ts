@@ -6,7 +6,7 @@ import type { HashKVRequest, HashKVResponse, HashRequest, HashResponse } from '.
 import type { EtcdServer } from '../local/server.ts';
 import { etcdExtension } from '../procedures/procedures.ts';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
-import { type Call, type Done, rpcError } from '../wire/call.ts';
+import { CANCELLED, type Call, type Done, rpcError } from '../wire/call.ts';
 import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
 /** The compact revision that etcd reports for a store that was never compacted. */
@@ -145,16 +145,25 @@ function overView(
   const pause = async (): Promise<void> => {
     if (call.cancelled) throw new Error('the client disconnected');
   };
-  server.replica.viewImage((error, view) => {
-    if (error !== undefined) {
-      done(rpcError(etcdErrorOf(error)));
-      return;
-    }
-    look(view, pause)
-      .finally(() => view.close())
-      .then(
-        (hash) => done(undefined, hash),
-        ({ message }: Error) => done({ code: StatusCode.Unavailable, message }),
-      );
-  });
+  const finish: Done<number> = (error, hash) => {
+    leave();
+    done(error, hash);
+  };
+  // Its pages arrive by promise, outside the scheduler, so only a few run at a time.
+  const leave = server.largeReplies.enter(server.connectionOf(call).client, 1, () =>
+    queueMicrotask(() => (call.cancelled ? finish(CANCELLED) : start())),
+  );
+  const start = (): void =>
+    server.replica.viewImage((error, view) => {
+      if (error !== undefined) {
+        finish(rpcError(etcdErrorOf(error)));
+        return;
+      }
+      look(view, pause)
+        .finally(() => view.close())
+        .then(
+          (hash) => finish(undefined, hash),
+          ({ message }: Error) => finish({ code: StatusCode.Unavailable, message }),
+        );
+    });
 }

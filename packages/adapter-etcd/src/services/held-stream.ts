@@ -25,6 +25,7 @@ export function holdStream(call: Stream, handler: StreamHandler<unknown, unknown
     let isPaused = false;
     handler({
       certificateName: call.certificateName,
+      connection: call.connection,
       trusted: call.trusted,
       origin: call.origin,
       get cancelled() {

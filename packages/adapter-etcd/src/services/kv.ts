@@ -1,5 +1,5 @@
-import { WorkQueue } from '@lockstep/listener';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
+import { BudgetExceeded } from '@lockstep/state-machine';
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -10,6 +10,7 @@ import type {
   RangeRequest,
   RangeResponse,
   RangeStreamResponse,
+  RequestOp,
   TxnRequest,
   TxnResponse,
 } from '../gen/rpc.ts';
@@ -30,13 +31,32 @@ import {
   writeTxn,
 } from '../state/operation.ts';
 import { type Selection, select } from '../state/selection.ts';
+import { ReadWork } from '../state/work.ts';
 import { type Call, type Done, type Output, type RpcError, rpcError } from '../wire/call.ts';
-import { ETCD_ERRORS, StatusCode } from '../wire/errors.ts';
+import { REPLY_BYTES_MAX } from '../wire/connection.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
-import { isLarge, LargeRange } from './large-range.ts';
+import { inside, Refusal, runSteps, type Steps } from '../wire/steps.ts';
+import { keepsFewRows, refuseRevision, selectInSteps } from './large-range.ts';
+import { answerLarge, SMALL_REPLY_BYTES } from './large-reply.ts';
 import { joinsLongQueue } from './long-queue.ts';
+import {
+  longDelete,
+  longRange,
+  longTxn,
+  resultBytes,
+  rowsBytes,
+  selectionBytes,
+} from './long-reply.ts';
 import { checkStream, RangeStream } from './range-stream.ts';
-import { answerTxn, deleteResponse, putResponse, rangeResponse, withHistory } from './replies.ts';
+import {
+  deleteResponse,
+  incomplete,
+  putResponse,
+  rangeResponse,
+  txnResponse,
+  withHistory,
+} from './replies.ts';
 import {
   checkDelete,
   checkPut,
@@ -49,20 +69,17 @@ import {
 /** How often a physical compaction is checked. Each log entry removes only part of it. */
 const REMOVAL_CHECK_MS = 20;
 
-/** The client never receives this error, but metrics count it. */
-const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canceled' };
+/** The budget of a range that is read in one step: about a millisecond. */
+const ONE_STEP_COST = 25_000;
+/** A transaction with more operations in a branch is expected to cost more. */
+const SMALL_TXN_OPERATIONS = 8;
 
 /** The KV service. It validates a request, then proposes or reads, without promises. */
 export class KvService {
   readonly #server: EtcdServer;
-  readonly #workQueue: WorkQueue;
-  /** Single-key reads skip the queue of large reads. */
-  readonly #keyWorkQueue: WorkQueue;
 
   constructor(server: EtcdServer) {
     this.#server = server;
-    this.#workQueue = new WorkQueue(server.ports);
-    this.#keyWorkQueue = new WorkQueue(server.ports);
   }
 
   range(request: RangeRequest, call: Call, done: Done<RangeResponse>): void {
@@ -71,29 +88,49 @@ export class KvService {
       done(rpcError(error));
       return;
     }
+    const server = this.#server;
     const operation = rangeOperation(request);
-    const answer = (): void => {
-      const selection = this.#select(operation, call, done);
-      if (selection === undefined) return;
-      const header = this.#server.header();
-      withHistory(this.#server, [selection], done, () => {
-        if (isLarge(selection)) this.#answerLarge(new LargeRange(header, selection), call, done);
-        else done(undefined, rangeResponse(header, selection));
-      });
+    const answer = (selection: Selection): void => {
+      const header = server.header(selection.revision);
+      const bytes = selectionBytes(selection);
+      if (bytes <= SMALL_REPLY_BYTES) done(undefined, rangeResponse(header, selection));
+      else answerLarge(server, call, bytes, longRange(header, selection), done);
     };
-    const workQueue = operation.rangeEnd === '' ? this.#keyWorkQueue : this.#workQueue;
-    this.#read(request.serializable, call, done, answer, workQueue);
+    this.#read(request.serializable, call, done, () => {
+      const selection = this.#select(operation, call);
+      if (typeof selection === 'string') done(rpcError(selection));
+      else if (selection !== undefined) {
+        withHistory(server, call, [selection], done, () => answer(selection));
+      } else if (keepsFewRows(operation)) this.#scan(operation, call, done, answer);
+      else answerLarge(server, call, REPLY_BYTES_MAX, this.#largeRange(operation, call), done);
+    });
   }
 
-  /** Encodes one slice per iteration of the event loop. */
-  #answerLarge(answer: LargeRange, call: Call, done: Done<RangeResponse>): void {
-    const { scheduler } = this.#server.ports;
-    const next = (): void => {
-      if (call.cancelled) done(CANCELLED);
-      else if (answer.encodeSlice()) scheduler.post(() => this.#workQueue.run(next));
-      else done(undefined, answer);
-    };
-    next();
+  *#largeRange(operation: RangeOperation, call: Call): Steps<RangeResponse> {
+    const selection = yield* this.#selectInSteps(operation, call);
+    return yield* longRange(this.#server.header(selection.revision), selection);
+  }
+
+  /** The read may have waited, and must not show a state in which the caller has no permission. */
+  *#selectInSteps(operation: RangeOperation, call: Call): Steps<Selection> {
+    const refusal = this.#refuse(operation, call);
+    if (refusal !== undefined) throw new Refusal(rpcError(refusal));
+    return yield* selectInSteps(this.#server.replica, operation);
+  }
+
+  #scan(
+    operation: RangeOperation,
+    call: Call,
+    failed: (error: RpcError) => void,
+    selected: (selection: Selection) => void,
+  ): void {
+    const server = this.#server;
+    const { client, longWork } = server.connectionOf(call);
+    const gate = keepsFewRows(operation) ? server.scans : server.largeReplies;
+    const steps = inside(gate, client, this.#selectInSteps(operation, call));
+    runSteps(longWork, call, steps, (error, selection) =>
+      error === undefined ? selected(selection!) : failed(error),
+    );
   }
 
   rangeStream(request: RangeRequest, call: Output<RangeStreamResponse>): void {
@@ -104,13 +141,15 @@ export class KvService {
       return;
     }
     const operation = rangeOperation(request);
+    const stream = (selection: Selection): void =>
+      void new RangeStream(this.#server, selection, call);
     this.#read(request.serializable, call, failed, () => {
-      const selection = this.#select(operation, call, failed);
-      if (selection === undefined) return;
-      const stream = (): void => void new RangeStream(this.#server, selection, call);
+      const selection = this.#select(operation, call);
+      if (typeof selection === 'string') failed(rpcError(selection));
+      else if (selection === undefined) this.#scan(operation, call, failed, stream);
       // Rows in key order are read part by part. Any other order needs all rows first.
-      if (operation.sortTarget === SortTarget.Key) stream();
-      else withHistory(this.#server, [selection], failed, stream);
+      else if (operation.sortTarget === SortTarget.Key) stream(selection);
+      else withHistory(this.#server, call, [selection], failed, () => stream(selection));
     });
   }
 
@@ -120,42 +159,32 @@ export class KvService {
     call: Call,
     failed: (error: RpcError) => void,
     answer: () => void,
-    workQueue = this.#workQueue,
   ): void {
-    const enqueue = (): void =>
-      workQueue.run(() => {
-        if (call.cancelled) failed(CANCELLED);
-        else answer();
-      });
-    if (serializable) this.#server.replica.attend?.();
-    if (!serializable) this.#server.readIndex(enqueue, failed);
-    else if (this.#server.replica.serving) enqueue();
+    const server = this.#server;
+    if (serializable) server.replica.attend?.();
+    if (!serializable) server.read(call, failed, answer);
+    else if (server.replica.serving) server.step(call, failed, answer);
     else failed(rpcError('NO_LEADER'));
   }
 
-  /** Selects the range now. On an error, calls `failed` and returns undefined. */
-  #select(
-    operation: RangeOperation,
-    call: Call,
-    failed: (error: RpcError) => void,
-  ): Selection | undefined {
+  #refuse({ key, rangeEnd, revision }: RangeOperation, call: Call): EtcdErrorName | undefined {
     const { identity, replica } = this.#server;
-    const refusal = identity.accessOf(call).read(keyRange(operation.key, operation.rangeEnd));
-    if (refusal !== undefined) {
-      failed(rpcError(refusal));
-      return undefined;
+    const refusal = identity.accessOf(call).read(keyRange(key, rangeEnd));
+    return refusal ?? refuseRevision(replica.state, revision);
+  }
+
+  /** Selects the range now. Returns undefined if that takes more than one step. */
+  #select(operation: RangeOperation, call: Call): Selection | EtcdErrorName | undefined {
+    const refusal = this.#refuse(operation, call);
+    if (refusal !== undefined) return refusal;
+    const { state } = this.#server.replica;
+    if (operation.rangeEnd === '') return select(state, operation, state.revision);
+    try {
+      return select(state, operation, state.revision, { work: new ReadWork(ONE_STEP_COST) });
+    } catch (error) {
+      if (error instanceof BudgetExceeded) return undefined;
+      throw error;
     }
-    const { state } = replica;
-    const { revision } = operation;
-    if (revision > state.revision) {
-      failed(ETCD_ERRORS.FUTURE_REVISION);
-      return undefined;
-    }
-    if (revision > 0 && revision < state.compactedRevision(ETCD)) {
-      failed(ETCD_ERRORS.COMPACTED);
-      return undefined;
-    }
-    return select(state, operation, state.revision);
   }
 
   put(request: PutRequest, call: Call, done: Done<PutResponse>): void {
@@ -180,11 +209,14 @@ export class KvService {
       return;
     }
     const server = this.#server;
-    const writer = server.command(ProcedureId.DeleteRange, call);
+    const kind = request.rangeEnd.length === 0 ? undefined : 'etcd range delete';
+    const writer = server.command(ProcedureId.DeleteRange, call, kind);
     writeDelete(writer, request);
-    const reply = new CommandReply<DeleteResult, DeleteRangeResponse>(done, (result) =>
-      done(undefined, deleteResponse(server.header(), result)),
-    );
+    const reply = new CommandReply<DeleteResult, DeleteRangeResponse>(done, (result) => {
+      const bytes = rowsBytes(result.previous);
+      if (bytes <= SMALL_REPLY_BYTES) done(undefined, deleteResponse(server.header(), result));
+      else answerLarge(server, call, bytes, longDelete(server.header(), result), done);
+    });
     server.submit(writer, reply, done);
   }
 
@@ -199,12 +231,22 @@ export class KvService {
       return;
     }
     const server = this.#server;
-    const writer = server.command(ProcedureId.Txn, call);
+    const writer = server.command(ProcedureId.Txn, call, kindOf(request));
     writeTxn(writer, request);
     const reply = new CommandReply<TxnResult, TxnResponse>(done, (result) =>
-      answerTxn(server, result, done),
+      this.#answerTxn(result, call, done),
     );
     server.submit(writer, reply, done, joinsLongQueue(server.replica.state, request));
+  }
+
+  #answerTxn(result: TxnResult, call: Call, done: Done<TxnResponse>): void {
+    const server = this.#server;
+    const header = server.header();
+    withHistory(server, call, incomplete(result), done, () => {
+      const bytes = resultBytes(result);
+      if (bytes <= SMALL_REPLY_BYTES) done(undefined, txnResponse(header, result));
+      else answerLarge(server, call, bytes, longTxn(header, result), done);
+    });
   }
 
   /** A transaction that cannot write is answered from local state and never enters the log. */
@@ -216,7 +258,7 @@ export class KvService {
       const access = this.#server.identity.accessOf(call);
       const result = readTransaction(this.#server.replica.state, operation, access);
       if (result.kind === 'failure') done(rpcError(result.error));
-      else answerTxn(this.#server, result, done);
+      else this.#answerTxn(result, call, done);
     });
   }
 
@@ -235,3 +277,19 @@ export class KvService {
     server.submit(writer, reply, done);
   }
 }
+
+/** Transactions of one kind are expected to cost about the same. */
+function kindOf({ compare, success, failure }: TxnRequest): string | undefined {
+  const longest = Math.max(compare.length, success.length, failure.length);
+  if (longest > SMALL_TXN_OPERATIONS || success.some(isWide) || failure.some(isWide)) {
+    return 'etcd large txn';
+  }
+  const scans = compare.some(hasEnd) || success.some(readsRange) || failure.some(readsRange);
+  return scans ? 'etcd txn with range' : undefined;
+}
+
+const hasEnd = (range: { readonly rangeEnd: Buffer } | undefined): boolean =>
+  range !== undefined && range.rangeEnd.length > 0;
+const isWide = (one: RequestOp): boolean =>
+  one.requestTxn !== undefined || hasEnd(one.requestDeleteRange);
+const readsRange = (one: RequestOp): boolean => hasEnd(one.requestRange);

@@ -1,52 +1,142 @@
-import { RangeResponse, type ResponseHeader } from '../gen/rpc.ts';
-import type { Selection } from '../state/selection.ts';
-import { encodeMessage, SlicedMessage } from '../wire/rpc.ts';
-import { rangeResponse } from './replies.ts';
+// Selects a range in steps, for a read that `select` cannot finish in one.
+import { type LockstepError, type Revision, sortSliced } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
+import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
+import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
+import type { RangeOperation } from '../state/operation.ts';
+import {
+  limitWhileReading,
+  orderOf,
+  passesCreate,
+  passesMod,
+  type Row,
+  type Selection,
+} from '../state/selection.ts';
+import { rpcError } from '../wire/call.ts';
+import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
+import { keyRange } from '../wire/key-range.ts';
+import { Refusal, type Steps } from '../wire/steps.ts';
+import { PinnedRange } from './pinned-range.ts';
 
-/** Rows per slice. Encoding them takes a few milliseconds. */
-const SLICE_ROWS = 2000;
+const PAGE_KEYS = 1000;
 
-export const isLarge = ({ rows }: Selection): boolean => rows.length > SLICE_ROWS;
+/** Whether the selection keeps few rows, however many keys it visits. */
+export const keepsFewRows = ({ countOnly, limit }: RangeOperation): boolean =>
+  countOnly || (limit > 0 && limit <= PAGE_KEYS);
 
-/**
- * A large Range response, encoded in slices so that other work can run in between. Records are
- * immutable, so all rows show the store as it was when they were selected.
- */
-export class LargeRange extends SlicedMessage implements RangeResponse {
-  readonly header: ResponseHeader;
-  readonly slices: Uint8Array[];
-  readonly #selection: Selection;
-  #encodedRows = 0;
+export function refuseRevision(state: StateReader, revision: Revision): EtcdErrorName | undefined {
+  if (revision > state.revision) return 'FUTURE_REVISION';
+  return revision > 0 && revision < state.compactedRevision(ETCD) ? 'COMPACTED' : undefined;
+}
 
-  constructor(header: ResponseHeader, selection: Selection) {
-    super();
-    const { more, count } = selection;
-    this.header = header;
-    this.slices = [encodeMessage(RangeResponse, { header, kvs: [], more, count })];
-    this.#selection = selection;
+/** Gives the same selection as `select` and `complete`. The range must not be a single key. */
+export function* selectInSteps(replica: Replica, operation: RangeOperation): Steps<Selection> {
+  for (;;) {
+    const { revision } = replica.state;
+    const collector = new Collector(operation);
+    const isPast = operation.revision > 0 && operation.revision !== revision;
+    if (isPast) yield* collectPast(replica, collector);
+    else if (!(yield* collectPresent(replica, collector))) continue;
+    return yield* collector.finish(revision);
+  }
+}
+
+/** Returns false if the read must start again. */
+function* collectPresent(replica: Replica, collector: Collector): Steps<boolean> {
+  const { key, rangeEnd } = collector.operation;
+  const pinned = new PinnedRange(replica, keyRange(key, rangeEnd));
+  const { state } = replica;
+  try {
+    while (!pinned.isDone) {
+      if (pinned.isLost || replica.state !== state) return false;
+      const rows = pinned.page(PAGE_KEYS);
+      collector.count += rows.length;
+      collector.add(rows);
+      yield;
+    }
+    return true;
+  } finally {
+    pinned.close();
+  }
+}
+
+function* collectPast(replica: Replica, collector: Collector): Steps<void> {
+  const { operation } = collector;
+  const { from: first, to } = keyRange(operation.key, operation.rangeEnd);
+  for (let from: string | undefined = first; from !== undefined; ) {
+    const { state } = replica;
+    const refusal = refuseRevision(state, operation.revision);
+    if (refusal !== undefined) throw new Refusal(rpcError(refusal));
+    const page: HistoryReference[] = [];
+    state.rangeAt(ETCD, from, to, operation.revision, (one) => page.push(one) <= PAGE_KEYS);
+    from = page.length > PAGE_KEYS ? page.pop()!.key : undefined;
+    collector.count += page.length;
+    const wanted = page.filter(({ revision }) => passesMod(operation, revision));
+    collector.add(yield* rowsOf(replica, wanted.slice(0, collector.room)));
+    yield;
+  }
+}
+
+function* rowsOf(replica: Replica, references: readonly HistoryReference[]): Steps<Row[]> {
+  const missing: HistoryReference[] = [];
+  const rows = references.map((reference): Row => {
+    const live = replica.state.get(ETCD, reference.key);
+    if (live?.modRevision === reference.revision) return { key: reference.key, record: live };
+    missing.push(reference);
+    return { key: reference.key, record: undefined };
+  });
+  if (missing.length === 0) return rows;
+  let error: LockstepError | undefined;
+  let records: readonly LiveRecord[] = [];
+  yield (resume) =>
+    replica.readHistory(missing, (...result) => {
+      [error, records] = result;
+      resume();
+    });
+  if (error !== undefined) throw new Refusal(rpcError(etcdErrorOf(error)));
+  let next = 0;
+  for (const row of rows) row.record ??= records[next++] as EtcdRecord;
+  return rows;
+}
+
+/** Filters, sorts and limits the rows of a range as its pages arrive. */
+class Collector {
+  readonly operation: RangeOperation;
+  count = 0;
+  readonly #order: ReturnType<typeof orderOf>;
+  readonly #rowsMax: number;
+  readonly #rows: Row[] = [];
+
+  constructor(operation: RangeOperation) {
+    this.operation = operation;
+    this.#order = orderOf(operation);
+    this.#rowsMax = operation.countOnly ? 0 : limitWhileReading(operation);
   }
 
-  get count(): number {
-    return this.#selection.count;
+  get room(): number {
+    return this.#rowsMax - this.#rows.length;
   }
 
-  get more(): boolean {
-    return this.#selection.more;
+  add(page: readonly Row[]): void {
+    const { operation } = this;
+    const rows = this.#rows;
+    for (const row of page) {
+      if (rows.length >= this.#rowsMax) break;
+      const record = row.record!;
+      if (passesMod(operation, record.modRevision) && passesCreate(operation, record)) {
+        rows.push(row);
+      }
+    }
+    if (!keepsFewRows(operation) || rows.length <= operation.limit + 1) return;
+    if (this.#order !== undefined) rows.sort(this.#order);
+    rows.length = operation.limit + 1;
   }
 
-  /** The JSON gateway reads the fields instead of the bytes. */
-  get kvs(): RangeResponse['kvs'] {
-    return rangeResponse(undefined, this.#selection).kvs;
-  }
-
-  /** Encodes the next rows. Returns false after the last. */
-  encodeSlice(): boolean {
-    const { rows } = this.#selection;
-    const first = this.#encodedRows;
-    this.#encodedRows += SLICE_ROWS;
-    const slice = { ...this.#selection, rows: rows.slice(first, this.#encodedRows) };
-    const part = { ...rangeResponse(undefined, slice), more: false, count: 0 };
-    this.slices.push(encodeMessage(RangeResponse, part));
-    return this.#encodedRows < rows.length;
+  *finish(revision: Revision): Steps<Selection> {
+    const { operation, count } = this;
+    const rows = this.#order ? yield* sortSliced(this.#rows, this.#order) : this.#rows;
+    const more = operation.limit > 0 && rows.length > operation.limit;
+    if (more) rows.length = operation.limit;
+    return { operation, rows, missing: [], count, more, revision };
   }
 }

@@ -1,11 +1,4 @@
-import { TimeSlicer, WorkQueue } from '@lockstep/listener';
-import {
-  type ByteString,
-  type LeaseHandle,
-  LeaseKind,
-  mapSliced,
-  type Sliced,
-} from '@lockstep/model';
+import { type ByteString, type LeaseHandle, LeaseKind, type Sliced } from '@lockstep/model';
 import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
 import {
   type LeaseGrantRequest,
@@ -26,9 +19,10 @@ import type { Access } from '../state/auth/access.ts';
 import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { UNCOUNTED } from '../state/work.ts';
 import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
-import { type EtcdErrorName, etcdErrorOf, StatusCode } from '../wire/errors.ts';
+import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
-import { encodeLongReply } from './long-reply.ts';
+import { inside, runSteps } from '../wire/steps.ts';
+import { encodeLongReply, STEP_ITEMS } from './long-reply.ts';
 import { keyBytes } from './replies.ts';
 
 /** Largest TTL of the API, in seconds. */
@@ -40,13 +34,9 @@ const KEEP_ALIVES_MAX = 1000;
 
 export class LeaseService {
   readonly #server: EtcdServer;
-  readonly #workQueue: WorkQueue;
-  readonly #slicer: TimeSlicer;
 
   constructor(server: EtcdServer) {
     this.#server = server;
-    this.#workQueue = new WorkQueue(server.ports);
-    this.#slicer = new TimeSlicer(server.ports);
   }
 
   /** Smallest TTL granted, in seconds: a holder must be able to renew across an election. */
@@ -95,7 +85,9 @@ export class LeaseService {
 
   revoke(request: LeaseRevokeRequest, call: Call, done: Done<LeaseRevokeResponse>): void {
     const server = this.#server;
-    const writer = server.command(ProcedureId.LeaseRevoke, call);
+    const keys = server.replica.state.leaseById(LeaseKind.Etcd, request.ID)?.keyCount ?? 0;
+    const kind = keys > STEP_ITEMS ? 'etcd large revoke' : undefined;
+    const writer = server.command(ProcedureId.LeaseRevoke, call, kind);
     writeLeaseRevoke(writer, request.ID);
     const reply = new CommandReply<LeaseResult, LeaseRevokeResponse>(done, () =>
       done(undefined, { header: server.header() }),
@@ -104,7 +96,7 @@ export class LeaseService {
   }
 
   keepAlive(call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
-    new KeepAliveStream(this.#server, call, this.#workQueue);
+    new KeepAliveStream(this.#server, call);
   }
 
   /** The remaining time is by the leader's cluster time. An unknown lease has TTL -1. */
@@ -115,7 +107,7 @@ export class LeaseService {
   ): void {
     const server = this.#server;
     const { ID } = request;
-    server.readIndex(({ clusterMs }) => {
+    server.read(call, done, (clusterMs) => {
       const { state } = server.replica;
       const access = server.identity.accessOf(call);
       const refusal = access.any();
@@ -130,28 +122,19 @@ export class LeaseService {
       const response = { header, ID, TTL, grantedTTL, keys: [] };
       if (!request.keys) return done(undefined, response);
       return this.#answer(withKeys(state, access, lease.handle, response), call, done);
-    }, done);
+    });
   }
 
   /** As in etcd, the caller needs read permission for every key of every lease. */
   leases(_request: LeaseLeasesRequest, call: Call, done: Done<LeaseLeasesResponse>): void {
-    const server = this.#server;
-    const work = allLeases(server.replica.state, server.identity.accessOf(call), server.header());
-    this.#answer(work, call, done);
+    this.#answer(allLeases(this.#server, call), call, done);
   }
 
   #answer<T extends object>(work: Sliced<T | EtcdErrorName>, call: Call, done: Done<T>): void {
-    const unlessCancelled = function* (): Sliced<T | EtcdErrorName | undefined> {
-      for (let step = work.next(); !call.cancelled; step = work.next()) {
-        if (step.done === true) return step.value;
-        yield;
-      }
-      return undefined;
-    };
-    this.#slicer.run(unlessCancelled(), (result) => {
-      if (result === undefined) done({ code: StatusCode.Cancelled, message: 'context canceled' });
-      else if (typeof result === 'string') done(rpcError(result));
-      else done(undefined, result);
+    const { client, longWork } = this.#server.connectionOf(call);
+    runSteps(longWork, call, inside(this.#server.scans, client, work), (error, result) => {
+      if (typeof result === 'string') done(rpcError(result));
+      else done(error, result);
     });
   }
 }
@@ -165,15 +148,13 @@ function* withKeys(
   const names = yield* listLeaseKeys(state, lease);
   const refusal = access.unlimited ? undefined : yield* refuseReading(access, names);
   if (refusal !== undefined) return refusal;
-  const keys = yield* mapSliced(names, keyBytes);
-  return yield* encodeLongReply(LeaseTimeToLiveResponse, { ...response, keys }, 'keys');
+  return yield* encodeLongReply(LeaseTimeToLiveResponse, response, 'keys', names, keyBytes);
 }
 
-function* allLeases(
-  state: StateView,
-  access: Access,
-  header: LeaseLeasesResponse['header'],
-): Sliced<LeaseLeasesResponse | EtcdErrorName> {
+function* allLeases(server: EtcdServer, call: Call): Sliced<LeaseLeasesResponse | EtcdErrorName> {
+  const { state } = server.replica;
+  const access = server.identity.accessOf(call);
+  const head: LeaseLeasesResponse = { header: server.header(), leases: [] };
   const unknown = access.any();
   if (unknown !== undefined) return unknown;
   const listed = yield* listLeases(state, LeaseKind.Etcd);
@@ -182,8 +163,9 @@ function* allLeases(
     if (refusal !== undefined) return refusal;
     yield;
   }
-  const leases = yield* mapSliced(listed, ({ id }) => ({ ID: id }));
-  return yield* encodeLongReply(LeaseLeasesResponse, { header, leases }, 'leases');
+  return yield* encodeLongReply(LeaseLeasesResponse, head, 'leases', listed, ({ id }) => ({
+    ID: id,
+  }));
 }
 
 function* refuseReading(
@@ -210,15 +192,10 @@ class KeepAliveStream {
   #halfClosed = false;
   #ended = false;
 
-  /** `workQueue`: permissions are checked for each key of a lease, and there may be many. */
-  constructor(
-    server: EtcdServer,
-    call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
-    workQueue: WorkQueue,
-  ) {
+  constructor(server: EtcdServer, call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>) {
     this.#server = server;
     this.#call = call;
-    call.onRequest(({ ID }) => this.#request(ID, workQueue));
+    call.onRequest(({ ID }) => this.#request(ID));
     call.onHalfClose(() => {
       this.#halfClosed = true;
       this.#flush();
@@ -229,14 +206,12 @@ class KeepAliveStream {
     });
   }
 
-  #request(id: bigint, workQueue: WorkQueue): void {
+  #request(id: bigint): void {
     this.#server.settings.meter?.count();
     const slot: Slot = { answer: undefined };
     this.#slots.push(slot);
     if (this.#slots.length >= KEEP_ALIVES_MAX) this.#call.pause();
-    workQueue.run(() => {
-      if (!this.#ended) this.#renew(id, slot);
-    });
+    if (!this.#ended) this.#renew(id, slot);
   }
 
   #renew(id: bigint, slot: Slot): void {
@@ -248,9 +223,9 @@ class KeepAliveStream {
     const fail = (error: RpcError): void => this.#fail(error);
     if (this.#renewKnown(id, answer, fail)) return;
     // Another member may have just granted the lease, so look again after a read index.
-    this.#server.readIndex(() => {
+    this.#server.read(this.#call, fail, () => {
       if (!this.#renewKnown(id, answer, fail)) answer(0);
-    }, fail);
+    });
   }
 
   #renewKnown(id: bigint, answer: (TTL: number) => void, fail: (error: RpcError) => void): boolean {
@@ -263,6 +238,7 @@ class KeepAliveStream {
     }
     const lease = replica.state.leaseById(LeaseKind.Etcd, id);
     if (lease === undefined) return false;
+    this.#call.connection?.noteRenewal(lease.handle, this.#server.hasLease);
     replica.renew(lease.handle, {
       renewed: (alive) => answer(alive ? Math.trunc(lease.ttlMs / 1000) : 0),
       failed: (error) => fail(rpcError(etcdErrorOf(error))),

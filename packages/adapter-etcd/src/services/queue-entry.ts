@@ -174,8 +174,13 @@ export class QueueEntry {
     });
   }
 
-  /** Grants, waits or fails. Local state is recent enough, since our own put is applied. */
+  /** Finding the predecessor visits the whole queue, so it is this client's work. */
   #look(): void {
+    this.#server.connectionOf(this.#call).reads.run(() => this.#decide());
+  }
+
+  /** Grants, waits or fails. Local state is recent enough, since our own put is applied. */
+  #decide(): void {
     if (this.#over) return;
     this.#unwatch();
     const record = this.#own();
@@ -237,6 +242,6 @@ export class QueueEntry {
     const writer = writeCommandHead(new BinaryWriter(64), ProcedureId.DeleteRange, 1, MEMBER);
     const rangeEnd = Buffer.alloc(0);
     writeDelete(writer, { key: keyBytes(this.key), rangeEnd, prevKv: false });
-    this.#server.replica.submit(writer.take());
+    this.#server.connectionOf(this.#call).writes.submit(writer.take());
   }
 }

@@ -1,10 +1,10 @@
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
-import { type EtcdRecord, valueBytes } from '../state/keyspace.ts';
 import { SortOrder, SortTarget } from '../state/operation.ts';
 import type { Selection } from '../state/selection.ts';
 import type { Output } from '../wire/call.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
+import { rowBytes } from './long-reply.ts';
 import { rangeResponse, withHistory } from './replies.ts';
 
 /** The first part is small, so that it arrives quickly. */
@@ -14,11 +14,8 @@ const PART_BYTES_MAX = 1024 * 1024;
 /** Superseded versions per part. Their size is unknown until they are read. */
 const PART_MISSING_MAX = 64;
 
-/** Revisions, version, lease and field tags of a row. */
-const ROW_OVERHEAD_BYTES = 32;
-
-const rowBytes = (key: string, record: EtcdRecord | undefined): number =>
-  ROW_OVERHEAD_BYTES + key.length + (record === undefined ? 0 : valueBytes(record.value).length);
+/** Rows that are encoded in one step. */
+const PART_ROWS_MAX = 1000;
 
 /** Like etcd, refuses explicit sort orders other than ascending keys, and revision filters. */
 export function checkStream(request: RangeRequest): EtcdErrorName | undefined {
@@ -47,7 +44,7 @@ export class RangeStream {
   constructor(server: EtcdServer, selection: Selection, call: Output<RangeStreamResponse>) {
     this.#server = server;
     this.#call = call;
-    this.#header = server.header();
+    this.#header = server.header(selection.revision);
     this.#selection = selection;
     const { limit } = selection.operation;
     if (limit > 0 && selection.rows.length > limit) {
@@ -62,6 +59,7 @@ export class RangeStream {
     const part = this.#part();
     withHistory(
       this.#server,
+      this.#call,
       [part],
       (error) => this.#call.end(error),
       () => this.#send(part),
@@ -70,20 +68,25 @@ export class RangeStream {
 
   /** Rows from history may be too large for one message. The part is then split. */
   #send(part: Selection): void {
+    const flow = this.#server.connectionOf(this.#call).longWork;
     let count = 0;
     for (let bytes = 0; count < part.rows.length && bytes < PART_BYTES_MAX; count++) {
-      const { key, record } = part.rows[count]!;
-      bytes += rowBytes(key, record);
+      bytes += rowBytes(part.rows[count]!);
     }
     if (count < part.rows.length) {
       const head = { ...part, rows: part.rows.slice(0, count), count: 0, more: false };
       const rest = { ...part, rows: part.rows.slice(count) };
-      this.#call.send({ rangeResponse: rangeResponse(undefined, head) }, () => this.#send(rest));
+      this.#call.send({ rangeResponse: rangeResponse(undefined, head) }, () =>
+        flow.run(() => this.#send(rest)),
+      );
       return;
     }
     const last = this.#sent === this.#selection.rows.length;
     const response = rangeResponse(last ? this.#header : undefined, part);
-    this.#call.send({ rangeResponse: response }, last ? undefined : () => this.#next());
+    this.#call.send(
+      { rangeResponse: response },
+      last ? undefined : () => flow.run(() => this.#next()),
+    );
     if (last) this.#call.end();
   }
 
@@ -98,12 +101,12 @@ export class RangeStream {
       this.#read - firstMissing < PART_MISSING_MAX &&
       bytes < PART_BYTES_MAX
     ) {
-      const { key, record } = rows[this.#sent]!;
-      if (record === undefined) this.#read += 1;
-      bytes += rowBytes(key, record);
+      const row = rows[this.#sent]!;
+      if (row.record === undefined) this.#read += 1;
+      bytes += rowBytes(row);
       this.#sent += 1;
     }
-    this.#rowsMax *= 10;
+    this.#rowsMax = Math.min(10 * this.#rowsMax, PART_ROWS_MAX);
     const last = this.#sent === rows.length;
     return {
       operation: { ...operation, limit: 0 },

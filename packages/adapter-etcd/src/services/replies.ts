@@ -14,8 +14,7 @@ import type { PutResult } from '../procedures/put.ts';
 import type { OperationResult, TxnResult } from '../procedures/txn.ts';
 import { type EtcdRecord, valueBytes, valueLeaseId } from '../state/keyspace.ts';
 import { complete, type Selection } from '../state/selection.ts';
-import type { Done } from '../wire/call.ts';
-import { rpcError } from '../wire/call.ts';
+import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
 
 /** Converts results of procedures and reads to messages. Values are views of live records. */
@@ -77,38 +76,38 @@ export function deleteResponse(header: ResponseHeader, result: DeleteResult): De
 }
 
 /** Headers inside a transaction's response have only a revision, which is 0 if nested. */
-const inner = (revision: number): ResponseHeader => ({
+export const innerHeader = (revision: number): ResponseHeader => ({
   clusterId: 0n,
   memberId: 0n,
   revision,
   raftTerm: 0,
 });
 
-function txnResponse(header: ResponseHeader, result: TxnResult): TxnResponse {
+export function txnResponse(header: ResponseHeader, result: TxnResult): TxnResponse {
   return { header, succeeded: result.succeeded, responses: result.results.map(responseOp) };
 }
 
-function responseOp(result: OperationResult): ResponseOp {
+export function responseOp(result: OperationResult): ResponseOp {
   switch (result.kind) {
     case 'range': {
       const { selection } = result;
-      return { responseRange: rangeResponse(inner(selection.revision), selection) };
+      return { responseRange: rangeResponse(innerHeader(selection.revision), selection) };
     }
     case 'put': {
       const { put, key } = result;
-      return { responsePut: putResponse(inner(result.revision), key, put) };
+      return { responsePut: putResponse(innerHeader(result.revision), key, put) };
     }
     case 'delete': {
-      const header = inner(result.revision);
+      const header = innerHeader(result.revision);
       return { responseDeleteRange: deleteResponse(header, result.delete) };
     }
     default:
-      return { responseTxn: txnResponse(inner(0), result) };
+      return { responseTxn: txnResponse(innerHeader(0), result) };
   }
 }
 
 /** The selections inside a transaction's results that still lack old values. */
-function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
+export function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
   for (const one of result.results) {
     if (one.kind === 'txn') incomplete(one, found);
     else if (one.kind === 'range' && one.selection.missing.length > 0) found.push(one.selection);
@@ -119,6 +118,7 @@ function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
 /** Fills the selections from history, then calls `next`: at once if nothing is missing. */
 export function withHistory<S>(
   server: EtcdServer,
+  call: Call,
   selections: readonly Selection[],
   done: Done<S>,
   next: () => void,
@@ -131,17 +131,14 @@ export function withHistory<S>(
   const references = lacking.flatMap((selection) => selection.missing);
   server.replica.readHistory(references, (error, records) => {
     if (error !== undefined) return done(rpcError(etcdErrorOf(error)));
-    let at = 0;
-    for (const selection of lacking) {
-      const count = selection.missing.length;
-      complete(selection, records.slice(at, at + count));
-      at += count;
-    }
-    return next();
+    return server.step(call, done, () => {
+      let at = 0;
+      for (const selection of lacking) {
+        const count = selection.missing.length;
+        complete(selection, records.slice(at, at + count));
+        at += count;
+      }
+      next();
+    });
   });
-}
-
-export function answerTxn(server: EtcdServer, result: TxnResult, done: Done<TxnResponse>): void {
-  const header = server.header();
-  withHistory(server, incomplete(result), done, () => done(undefined, txnResponse(header, result)));
 }

@@ -1,18 +1,17 @@
-import { LIMITS, type Revision, type Timer } from '@lockstep/model';
+import type { Revision, Timer } from '@lockstep/model';
+import type { ChangeEvent } from '@lockstep/state-machine';
 import type { Event } from '../gen/kv.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import type { StreamCall } from '../wire/call.ts';
+import type { ClientConnection } from '../wire/connection.ts';
 import { ETCD_ERRORS, rpcErrorText, WATCH_REASONS } from '../wire/errors.ts';
-import { fragments } from './watch/fragment.ts';
+import { NO_WATCH, WatchOutput } from './watch/output.ts';
 import { HistoryReader } from './watch/reader.ts';
 import { Watcher, watcherOptions } from './watch/watcher.ts';
 
-/** The id of a response that belongs to no watcher, or to all watchers of a stream. */
-const NO_WATCH = -1n;
-
-/** The last response with one event, reused for the other watchers of that key. */
-let last: WatchResponse | undefined;
+/** The watchers of a closed stream leave the hub in slices of this many. */
+const REMOVALS_PER_SLICE = 500;
 
 export class WatchService {
   readonly #server: EtcdServer;
@@ -37,65 +36,35 @@ class WatchStream {
   /** Watchers whose start revision may still be in the future. */
   readonly #early = new Set<Watcher>();
   readonly #reader: HistoryReader;
-  closed = false;
-  #unsentBytes = 0;
+  readonly #connection: ClientConnection;
+  readonly #output: WatchOutput;
   #nextId = 0n;
   #progressTimer: Timer | undefined;
 
   constructor(server: EtcdServer, call: StreamCall<WatchRequest, WatchResponse>) {
     this.#server = server;
     this.#call = call;
-    this.#reader = new HistoryReader(server, this);
+    this.#connection = server.connectionOf(call);
+    this.#reader = new HistoryReader(server, this.#connection.events, this);
+    this.#output = new WatchOutput(server, call, () => this.#reader.wake());
     call.onRequest((request) => this.#request(request));
     call.onCancelled(() => this.#close());
   }
 
+  get closed(): boolean {
+    return this.#output.closed;
+  }
+
   get congested(): boolean {
-    return this.#unsentBytes > LIMITS.connectionBytesUnsentMax;
+    return this.#output.congested;
   }
 
-  #send(response: WatchResponse): void {
-    if (this.closed) return;
-    let sentBytes = 0;
-    sentBytes = this.#call.send(response, () => {
-      this.#unsentBytes -= sentBytes;
-      if (this.#unsentBytes <= LIMITS.connectionBytesUnsentMax / 2) this.#reader.wake();
-    });
-    this.#unsentBytes += sentBytes;
-  }
-
-  #response(watchId: bigint, fields: Partial<WatchResponse>): WatchResponse {
-    return {
-      header: this.#server.header(),
-      watchId,
-      created: false,
-      canceled: false,
-      compactRevision: 0,
-      cancelReason: '',
-      fragment: false,
-      events: [],
-      ...fields,
-    };
+  changed(watcher: Watcher, revision: Revision, changes: readonly ChangeEvent[]): void {
+    this.#output.changes(watcher, revision, changes);
   }
 
   events(watcher: Watcher, revision: Revision, events: Event[]): void {
-    if (!watcher.options.fragment) {
-      // The first watcher of every stream has the same id, so streams can share a response.
-      let response = last;
-      if (response?.events !== events || response.watchId !== watcher.id) {
-        response = this.#response(watcher.id, { header: this.#server.header(revision), events });
-        if (events.length === 1) last = response;
-      }
-      this.#send(response);
-      return;
-    }
-    const header = this.#server.header(revision);
-    // Fragments have the size limit of a request's frame: the request limit plus 512 KiB.
-    const parts = fragments(events, this.#server.settings.requestBytesMax + 512 * 1024);
-    parts.forEach((part, at) => {
-      const fragment = at < parts.length - 1;
-      this.#send(this.#response(watcher.id, { header, events: part, fragment }));
-    });
+    this.#output.events(watcher, revision, events);
   }
 
   behind(watcher: Watcher): void {
@@ -105,7 +74,7 @@ class WatchStream {
   compacted(watcher: Watcher, compactRevision: Revision): void {
     this.#remove(watcher);
     const header = this.#server.header(0);
-    this.#send(this.#response(watcher.id, { header, canceled: true, compactRevision }));
+    this.#output.notice(watcher.id, { header, canceled: true, compactRevision });
   }
 
   #request(request: WatchRequest): void {
@@ -141,8 +110,9 @@ class WatchStream {
     const watcher = new Watcher(id, options, present, this);
     this.#watchers.set(id, watcher);
     if (options.startRevision > present) this.#early.add(watcher);
+    this.#connection.client.watches++;
     this.#server.hub.add(watcher);
-    this.#send(this.#response(id, { created: true }));
+    this.#output.notice(id, { created: true });
     if (!watcher.live) this.#reader.add(watcher);
     if (options.progressNotify) this.#startProgressTimer();
   }
@@ -153,7 +123,7 @@ class WatchStream {
   }
 
   #refuse(cancelReason: string): void {
-    this.#send(this.#response(NO_WATCH, { created: true, canceled: true, cancelReason }));
+    this.#output.notice(NO_WATCH, { created: true, canceled: true, cancelReason });
   }
 
   /** An unknown id gets no answer, as in etcd. */
@@ -161,7 +131,7 @@ class WatchStream {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
     this.#remove(watcher);
-    this.#send(this.#response(id, { canceled: true }));
+    this.#output.notice(id, { canceled: true });
   }
 
   /**
@@ -175,7 +145,7 @@ class WatchStream {
       if (watcher.options.startRevision > revision) return;
       this.#early.delete(watcher);
     }
-    this.#send(this.#response(NO_WATCH, {}));
+    this.#output.notice(NO_WATCH, {});
   }
 
   #startProgressTimer(): void {
@@ -197,22 +167,30 @@ class WatchStream {
     for (const watcher of this.#watchers.values()) {
       const { progressNotify, startRevision } = watcher.options;
       const due = progressNotify && watcher.live && !watcher.active && startRevision <= revision;
-      if (due && !this.congested) this.#send(this.#response(watcher.id, {}));
+      if (due && !this.congested) this.#output.notice(watcher.id, {});
       watcher.active = false;
     }
   }
 
   #remove(watcher: Watcher): void {
     watcher.closed = true;
-    this.#watchers.delete(watcher.id);
+    if (this.#watchers.delete(watcher.id)) this.#connection.client.watches--;
     this.#early.delete(watcher);
     this.#server.hub.remove(watcher);
     this.#reader.remove(watcher);
   }
 
   #close(): void {
-    this.closed = true;
-    for (const watcher of [...this.#watchers.values()]) this.#remove(watcher);
+    this.#output.closed = true;
     this.#progressTimer?.cancel();
+    let left = REMOVALS_PER_SLICE;
+    for (const watcher of this.#watchers.values()) {
+      if (left-- === 0) {
+        // The flows of a closed connection run nothing.
+        this.#server.ports.scheduler.post(() => this.#close());
+        return;
+      }
+      this.#remove(watcher);
+    }
   }
 }

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { Http2Connection } from '../http2/connection.ts';
 import type { Headers } from '../http2/header-reader.ts';
 import type { Http2Stream, StreamListener } from '../http2/stream.ts';
+import type { ClientConnection } from '../wire/connection.ts';
 import { GrpcCall, refusing } from './grpc/grpc-call.ts';
 import type { GrpcMethods, GrpcTransport } from './grpc/methods.ts';
 import { NotGrpc } from './grpc/not-grpc.ts';
@@ -19,11 +20,11 @@ export class GrpcServer implements GrpcTransport {
     this.#shared = shared;
   }
 
-  accept(socket: Socket): void {
-    const peer = new Peer(socket, this.#shared);
+  accept(socket: Socket, client: ClientConnection): void {
+    const peer = new Peer(socket, client, this.#shared);
     const open = (stream: Http2Stream, headers: Headers): StreamListener =>
       this.#open(stream, headers, peer);
-    const connection = new Http2Connection(socket, this.#shared.unfinished, open);
+    const connection = new Http2Connection(socket, client, this.#shared.unfinished, open);
     this.#connections.add(connection);
     socket.once('close', () => this.#connections.delete(connection));
     if (this.#methods.isDraining) connection.drain();

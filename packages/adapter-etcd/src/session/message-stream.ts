@@ -3,6 +3,7 @@ import type { RpcCount } from '../local/rpc-counts.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
 import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
+import type { ClientConnection } from '../wire/connection.ts';
 import { StatusCode } from '../wire/errors.ts';
 import { encodeMessage } from '../wire/rpc.ts';
 
@@ -12,6 +13,7 @@ export const PREFIX_BYTES = PREFIX.length;
 
 /** The transport of one stream. */
 export interface Carrier extends Call, RequestFlow {
+  readonly connection: ClientConnection;
   onRequest(listener: (request: unknown) => void): void;
   onHalfClose(listener: () => void): void;
   /** Queues a message with its prefix; `sent` runs when it left this process's buffers. */
@@ -50,6 +52,10 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
 
   get cancelled(): boolean {
     return this.#carrier.cancelled;
+  }
+
+  get connection(): ClientConnection {
+    return this.#carrier.connection;
   }
 
   get origin(): string | undefined {
@@ -95,6 +101,7 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
     }
     const bytes = frame.length - PREFIX_BYTES;
     this.#count.sentBytes += bytes;
+    this.connection.client.bytesOut += bytes;
     const done = this.#pressure.queued(bytes);
     this.#carrier.write(frame, () => {
       done();

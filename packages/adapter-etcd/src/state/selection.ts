@@ -6,7 +6,7 @@ import { type RangeOperation, SortOrder, SortTarget } from './operation.ts';
 import { bytesCost, COST, FREE_SCANS_LEVEL, UNCOUNTED, type Work } from './work.ts';
 
 /** A key with its record; the record is missing until history was read. */
-interface Row {
+export interface Row {
   readonly key: ByteString;
   record: EtcdRecord | undefined;
 }
@@ -154,7 +154,7 @@ const rowCostOf = (operation: RangeOperation): number =>
   sorts(operation) ? COST.sortedRow : COST.row;
 
 /** One row beyond the limit determines `more`. Sorting and create filters need all rows. */
-function limitWhileReading(operation: RangeOperation): number {
+export function limitWhileReading(operation: RangeOperation): number {
   if (operation.limit === 0 || sorts(operation)) return Number.MAX_SAFE_INTEGER;
   const late = operation.minCreateRevision !== 0 || operation.maxCreateRevision !== 0;
   return late ? Number.MAX_SAFE_INTEGER : operation.limit + 1;
@@ -166,25 +166,29 @@ function sorts(operation: RangeOperation): boolean {
   return sortOrder === SortOrder.Descend || sortTarget !== SortTarget.Key;
 }
 
-function passesMod(operation: RangeOperation, revision: number): boolean {
+export function passesMod(operation: RangeOperation, revision: number): boolean {
   const { minModRevision: min, maxModRevision: max } = operation;
   return (min === 0 || revision >= min) && (max === 0 || revision <= max);
 }
 
-function passesCreate(operation: RangeOperation, record: EtcdRecord): boolean {
+export function passesCreate(operation: RangeOperation, record: EtcdRecord): boolean {
   const { minCreateRevision: min, maxCreateRevision: max } = operation;
   const revision = record.createRevision;
   return (min === 0 || revision >= min) && (max === 0 || revision <= max);
 }
 
+/** Undefined for ascending keys, the order in which rows are read. */
+export function orderOf(operation: RangeOperation): ((a: Row, b: Row) => number) | undefined {
+  if (!sorts(operation)) return undefined;
+  const compare = COMPARERS[operation.sortTarget]!;
+  return operation.sortOrder === SortOrder.Descend ? (a, b) => -compare(a, b) : compare;
+}
+
 function finish(selection: Selection): void {
   const { operation } = selection;
   selection.rows = selection.rows.filter((row) => passesCreate(operation, row.record!));
-  if (sorts(operation)) {
-    const compare = COMPARERS[operation.sortTarget]!;
-    const sign = operation.sortOrder === SortOrder.Descend ? -1 : 1;
-    selection.rows.sort((a, b) => sign * compare(a, b));
-  }
+  const order = orderOf(operation);
+  if (order !== undefined) selection.rows.sort(order);
   if (operation.limit > 0 && selection.rows.length > operation.limit) {
     selection.rows.length = operation.limit;
     selection.more = true;

@@ -1,5 +1,6 @@
 import type { ByteString, Clock, Random, Scheduler } from '@lockstep/model';
-import { ETCD_ERRORS, type EtcdErrorName, type StatusCode } from './errors.ts';
+import type { ClientConnection } from './connection.ts';
+import { ETCD_ERRORS, type EtcdErrorName, StatusCode } from './errors.ts';
 
 export interface RpcError {
   readonly code: StatusCode;
@@ -10,6 +11,9 @@ export function rpcError(name: EtcdErrorName): RpcError {
   return ETCD_ERRORS[name];
 }
 
+/** The client never receives this error, but metrics count it. */
+export const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canceled' };
+
 /** One request as a service sees it, over gRPC or the JSON gateway. */
 export interface Call {
   /** A request header in lower case; undefined when absent. */
@@ -17,6 +21,8 @@ export interface Call {
   /** Runs once when the client cancels, or at once if it has. It may also run after the answer. */
   onCancelled(listener: () => void): void;
   readonly cancelled: boolean;
+  /** From `EtcdServer.connect`. Calls without one are scheduled as a single client. */
+  readonly connection?: ClientConnection | undefined;
   /** The common name of the client's verified certificate. gRPC only. */
   readonly certificateName?: string | undefined;
   /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */

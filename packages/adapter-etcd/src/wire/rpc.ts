@@ -24,9 +24,20 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 let shared: BinaryWriter | undefined = new BinaryWriter();
 
 /** A message that is already encoded, as the concatenation of `slices`. */
-export abstract class SlicedMessage {
-  abstract readonly slices: readonly Uint8Array[];
+export class SlicedMessage {
+  readonly slices: readonly Buffer[];
+  /** Each slice is a message: first the other fields, then the parts of one repeated field. */
+  readonly isFlat: boolean;
+
+  constructor(slices: readonly Buffer[], isFlat: boolean) {
+    this.slices = slices;
+    this.isFlat = isFlat;
+  }
 }
+
+/** The fields of a response, also if it is already encoded. */
+export const wholeMessage = <T>(codec: MessageCodec<T>, message: T): T =>
+  message instanceof SlicedMessage ? codec.decode(Buffer.concat(message.slices)) : message;
 
 /** Encodes a message after `head`, into a fresh buffer. */
 export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTHING): Buffer {

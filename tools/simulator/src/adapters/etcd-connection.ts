@@ -1,4 +1,5 @@
 import {
+  type ClientConnection,
   type EtcdServer,
   encodeMessage,
   type LeaderMonitor,
@@ -53,6 +54,7 @@ export class EtcdConnection {
   readonly #toClient: Pipe;
   readonly #calls = new Set<ConnectionCall>();
   readonly #closedByMember: () => void;
+  readonly #scheduled: ClientConnection;
   #over = false;
 
   constructor(context: ConnectionContext, endpoint: EtcdEndpoint, closed: () => void) {
@@ -60,6 +62,7 @@ export class EtcdConnection {
     this.#context = context;
     this.#endpoint = endpoint;
     this.#closedByMember = closed;
+    this.#scheduled = endpoint.server.connect({ host: '127.0.0.1', close: () => this.reset() });
     this.#toServer = new Pipe(world, stream, life, meanUs);
     this.#toClient = new Pipe(world, stream, undefined, meanUs);
   }
@@ -120,6 +123,7 @@ export class EtcdConnection {
   #open<Q, S>(rpc: Rpc<Q, S>, ended: (error: RpcError | undefined) => void): ConnectionCall<Q, S> {
     const { world, life } = this.#context;
     const call: ConnectionCall<Q, S> = new ConnectionCall(rpc, {
+      connection: this.#scheduled,
       toServer: this.#toServer,
       toClient: this.#toClient,
       onServer: (run) => void world.after(1, life, 'sent', run),
@@ -139,6 +143,7 @@ export class EtcdConnection {
     const calls = [...this.#calls];
     this.#toServer.send(() => {
       for (const call of calls) call.giveUp();
+      this.#scheduled.client.end();
     });
     this.#end();
   }
@@ -157,6 +162,7 @@ export class EtcdConnection {
     const calls = [...this.#calls];
     this.#toServer.send(() => {
       for (const call of calls) call.giveUp();
+      this.#scheduled.client.end();
     });
     this.#break();
   }
@@ -190,6 +196,7 @@ const NOTHING = new Uint8Array(0);
 const NO_LEADER: RpcError = { code: 14, message: 'etcdserver: no leader' };
 
 interface CallLink {
+  readonly connection: ClientConnection;
   readonly toServer: Pipe;
   readonly toClient: Pipe;
   readonly onServer: (run: () => void) => void;
@@ -216,6 +223,10 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
   }
 
   // ---- what handlers see --------------------------------------------------------------------
+
+  get connection(): ClientConnection {
+    return this.#link.connection;
+  }
 
   metadata(): undefined {
     return undefined;
@@ -285,6 +296,8 @@ class ConnectionCall<Q = unknown, S = unknown> implements StreamCall<Q, S> {
     this.#link.toClient.send(() => {
       if (this.#clientOver) return;
       this.#clientOver = true;
+      // As over gRPC, the call is over for the member once its reply has left.
+      this.#link.onServer(() => this.giveUp());
       deliver();
     });
   }

@@ -1,9 +1,9 @@
-import { ANONYMOUS, type Principal } from '@lockstep/model';
+import { ANONYMOUS, type ByteString, type Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { type Access, refused } from '../../state/auth/access.ts';
 import type { AuthIndex } from '../../state/auth/auth-index.ts';
-import { authOf, userOf } from '../../state/auth/keyspaces.ts';
+import { authOf, userOf, usersOf } from '../../state/auth/keyspaces.ts';
 import { nameOf, type User } from '../../state/auth/records.ts';
 import type { Call } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
@@ -56,6 +56,11 @@ export class Identity {
   userOf(call: Call): User | undefined {
     const caller = this.principalOf(call);
     return typeof caller === 'number' ? this.#index.user(caller) : undefined;
+  }
+
+  nameOf(principal: Principal): ByteString | undefined {
+    if (principal === ANONYMOUS) return undefined;
+    return usersOf(this.#replica.state).find(([, user]) => user.principal === principal)?.[0];
   }
 
   /** The caller's permissions in the current state. */

@@ -1,10 +1,14 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
-import { type Done, rpcError } from '../../wire/call.ts';
+import type { Client } from '@lockstep/replica';
+import { CANCELLED, type Done, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
+import { FairGate } from '../../wire/fair-gate.ts';
 
-/** Different passwords in the queue: more than a minute of work at the default cost. */
+/** Different passwords that one connection may have in the queue: over a minute of work. */
 const WAITING_MAX = 1000;
+/** The same for all connections. */
+const ALL_WAITING_MAX = 50_000;
 /** The size of the cache of correct passwords. The oldest are evicted first. */
 const RIGHT_MAX = 1000;
 /** bcrypt ignores further bytes. */
@@ -18,6 +22,12 @@ interface Job {
   readonly cost: number;
 }
 
+/** The client for which a job runs. A job that no call awaits any more is skipped. */
+export interface Asker {
+  readonly client: Client;
+  isCancelled(): boolean;
+}
+
 /**
  * Hashes and compares passwords in a worker thread, since bcrypt takes about 100 ms by design.
  * Correct passwords are cached, so that clients which authenticate often do not wait each time.
@@ -28,7 +38,11 @@ export class Passwords {
   /** HMAC digests under `#secret`, which are useless outside this process. */
   readonly #right = new Set<string>();
   /** Logins that wait for the same comparison, by digest. */
-  readonly #comparing = new Map<string, Done<boolean>[]>();
+  readonly #comparing = new Map<string, { asker: Asker | undefined; done: Done<boolean> }[]>();
+  /** The worker takes one job at a time, so that one client's many logins delay no other's. */
+  readonly #gate = new FairGate(1);
+  readonly #queued = new WeakMap<Client, number>();
+  #allQueued = 0;
   readonly #secret = randomBytes(32);
   #worker: Worker | undefined;
   #lastId = 0;
@@ -38,14 +52,14 @@ export class Passwords {
     this.#cost = cost;
   }
 
-  hash(password: string, done: Done<string>): void {
+  hash(password: string, done: Done<string>, asker?: Asker): void {
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) {
       const message = `bcrypt: password length exceeds ${PASSWORD_BYTES_MAX} bytes`;
       done({ code: StatusCode.Unknown, message });
-    } else this.#run(password, undefined, done as Done<string | boolean>);
+    } else this.#queue(password, undefined, asker, done as Done<string | boolean>);
   }
 
-  matches(password: string, hash: string, done: Done<boolean>): void {
+  matches(password: string, hash: string, done: Done<boolean>, asker?: Asker): void {
     const digest = createHmac('sha256', this.#secret).update(hash).update(password).digest('hex');
     if (this.#right.has(digest)) {
       done(undefined, true);
@@ -53,11 +67,12 @@ export class Passwords {
     }
     const waiting = this.#comparing.get(digest) ?? [];
     this.#comparing.set(digest, waiting);
-    if (waiting.push(done) > 1) return;
-    this.#run(password, hash, (error, result) => {
+    if (waiting.push({ asker, done }) > 1) return;
+    const isCancelled = (): boolean => waiting.every((one) => one.asker?.isCancelled());
+    this.#queue(password, hash, asker && { client: asker.client, isCancelled }, (error, result) => {
       this.#comparing.delete(digest);
       if (result === true) this.#remember(digest);
-      for (const one of waiting) one(error, result === true);
+      for (const one of waiting) one.done(error, result === true);
     });
   }
 
@@ -66,11 +81,38 @@ export class Passwords {
     this.#right.add(digest);
   }
 
-  #run(password: string, hash: string | undefined, done: Done<string | boolean>): void {
-    if (this.#waiting.size >= WAITING_MAX) {
+  #queue(
+    password: string,
+    hash: string | undefined,
+    asker: Asker | undefined,
+    done: Done<string | boolean>,
+  ): void {
+    if (asker === undefined) {
+      this.#run(password, hash, done);
+      return;
+    }
+    const { client } = asker;
+    const count = (change: number): void => {
+      this.#queued.set(client, (this.#queued.get(client) ?? 0) + change);
+      this.#allQueued += change;
+    };
+    if ((this.#queued.get(client) ?? 0) >= WAITING_MAX || this.#allQueued >= ALL_WAITING_MAX) {
       done(rpcError('TOO_MANY_REQUESTS'));
       return;
     }
+    count(1);
+    const finish: Done<string | boolean> = (error, result) => {
+      count(-1);
+      leave();
+      done(error, result);
+    };
+    const leave = this.#gate.enter(client, 1, () => {
+      if (asker.isCancelled()) setImmediate(finish, CANCELLED);
+      else this.#run(password, hash, finish);
+    });
+  }
+
+  #run(password: string, hash: string | undefined, done: Done<string | boolean>): void {
     const job: Job = { id: ++this.#lastId, password, hash, cost: this.#cost };
     this.#waiting.set(job.id, done);
     this.#worker ??= this.#start();

@@ -40,7 +40,11 @@ export class SimpleTokens implements Tokens {
     this.#ttlMs = ttlMs;
   }
 
-  issue({ principal }: Holder, done: Done<string>): void {
+  issue(
+    { principal }: Holder,
+    done: Done<string>,
+    log: Pick<Replica, 'submit'> = this.#replica,
+  ): void {
     const secret = this.#newSecret();
     const key = keyOf(secret);
     const reply = new CommandReply<TokenIssued, string>(done, ({ index }) => {
@@ -48,7 +52,7 @@ export class SimpleTokens implements Tokens {
       this.#remember(token, key);
       done(undefined, token);
     });
-    this.#replica.submit(encodeTokenIssue(key, principal, this.#ttlMs), reply);
+    log.submit(encodeTokenIssue(key, principal, this.#ttlMs), reply);
   }
 
   /** Discards bytes beyond the last whole alphabet, to avoid modulo bias. */

@@ -1,4 +1,5 @@
 import type { ByteString, Principal } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
 import type { Done } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 
@@ -10,7 +11,8 @@ export interface Holder {
 
 /** Issues and checks authentication tokens. */
 export interface Tokens {
-  issue(holder: Holder, done: Done<string>): void;
+  /** `log` takes the command, if the token needs one. Default: the replica. */
+  issue(holder: Holder, done: Done<string>, log?: Pick<Replica, 'submit'>): void;
   /**
    * Prepares `holderOf` for this token. Returns false if it is ready now. Otherwise `settled` runs
    * later, even if the token is still unknown.

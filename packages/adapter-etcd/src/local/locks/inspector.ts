@@ -1,4 +1,11 @@
-import { ascending, type ByteString, LeaseKind, runWhole, type Sliced } from '@lockstep/model';
+import {
+  ascending,
+  type ByteString,
+  LeaseKind,
+  runWhole,
+  type Sliced,
+  toByteString,
+} from '@lockstep/model';
 import {
   type Contender,
   commonEnding,
@@ -12,14 +19,23 @@ import {
 } from '@lockstep/replica';
 import { encodeForcedRelease, type LockRow, type StateView } from '@lockstep/state-machine';
 import { ProcedureId } from '../../procedures/outcome.ts';
-import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';
+import { ETCD, type EtcdRecord, valueBytes } from '../../state/keyspace.ts';
 import { leaseHex, lockOwnerOf, mayBeLockKey } from '../../state/locks/recognize.ts';
 import type { DeleteOperation } from '../../state/operation.ts';
+
+/** An election's value names its candidate. Listings show this much of it. */
+const IDENTIFIER_BYTES_MAX = 256;
 
 const RULES: QueueRules<Contender> = {
   holdersOf: (contenders) => [contenders[0]!],
   compare: (a, b) => ascending(a.key, b.key),
   leaseText: leaseHex,
+  identifierOf({ key }, state) {
+    const record = state.get(ETCD, key);
+    const value =
+      record && toByteString(valueBytes(record.value).subarray(0, IDENTIFIER_BYTES_MAX));
+    return value || undefined;
+  },
 };
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });

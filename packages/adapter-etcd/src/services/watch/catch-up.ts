@@ -33,7 +33,7 @@ export interface StretchRequest {
 }
 
 /** Changes visited, matching or not, before yielding to other work. */
-const VISITS_MAX = 10_000;
+const VISITS_MAX = 4000;
 
 /** Collects the changes of a range from `first` on; `first` is not compacted. */
 export function readStretch(state: StateView, request: StretchRequest): Stretch {

@@ -1,4 +1,5 @@
 import type { Revision } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
 import type { Event } from '../../gen/kv.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { ETCD } from '../../state/keyspace.ts';
@@ -28,6 +29,7 @@ export interface CatchUpOutput {
  */
 export class HistoryReader {
   readonly #server: EtcdServer;
+  readonly #flow: Flow;
   readonly #output: CatchUpOutput;
   readonly #queue = new Set<Watcher>();
   #running = false;
@@ -36,7 +38,8 @@ export class HistoryReader {
   #pageBytes = 0;
   #pageRevisions = 0;
 
-  constructor(server: EtcdServer, output: CatchUpOutput) {
+  constructor(server: EtcdServer, flow: Flow, output: CatchUpOutput) {
+    this.#flow = flow;
     this.#server = server;
     this.#output = output;
   }
@@ -47,6 +50,7 @@ export class HistoryReader {
   }
 
   add(watcher: Watcher): void {
+    this.#server.hub.park(watcher);
     this.#queue.add(watcher);
     this.wake();
   }
@@ -59,7 +63,8 @@ export class HistoryReader {
   wake(): void {
     if (this.#running || this.idle) return;
     this.#running = true;
-    this.#server.ports.scheduler.post(() => this.#step());
+    // Not at once: a watcher falls behind while the hub delivers a transaction.
+    this.#server.ports.scheduler.post(() => this.#again());
   }
 
   #step(): void {
@@ -85,14 +90,14 @@ export class HistoryReader {
       return;
     }
     this.#server.replica.readHistory(stretch.missing, (error, records) => {
-      if (error === undefined) this.#append(watcher, stretch, records);
+      if (error === undefined) this.#flow.run(() => this.#append(watcher, stretch, records));
       else if (error.code === 'COMPACTED') this.#again();
       else this.#running = false;
     });
   }
 
   #again(): void {
-    this.#server.ports.scheduler.post(() => this.#step());
+    this.#flow.run(() => this.#step());
   }
 
   #endCompacted(watcher: Watcher, compacted: Revision): void {
@@ -102,7 +107,7 @@ export class HistoryReader {
   }
 
   #append(watcher: Watcher, stretch: Stretch, records: Parameters<typeof stretchEvents>[1]): void {
-    if (watcher.closed) {
+    if (watcher.closed || this.#output.closed) {
       this.#again();
       return;
     }
@@ -120,6 +125,7 @@ export class HistoryReader {
     if (caughtUp) {
       this.#queue.delete(watcher);
       watcher.live = true;
+      this.#server.hub.add(watcher);
     }
     this.#again();
   }

@@ -11,8 +11,8 @@ import type { StretchRequest } from './catch-up.ts';
 export interface WatcherOutput {
   /** True while the client reads too slowly for more events to be queued. */
   readonly congested: boolean;
-  /** Events of one or more whole revisions, in order. */
-  events(watcher: Watcher, revision: Revision, events: Event[]): void;
+  /** The changes of one transaction, in order. */
+  changed(watcher: Watcher, revision: Revision, changes: readonly ChangeEvent[]): void;
   /** The watcher has fallen behind and must catch up from history. */
   behind(watcher: Watcher): void;
 }
@@ -74,10 +74,6 @@ export class Watcher implements Subscriber {
     return this.options.range;
   }
 
-  get isBehind(): boolean {
-    return !this.live;
-  }
-
   offer(event: ChangeEvent): boolean {
     if (!this.live || event.revision < this.next) return false;
     const { wantsPuts, wantsDeletes } = this.options;
@@ -97,11 +93,11 @@ export class Watcher implements Subscriber {
       return;
     }
     this.active = true;
-    this.#output.events(this, revision, eventsOf(changes, this.options.wantsPrevious));
+    this.#output.changed(this, revision, changes);
   }
 
   skipped(seen: Revision): void {
-    if (!this.live) return;
+    if (!this.live || this.closed) return;
     this.next = Math.max(this.next, seen + 1);
     this.live = false;
     this.#output.behind(this);
@@ -119,16 +115,22 @@ type Stored = EtcdRecord | undefined;
 /** The events of the last single change, reused for the other watchers of that key. */
 let last: { change: ChangeEvent; withPrevious: boolean; events: Event[] } | undefined;
 
-function eventsOf(changes: readonly ChangeEvent[], withPrevious: boolean): Event[] {
+export function eventsOf(changes: readonly ChangeEvent[], withPrevious: boolean): Event[] {
   const change = changes[0]!;
   const isAlone = changes.length === 1;
   if (isAlone && last?.change === change && last.withPrevious === withPrevious) return last.events;
-  const events = changes.map((each) => {
-    const previous = withPrevious ? previousOf(each, changes) : undefined;
-    return watchEvent(each.key, each.revision, each.record as Stored, previous);
-  });
+  const events = changes.map((each) => eventOf(each, changes, withPrevious));
   if (isAlone) last = { change, withPrevious, events };
   return events;
+}
+
+export function eventOf(
+  change: ChangeEvent,
+  all: readonly ChangeEvent[],
+  withPrevious: boolean,
+): Event {
+  const previous = withPrevious ? previousOf(change, all) : undefined;
+  return watchEvent(change.key, change.revision, change.record as Stored, previous);
 }
 
 /** The record before the change's revision: a key may change twice in one transaction. */

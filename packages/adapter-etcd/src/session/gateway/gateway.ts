@@ -5,12 +5,15 @@ import type { EtcdServer } from '../../local/server.ts';
 import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
-import { partsMax } from '../../wire/rpc.ts';
+import { partsMax, SlicedMessage } from '../../wire/rpc.ts';
+import { runSteps } from '../../wire/steps.ts';
 import { refusal } from '../admission.ts';
+import { connectionOf } from '../connections.ts';
 import { REFUSALS } from '../grpc/status.ts';
 import { timeoutMs } from '../grpc/timeout.ts';
-import { HttpCall, HttpStream, metadataOf } from './http-call.ts';
+import { HttpCall, HttpStream, metadataOf, type ResponseFormat } from './http-call.ts';
 import { fromJson, toJson } from './json-codec.ts';
+import { sendLongJson } from './long-json.ts';
 import { PATHS } from './paths.ts';
 import { type RequestFormat, RequestReader } from './request-reader.ts';
 import { requestBytesMax, sendJson, sendUnaryError } from './responses.ts';
@@ -19,7 +22,7 @@ import { requestBytesMax, sendJson, sendUnaryError } from './responses.ts';
 export interface Endpoint {
   readonly route: Route;
   readonly requests: RequestFormat;
-  readonly responseType: string;
+  readonly responses: ResponseFormat;
 }
 
 /** Time for the whole body of a path that takes one request. Streams have no such limit. */
@@ -42,9 +45,10 @@ export class Gateway {
     const byPath = new Map(routes.map((route) => [route.rpc.path, route]));
     for (const [path, rpcPath, stem] of PATHS) {
       const packageName = rpcPath.slice(1, rpcPath.lastIndexOf('.'));
+      const route = byPath.get(rpcPath)!;
       this.#endpoints.set(path, {
-        route: byPath.get(rpcPath)!,
-        responseType: `${packageName}.${stem}Response`,
+        route,
+        responses: { type: `${packageName}.${stem}Response`, codec: route.rpc.response },
         requests: { type: `${packageName}.${stem}Request`, bytesMax, valuesMax },
       });
     }
@@ -72,6 +76,12 @@ export class Gateway {
       sendUnaryError(response, { code: StatusCode.NotFound, message: 'Not Found' });
       return true;
     }
+    const { socket } = request;
+    const connection = connectionOf(socket);
+    connection.userAgent ??= request.headers['user-agent'];
+    response.once('finish', () => {
+      connection.client.bytesOut = Math.max(connection.client.bytesOut, socket.bytesWritten ?? 0);
+    });
     if (request.method !== 'POST') {
       response.writeHead(405, { Allow: 'POST', 'Content-Type': 'text/plain' });
       response.end('Method Not Allowed\n');
@@ -85,48 +95,55 @@ export class Gateway {
 
   /** As in etcd, the first JSON object is the request, and an empty body is an empty request. */
   #receiveOne(endpoint: Endpoint, http: IncomingMessage, response: ServerResponse): void {
+    const connection = connectionOf(http.socket);
     let request: unknown;
     let error: RpcError | undefined;
-    const reader: RequestReader = new RequestReader(
-      endpoint.requests,
-      http,
-      this.#server.ports.scheduler,
-      {
-        request: (first) => {
-          request = first;
-          reader.stop();
-        },
-        ended: (reason) => {
-          error = reason;
-        },
+    const reader: RequestReader = new RequestReader(endpoint.requests, http, connection, {
+      request: (first) => {
+        request = first;
+        reader.stop();
       },
-    );
+      ended: (reason) => {
+        error = reason;
+      },
+    });
     const timer = setTimeout(() => http.destroy(), BODY_TIMEOUT_MS);
     http.once('close', () => clearTimeout(timer));
     http.on('data', (chunk: Buffer) => reader.push(chunk));
     http.on('end', () => {
       clearTimeout(timer);
       reader.endInput();
-      request ??= fromJson(endpoint.requests.type, {});
-      error ??= this.#refusal(endpoint, http, request);
-      if (error === undefined) this.#answer(endpoint, request, http, response);
-      else sendUnaryError(response, error);
+      connection.calls.run(() => {
+        if (request === undefined) connection.count(0);
+        request ??= fromJson(endpoint.requests.type, {});
+        error ??= this.#refusal(endpoint, http, request);
+        if (error === undefined) this.#answer(endpoint, request, http, response);
+        else sendUnaryError(response, error);
+      });
     });
   }
 
   #answer(
-    { route, responseType }: Endpoint,
+    { route, responses }: Endpoint,
     request: unknown,
     http: IncomingMessage,
     response: ServerResponse,
   ): void {
     if (route.kind === 'server-stream') {
-      route.handler(request, this.#open(new HttpStream(http, response, responseType, http), http));
+      route.handler(request, this.#open(new HttpStream(http, response, responses, http), http));
     } else if (route.kind === 'unary') {
       const call = new HttpCall(http, response);
       const done = (error: RpcError | undefined, message?: object): void => {
         if (error !== undefined) sendUnaryError(response, error);
-        else sendJson(response, toJson(responseType, message!));
+        else if (message instanceof SlicedMessage) {
+          const steps = sendLongJson(response, responses.type, responses.codec, message);
+          runSteps(
+            call.connection.longWork,
+            call,
+            steps,
+            (failure) => failure && response.destroy(),
+          );
+        } else sendJson(response, toJson(responses.type, message!));
       };
       keepDeadline(http, call, done);
       route.handler(request, call, done);
@@ -135,7 +152,7 @@ export class Gateway {
 
   /** The stream begins with its first request, and responses flow while the body is still open. */
   #receiveMany(endpoint: Endpoint, http: IncomingMessage, response: ServerResponse): void {
-    const { route, requests, responseType } = endpoint;
+    const { route, requests, responses } = endpoint;
     let stream: HttpStream | undefined;
     const begin = (): HttpStream | undefined => {
       const refused = this.#refusal(endpoint, http, undefined);
@@ -144,11 +161,11 @@ export class Gateway {
         sendUnaryError(response, refused);
         return undefined;
       }
-      const opened = this.#open(new HttpStream(http, response, responseType, reader), http);
+      const opened = this.#open(new HttpStream(http, response, responses, reader), http);
       if (route.kind === 'bidi') route.handler(opened);
       return opened;
     };
-    const reader: RequestReader = new RequestReader(requests, http, this.#server.ports.scheduler, {
+    const reader: RequestReader = new RequestReader(requests, http, connectionOf(http.socket), {
       request: (request) => {
         stream ??= begin();
         stream?.deliver(request);

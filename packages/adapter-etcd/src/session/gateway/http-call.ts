@@ -2,6 +2,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describeSocket, isTrustedSocket } from '@lockstep/listener';
 import { BackPressure, type RequestFlow } from '../../wire/back-pressure.ts';
 import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
+import { type MessageCodec, wholeMessage } from '../../wire/rpc.ts';
+import { connectionOf } from '../connections.ts';
 import { toJson } from './json-codec.ts';
 import { httpStatus, jsonText, startLines, streamError, TOO_LARGE_FOR_JSON } from './responses.ts';
 
@@ -23,6 +26,10 @@ export class HttpCall implements Call {
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.#request = request;
     this.response = response;
+  }
+
+  get connection(): ClientConnection {
+    return connectionOf(this.#request.socket);
   }
 
   get origin(): string {
@@ -47,9 +54,18 @@ export class HttpCall implements Call {
   }
 }
 
+/** How a path's responses are encoded. */
+export interface ResponseFormat {
+  readonly type: string;
+  readonly codec: MessageCodec<object>;
+}
+
+export const responseJson = ({ type, codec }: ResponseFormat, response: object): object =>
+  toJson(type, wholeMessage(codec, response));
+
 /** A stream: one JSON line per response. */
 export class HttpStream extends HttpCall implements StreamCall<unknown, object> {
-  readonly #responseType: string;
+  readonly #responses: ResponseFormat;
   readonly #pressure: BackPressure;
   #onRequest: (request: unknown) => void = () => undefined;
   #onHalfClose: () => void = () => undefined;
@@ -57,11 +73,11 @@ export class HttpStream extends HttpCall implements StreamCall<unknown, object> 
   constructor(
     request: IncomingMessage,
     response: ServerResponse,
-    responseType: string,
+    responses: ResponseFormat,
     requests: RequestFlow,
   ) {
     super(request, response);
-    this.#responseType = responseType;
+    this.#responses = responses;
     this.#pressure = new BackPressure(requests);
   }
 
@@ -83,12 +99,13 @@ export class HttpStream extends HttpCall implements StreamCall<unknown, object> 
 
   send(response: object, sent?: () => void): number {
     if (this.response.destroyed || this.response.writableEnded) return 0;
-    const line = jsonText({ result: toJson(this.#responseType, response) }, '\n');
+    const line = jsonText({ result: responseJson(this.#responses, response) }, '\n');
     if (line === undefined) {
       this.end(TOO_LARGE_FOR_JSON);
       return 0;
     }
     if (!this.response.headersSent) startLines(this.response, 200);
+    this.connection.client.bytesOut += line.length;
     const done = this.#pressure.queued(line.length);
     this.response.write(line, () => {
       done();

@@ -1,6 +1,6 @@
-import type { Scheduler } from '@lockstep/model';
 import type { RequestFlow } from '../../wire/back-pressure.ts';
 import type { RpcError } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import { refusals } from '../grpc/status.ts';
 import { fromJson } from './json-codec.ts';
@@ -19,14 +19,11 @@ export interface RequestListener {
   ended(error: RpcError | undefined): void;
 }
 
-/** One chunk may hold thousands of requests, so yield to other clients after this many. */
-const REQUESTS_PER_SLICE = 100;
-
 /** Reads the JSON requests of an HTTP body or a WebSocket, each as soon as it is complete. */
 export class RequestReader implements RequestFlow {
   readonly #format: RequestFormat;
   readonly #source: RequestFlow;
-  readonly #scheduler: Scheduler;
+  readonly #connection: ClientConnection;
   readonly #listener: RequestListener;
   readonly #splitter = new JsonSplitter();
   #isPaused = false;
@@ -37,12 +34,12 @@ export class RequestReader implements RequestFlow {
   constructor(
     format: RequestFormat,
     source: RequestFlow,
-    scheduler: Scheduler,
+    connection: ClientConnection,
     listener: RequestListener,
   ) {
     this.#format = format;
     this.#source = source;
-    this.#scheduler = scheduler;
+    this.#connection = connection;
     this.#listener = listener;
   }
 
@@ -71,35 +68,30 @@ export class RequestReader implements RequestFlow {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#readLater();
+    this.#read();
   }
 
-  #readLater(): void {
+  /** The source is paused while the flow holds the reader back. */
+  #read(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#source.pause();
-    this.#scheduler.post(() => {
-      this.#isScheduled = false;
-      this.#read();
+    this.#connection.calls.run(() => {
+      this.#isScheduled = this.#step();
+      return this.#isScheduled;
     });
+    if (this.#isScheduled && !this.#isStopped) this.#source.pause();
   }
 
-  #read(): void {
-    for (let count = 0; !this.#isPaused && !this.#isScheduled && !this.#isStopped; count++) {
-      if (count === REQUESTS_PER_SLICE) {
-        this.#readLater();
-        return;
-      }
-      const { request, error } = this.#next();
-      if (request !== undefined) this.#listener.request(request);
-      else if (error !== undefined || this.#hasAllInput) {
-        this.stop();
-        this.#listener.ended(error);
-      } else {
-        this.#source.resume();
-        return;
-      }
-    }
+  /** Returns true if another request may be ready. */
+  #step(): boolean {
+    if (this.#isPaused || this.#isStopped) return false;
+    const { request, error } = this.#next();
+    if (request !== undefined) this.#listener.request(request);
+    else if (error !== undefined || this.#hasAllInput) {
+      this.stop();
+      this.#listener.ended(error);
+    } else this.#source.resume();
+    return request !== undefined;
   }
 
   /** Returns neither a request nor an error if more input is needed. */
@@ -110,6 +102,7 @@ export class RequestReader implements RequestFlow {
       const bytes = object?.length ?? this.#splitter.incompleteBytes;
       if (bytes > bytesMax) return { error: refusals.size(bytes, bytesMax) };
       if (object !== undefined) {
+        this.#connection.count(bytes);
         return { request: fromJson(type, parseJson(object.toString(), valuesMax)) };
       }
       if (this.#hasAllInput && bytes > 0) throw new JsonFormatError('unexpected EOF');

@@ -7,15 +7,15 @@ import {
   isTrustedSocket,
   UNKNOWN_HOST,
 } from '@lockstep/listener';
-import type { Scheduler } from '@lockstep/model';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { EtcdServer } from '../../local/server.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
 import type { RpcError, StreamCall } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import { refusal } from '../admission.ts';
+import { connectionOf } from '../connections.ts';
 import type { Endpoint, Gateway } from './gateway.ts';
-import { metadataOf } from './http-call.ts';
-import { toJson } from './json-codec.ts';
+import { metadataOf, responseJson } from './http-call.ts';
 import { RequestReader } from './request-reader.ts';
 import {
   jsonText,
@@ -50,7 +50,7 @@ export function acceptWebSockets(http: Server, server: EtcdServer, gateway: Gate
     sockets.handleUpgrade(request, connection, head, (socket) => {
       // After an invalid frame, `ws` closes the connection itself.
       socket.on('error', () => undefined);
-      const call = new SocketCall(socket, request, endpoint, server.ports.scheduler);
+      const call = new SocketCall(socket, request, endpoint);
       gateway.track(call);
       answer(server, endpoint, call);
     });
@@ -79,6 +79,7 @@ function answer(server: EtcdServer, { route }: Endpoint, call: SocketCall): void
 
 /** A gateway call over a WebSocket. Incoming messages form the body. Each response is a message. */
 class SocketCall implements StreamCall<unknown, object> {
+  readonly connection: ClientConnection;
   readonly #socket: WebSocket;
   readonly #http: IncomingMessage;
   readonly #endpoint: Endpoint;
@@ -87,11 +88,13 @@ class SocketCall implements StreamCall<unknown, object> {
   #onRequest: (request: unknown) => void = () => undefined;
   #ended = false;
 
-  constructor(socket: WebSocket, http: IncomingMessage, endpoint: Endpoint, scheduler: Scheduler) {
+  constructor(socket: WebSocket, http: IncomingMessage, endpoint: Endpoint) {
+    this.connection = connectionOf(http.socket);
+    this.connection.userAgent ??= http.headers['user-agent'];
     this.#socket = socket;
     this.#http = http;
     this.#endpoint = endpoint;
-    const reader = new RequestReader(endpoint.requests, socket, scheduler, {
+    const reader = new RequestReader(endpoint.requests, socket, this.connection, {
       request: (request) => this.#onRequest(request),
       ended: (error) => this.end(error),
     });
@@ -136,7 +139,7 @@ class SocketCall implements StreamCall<unknown, object> {
   onHalfClose(): void {}
 
   send(response: object, sent?: () => void): number {
-    return this.#write({ result: toJson(this.#endpoint.responseType, response) }, sent);
+    return this.#write({ result: responseJson(this.#endpoint.responses, response) }, sent);
   }
 
   #write(body: object, sent?: () => void): number {
@@ -146,6 +149,7 @@ class SocketCall implements StreamCall<unknown, object> {
       this.end(TOO_LARGE_FOR_JSON);
       return 0;
     }
+    this.connection.client.bytesOut += text.length;
     const done = this.#pressure.queued(text.length);
     this.#socket.send(text, () => {
       done();
@@ -156,7 +160,7 @@ class SocketCall implements StreamCall<unknown, object> {
 
   /** Answers a request that has one response. */
   finish(error: RpcError | undefined, response: object): void {
-    this.#write(error ? unaryError(error) : toJson(this.#endpoint.responseType, response));
+    this.#write(error ? unaryError(error) : responseJson(this.#endpoint.responses, response));
     this.end();
   }
 

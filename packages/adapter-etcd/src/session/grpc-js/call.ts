@@ -6,6 +6,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import { type RpcError, rpcError } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import type { Method, MethodCall } from '../grpc/methods.ts';
 import type { Peer } from '../grpc/peer.ts';
@@ -28,7 +29,6 @@ export interface CallContext {
   readonly memory: ConnectionMemory;
 }
 
-const REQUESTS_PER_SLICE = 100;
 /** Longer status messages exceed the header limits of clients. */
 const DETAILS_LENGTH_MAX = 1000;
 
@@ -60,6 +60,7 @@ export class GrpcJsCall implements MethodCall {
     this.#method = method;
     this.#context = context;
     context.memory.callStarted();
+    this.connection.userAgent ??= this.metadata('user-agent');
     surface.once('cancelled', () => {
       for (const listener of this.#cancelListeners) listener();
     });
@@ -99,23 +100,19 @@ export class GrpcJsCall implements MethodCall {
   /** Takes requests only while the handler wants them, so that flow control stops the client. */
   #read(): void {
     const requests = this.#requests;
-    for (let count = 0; requests !== undefined && !this.#isPaused && !this.cancelled; count++) {
-      if (count === REQUESTS_PER_SLICE) {
-        this.#context.peer.shared.scheduler.post(() => this.#scheduleRead());
-        return;
-      }
-      const bytes: Buffer | null = requests.read();
-      if (bytes === null) {
-        if (!requests.readableEnded) return;
-        this.#requests = undefined;
-        this.#halfClose?.();
-        return;
-      }
+    if (requests === undefined || this.#isPaused) return;
+    const bytes: Buffer | null = requests.read();
+    if (bytes !== null) {
       this.#decode(bytes, (request) => this.#request?.(request));
+      this.#scheduleRead();
+    } else if (requests.readableEnded) {
+      this.#requests = undefined;
+      this.#halfClose?.();
     }
   }
 
   #decode(bytes: Buffer, handle: (request: unknown) => void): void {
+    this.connection.count(bytes.length);
     const { requestBytesMax } = this.#method;
     if (bytes.length > requestBytesMax) {
       this.end(refusals.size(bytes.length, requestBytesMax));
@@ -131,9 +128,9 @@ export class GrpcJsCall implements MethodCall {
     handle(request);
   }
 
-  /** Runs in order, in time slices that all connections share, unless the call has ended. */
+  /** Runs in the connection's flow, unless the call has ended. */
   #enqueue(work: () => void): void {
-    this.#context.peer.shared.workQueue.run(() => {
+    this.connection.calls.run(() => {
       if (this.cancelled) return;
       try {
         work();
@@ -146,6 +143,10 @@ export class GrpcJsCall implements MethodCall {
 
   metadata(name: string): string | undefined {
     return this.#surface.metadata.get(name)[0]?.toString();
+  }
+
+  get connection(): ClientConnection {
+    return this.#context.peer.connection;
   }
 
   get origin(): string {
@@ -199,8 +200,9 @@ export class GrpcJsCall implements MethodCall {
     });
   }
 
-  answer(frame: Buffer): void {
+  answer(first: Buffer, rest?: readonly Buffer[]): void {
     if (this.cancelled) return;
+    const frame = rest === undefined ? first : Buffer.concat([first, ...rest]);
     const release = this.#context.memory.holdResponse(frame.length);
     if (release === undefined) {
       this.end(rpcError('TOO_MANY_REQUESTS'));

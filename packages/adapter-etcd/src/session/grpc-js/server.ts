@@ -10,6 +10,7 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import type { GrpcMethods, GrpcTransport, Method } from '../grpc/methods.ts';
 import { Peer, type Shared } from '../grpc/peer.ts';
 import { type CallContext, GrpcJsCall } from './call.ts';
@@ -40,9 +41,9 @@ export class GrpcJsServer implements GrpcTransport {
     this.#shared = shared;
   }
 
-  accept(socket: Socket): void {
+  accept(socket: Socket, client: ClientConnection): void {
     const memory = new ConnectionMemory(socket, this.#shared);
-    const server = this.#createServer({ peer: new Peer(socket, this.#shared), memory });
+    const server = this.#createServer({ peer: new Peer(socket, client, this.#shared), memory });
     const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const connection = { injector, memory };
     this.#connections.add(connection);

@@ -1,8 +1,10 @@
 import type { BudgetHolder } from '@lockstep/listener';
 import type { Headers } from '../../http2/header-reader.ts';
+import { HTTP2_LIMITS } from '../../http2/limits.ts';
 import { ErrorCode, WINDOW_BYTES_FIRST } from '../../http2/protocol.ts';
 import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
 import { type RpcError, rpcError } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
 import { MessageReader } from './message-reader.ts';
@@ -20,11 +22,7 @@ export const refusing = (error: RpcError): Method => ({
   run: (call) => call.end(error),
 });
 
-/**
- * One frame may hold thousands of requests, so yield to other work after this many. A compressed
- * request starts a new slice, since a few bytes may expand to the size limit.
- */
-const REQUESTS_PER_SLICE = 100;
+const NO_SLICES: readonly Buffer[] = [];
 const REFUSED = Symbol('refused');
 
 /** One gRPC call of any kind, from its headers to its status. */
@@ -39,8 +37,11 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   #halfClose: (() => void) | undefined;
   #cancelListeners: (() => void)[] | undefined;
   #heldBytes = 0;
-  /** The call is waiting in the work queue. */
+  /** The call is waiting in its connection's flow. */
   #isQueued = false;
+  /** A large request gets its window from the gate of uploads. */
+  #leaveUploads: (() => void) | undefined;
+  #isUploading = false;
   #hasRun = false;
   /** The handler has been notified of the half-close. */
   #hasEnded = false;
@@ -55,6 +56,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#headers = headers;
     this.#method = method;
     this.#peer = peer;
+    peer.connection.userAgent ??= headers.get('user-agent');
     const timeout = headers.get('grpc-timeout');
     if (timeout === undefined) return;
     const ms = timeoutMs(timeout);
@@ -64,6 +66,10 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
 
   metadata(name: string): string | undefined {
     return this.#headers.get(name);
+  }
+
+  get connection(): ClientConnection {
+    return this.#peer.connection;
   }
 
   get origin(): string {
@@ -118,18 +124,21 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (!this.cancelled) this.#stream.write(frame, sent);
   }
 
-  answer(frame: Buffer): void {
+  answer(frame: Buffer, rest: readonly Buffer[] = NO_SLICES): void {
     if (this.cancelled) return;
-    if (frame.length > SMALL_RESPONSE_BYTES && !this.#stream.hasRoom) {
+    let bytes = frame.length;
+    for (const slice of rest) bytes += slice.length;
+    if (bytes > SMALL_RESPONSE_BYTES && !this.#stream.hasRoom) {
       this.end(rpcError('TOO_MANY_REQUESTS'));
       return;
     }
     this.open();
     this.#stream.write(frame);
+    for (const slice of rest) this.#stream.write(slice);
     this.end();
-    if (frame.length <= SMALL_RESPONSE_BYTES) return;
+    if (bytes <= SMALL_RESPONSE_BYTES) return;
     this.#isLarge = true;
-    this.#peer.shared.unread.hold(this, frame.length);
+    this.#peer.shared.unread.hold(this, bytes);
   }
 
   end(error?: RpcError): void {
@@ -145,15 +154,20 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   }
 
   ready(): void {
-    if (!this.#isQueued) {
+    // The caller is a step of the flow. A stream may have thousands of requests, and a compressed
+    // request may expand to the size limit, so these get steps of their own.
+    if (this.#isQueued) this.#hold();
+    else if (this.#method.takesOne && !this.#reader.isCompressed) this.#work();
+    else {
       this.#isQueued = true;
-      this.#peer.shared.workQueue.run(() => this.#work());
+      this.connection.calls.run(() => this.#work());
+      this.#hold();
     }
-    this.#hold();
   }
 
   closed(): void {
     clearTimeout(this.#timer);
+    this.#leaveUploads?.();
     if (this.#isLarge) this.#peer.shared.unread.hold(this, 0);
     this.#reader.drop();
     this.#hold();
@@ -174,11 +188,12 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#peer.shared.unfinished.hold(this, bytes);
   }
 
-  #work(): void {
+  /** Returns true if another request of the stream may be ready. */
+  #work(): boolean {
     if (!this.cancelled) {
       try {
         if (this.#method.takesOne) this.#runOnce();
-        else this.#runStream();
+        else if (this.#runStream()) return true;
       } catch (error) {
         this.end(REFUSALS.failed);
         stopIfWrong(error);
@@ -186,6 +201,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     }
     this.#isQueued = false;
     this.#hold();
+    return false;
   }
 
   #runOnce(): void {
@@ -195,7 +211,9 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (isWhole && reader.length > PREFIX_BYTES + reader.messageBytes) {
       this.end(REFUSALS.secondMessage);
     } else if (!this.#stream.hasEnded) {
-      this.#stream.allow(reader.missingBytes);
+      const hasWindow = this.#isUploading || reader.messageBytes < WINDOW_BYTES_FIRST;
+      if (hasWindow) this.#stream.allow(reader.missingBytes);
+      else this.#leaveUploads ??= this.#upload();
     } else if (!isWhole) this.end(REFUSALS.noMessage);
     else {
       this.#hasRun = true;
@@ -204,24 +222,33 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     }
   }
 
-  #runStream(): void {
+  #upload(): () => void {
+    let timer: NodeJS.Timeout | undefined;
+    const { shared, connection } = this.#peer;
+    const leave = shared.uploads.enter(connection.client, this.#reader.messageBytes, () => {
+      timer = setTimeout(() => leave(), HTTP2_LIMITS.uploadMsMax);
+      this.#isUploading = true;
+      this.#stream.allow(this.#reader.missingBytes);
+    });
+    return () => {
+      clearTimeout(timer);
+      leave();
+    };
+  }
+
+  #runStream(): boolean {
     if (!this.#hasRun) {
       this.#hasRun = true;
       this.#method.run(this, undefined);
     }
-    for (let count = 0; !this.#isPaused && !this.cancelled; count++) {
-      if (this.#refuseSize()) return;
-      if (this.#reader.missingBytes > 0) {
-        this.#readOn();
-        return;
-      }
-      if (count >= (this.#reader.isCompressed ? 1 : REQUESTS_PER_SLICE)) {
-        this.#peer.shared.scheduler.post(() => this.ready());
-        return;
-      }
-      const request = this.#next();
-      if (request !== REFUSED) this.#request?.(request);
+    if (this.#isPaused || this.cancelled || this.#refuseSize()) return false;
+    if (this.#reader.missingBytes > 0) {
+      this.#readOn();
+      return false;
     }
+    const request = this.#next();
+    if (request !== REFUSED) this.#request?.(request);
+    return true;
   }
 
   /** Call when all received requests are delivered. Asks for more, or reports the half-close. */
@@ -246,6 +273,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   #next(): unknown {
     const { isCompressed } = this.#reader;
     let message: Buffer | RpcError = this.#reader.next();
+    this.connection.count(message.length);
     if (isCompressed) {
       const encoding = this.#headers.get('grpc-encoding');
       message = unpack(message, encoding, this.#method.requestBytesMax);

@@ -3,12 +3,14 @@ import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import { RpcCount } from '../../local/rpc-counts.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { type Call, type RpcError, rpcError } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
 import type { Route } from '../../wire/route.ts';
 import {
   decodeRequest,
   encodeMessage,
   partsMax,
   repeatsField,
+  SlicedMessage,
   TooManyParts,
 } from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
@@ -17,7 +19,7 @@ import { REFUSALS } from './status.ts';
 
 /** Serves gRPC on connections that the listener accepted. */
 export interface GrpcTransport {
-  accept(socket: Socket): void;
+  accept(socket: Socket, connection: ClientConnection): void;
   /** Refuses new streams. A connection closes when its calls are answered. */
   drain(): void;
 }
@@ -25,8 +27,8 @@ export interface GrpcTransport {
 export interface MethodCall extends Carrier {
   /** Sends the response headers of a stream. */
   open(): void;
-  /** Sends the only response, which has its prefix, and ends the call. */
-  answer(frame: Buffer): void;
+  /** Sends the only response and ends the call. `frame` has the prefix, and `rest` follows it. */
+  answer(frame: Buffer, rest?: readonly Buffer[]): void;
 }
 
 /** The handler of one gRPC path. */
@@ -127,17 +129,24 @@ export class GrpcMethods {
 }
 
 function answer(call: MethodCall, count: RpcCount, response: unknown): void {
+  const rest = response instanceof SlicedMessage ? response.slices : undefined;
   let frame: Buffer;
   try {
-    frame = encodeMessage(count.rpc.response, response, PREFIX);
+    frame = rest ? Buffer.from(PREFIX) : encodeMessage(count.rpc.response, response, PREFIX);
   } catch {
     call.end(REFUSALS.notEncoded);
     return;
   }
-  const bytes = frame.length - PREFIX_BYTES;
+  let bytes = frame.length - PREFIX_BYTES;
+  if (rest !== undefined) for (const slice of rest) bytes += slice.length;
+  if (bytes >= 2 ** 32) {
+    call.end(REFUSALS.notEncoded);
+    return;
+  }
+  call.connection.client.bytesOut += bytes;
   frame.writeUInt32BE(bytes, 1);
   count.sentBytes += bytes;
-  call.answer(frame);
+  call.answer(frame, rest);
 }
 
 /**

@@ -1,30 +1,21 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import {
-  commonNameOf,
-  describeSocket,
-  isTrustedSocket,
-  MemoryBudget,
-  WorkQueue,
-} from '@lockstep/listener';
-import type { Scheduler } from '@lockstep/model';
+import { commonNameOf, describeSocket, isTrustedSocket, MemoryBudget } from '@lockstep/listener';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
-import type { EtcdPorts } from '../../wire/call.ts';
+import type { ClientConnection } from '../../wire/connection.ts';
+import { FairGate } from '../../wire/fair-gate.ts';
 
 /** What all connections of a server share. */
 export interface Shared {
-  /** Requests are started in slices, since one chunk may hold thousands. */
-  readonly workQueue: WorkQueue;
-  readonly scheduler: Scheduler;
+  readonly uploads: FairGate;
   readonly unfinished: MemoryBudget;
   /** Responses that clients have not read yet. */
   readonly unread: MemoryBudget;
 }
 
-export function createShared(ports: EtcdPorts): Shared {
+export function createShared(): Shared {
   return {
-    scheduler: ports.scheduler,
-    workQueue: new WorkQueue(ports),
+    uploads: new FairGate(HTTP2_LIMITS.uploadBytesMax),
     unfinished: new MemoryBudget(HTTP2_LIMITS.unfinishedBytesMax),
     unread: new MemoryBudget(HTTP2_LIMITS.unreadBytesMax),
   };
@@ -33,9 +24,11 @@ export function createShared(ports: EtcdPorts): Shared {
 /** The client of one connection. */
 export class Peer {
   readonly shared: Shared;
+  readonly connection: ClientConnection;
   readonly #socket: Socket;
 
-  constructor(socket: Socket, shared: Shared) {
+  constructor(socket: Socket, connection: ClientConnection, shared: Shared) {
+    this.connection = connection;
     this.#socket = socket;
     this.shared = shared;
   }

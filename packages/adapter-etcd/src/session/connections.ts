@@ -1,0 +1,21 @@
+import type { Socket } from 'node:net';
+import type { EtcdServer } from '../local/server.ts';
+import type { ClientConnection } from '../wire/connection.ts';
+
+const connections = new WeakMap<Socket, ClientConnection>();
+
+/** Makes an accepted socket a client of the scheduler until it closes. */
+export function register(server: EtcdServer, socket: Socket): ClientConnection {
+  const host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unix';
+  const connection = server.connect({
+    host,
+    port: socket.remotePort,
+    close: () => socket.destroy(),
+  });
+  connections.set(socket, connection);
+  socket.once('close', () => connection.client.end());
+  return connection;
+}
+
+/** For Node's HTTP server, whose requests name only their socket. */
+export const connectionOf = (socket: Socket): ClientConnection => connections.get(socket)!;

@@ -1,0 +1,116 @@
+import { ANONYMOUS, type ByteString, type LeaseHandle, type Principal } from '@lockstep/model';
+import type { Client, Flow } from '@lockstep/replica';
+import { FairGate } from './fair-gate.ts';
+
+/** Large replies that are being made for one connection, or that its client has not read. */
+export const REPLY_BYTES_MAX = 8 * 1024 * 1024;
+/** The connection is not read while its small writes that wait for the log take this much. */
+const READ_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
+/** Larger requests are held back by their own stream's window, which spares the other streams. */
+const SMALL_WRITE_BYTES_MAX = 65_535;
+const WRITE_OVERHEAD_BYTES = 128;
+/** For transports that cannot stop reading. Further writes are refused. */
+const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+const LEASES_PRUNED_MIN = 64;
+
+/**
+ * One connection as the scheduler sees it. Its calls have no order among each other, so each kind
+ * of work has its own flow: a renewal or a small read never waits for the log or for a large read.
+ */
+export class ClientConnection {
+  readonly client: Client;
+  /** Reads the input and starts the calls. */
+  readonly calls: Flow;
+  /** As of the latest call. */
+  principal: Principal = ANONYMOUS;
+  userAgent: ByteString | undefined;
+  #reads: Flow | undefined;
+  #longWork: Flow | undefined;
+  #writes: Flow | undefined;
+  #events: Flow | undefined;
+  #replies: FairGate | undefined;
+  #waitingBytes = 0;
+  #readAheadBytes = 0;
+  #readOn: (() => void) | undefined;
+  #leases: Set<LeaseHandle> | undefined;
+  #leasesPrunedAt = LEASES_PRUNED_MIN;
+
+  constructor(client: Client) {
+    this.client = client;
+    this.calls = client.newFlow();
+  }
+
+  /** Work of one short step, such as a read after its read index. */
+  get reads(): Flow {
+    this.#reads ??= this.client.newFlow();
+    return this.#reads;
+  }
+
+  get longWork(): Flow {
+    this.#longWork ??= this.client.newFlow();
+    return this.#longWork;
+  }
+
+  get writes(): Flow {
+    this.#writes ??= this.client.newFlow();
+    return this.#writes;
+  }
+
+  /** The responses of its watch streams, in order. */
+  get events(): Flow {
+    this.#events ??= this.client.newFlow();
+    return this.#events;
+  }
+
+  get replies(): FairGate {
+    this.#replies ??= new FairGate(REPLY_BYTES_MAX);
+    return this.#replies;
+  }
+
+  /** Counts a request, or one message of a stream. */
+  count(bytes: number): void {
+    this.client.requests++;
+    this.client.bytesIn += bytes;
+  }
+
+  /** Runs `submit` when the log has room. Returns false instead if too much waits already. */
+  write(kind: string, bytes: number, submit: (flow: Flow) => void): boolean {
+    if (this.#waitingBytes > WAITING_BYTES_MAX) return false;
+    const flow = this.writes;
+    const readAhead = bytes > SMALL_WRITE_BYTES_MAX ? 0 : bytes + WRITE_OVERHEAD_BYTES;
+    this.#waitingBytes += bytes;
+    this.#readAheadBytes += readAhead;
+    flow.run(() => {
+      if (!flow.maySubmit(kind, bytes)) return true;
+      this.#waitingBytes -= bytes;
+      this.#readAheadBytes -= readAhead;
+      submit(flow);
+      const readOn = this.#readOn;
+      if (readOn !== undefined && this.#readAheadBytes < READ_AHEAD_BYTES_MAX) {
+        this.#readOn = undefined;
+        readOn();
+      }
+      return false;
+    });
+    return true;
+  }
+
+  /** Whether more input may be read. After false, `readOn` is called when it may. */
+  mayRead(readOn: () => void): boolean {
+    if (this.#readAheadBytes < READ_AHEAD_BYTES_MAX) return true;
+    this.#readOn = readOn;
+    return false;
+  }
+
+  noteRenewal(lease: LeaseHandle, isAlive: (lease: LeaseHandle) => boolean): void {
+    this.#leases ??= new Set();
+    if (this.#leases.add(lease).size < this.#leasesPrunedAt) return;
+    this.#leases = new Set(this.leases(isAlive));
+    this.#leasesPrunedAt = Math.max(LEASES_PRUNED_MIN, 2 * this.#leases.size);
+  }
+
+  /** The leases that it has renewed and that still exist. */
+  leases(isAlive: (lease: LeaseHandle) => boolean): LeaseHandle[] {
+    return [...(this.#leases ?? [])].filter(isAlive);
+  }
+}
